@@ -12,7 +12,7 @@ TAGS = soak,compare,upgrade,browser
 
 export CGO_ENABLED = 0
 
-.PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate upgrade-test bench bench-full bench-parts \
+.PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate upgrade-test bench bench-growth bench-full bench-parts \
 	compare compare-ctl compare-amqp compare-amqp091 compare-prometheus console-test
 
 build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
@@ -75,6 +75,10 @@ bench-parts: ## run the Go benchmarks of single packages
 BENCH_PEER ?= rabbitmq
 bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks-clusters.md
 	bin/warren-bench suite --peer "$(BENCH_PEER)"
+
+bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/growth.md
+	bin/warren-bench growth -z 1 --warmup 1 --pictures docs/benchmarks $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
+	mv bin/growth.md docs/growth.md
 
 bench-full: build ## the same with more measurements
 	bin/warren-bench suite --full --peer "$(BENCH_PEER)"

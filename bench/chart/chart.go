@@ -71,12 +71,14 @@ type Line struct {
 	Marks  bool // a dot at each point
 }
 
-// Plot is lines over a linear horizontal and a logarithmic vertical axis.
+// Plot is lines over a logarithmic vertical axis.
 type Plot struct {
 	Title, X, Y string
 	Lines       []Line
 	// Start is where the horizontal axis begins.
 	Start float64
+	// LogX makes the horizontal axis logarithmic, too. Start is then above 0.
+	LogX bool
 	// Least is where the vertical axis begins, above 0; smaller values are drawn there.
 	Least float64
 	// Shaded is the name of a span of the horizontal axis, From to To; "": none.
@@ -86,31 +88,42 @@ type Plot struct {
 
 // SVG draws the plot.
 func (p Plot) SVG() []byte {
-	x := axis{from: p.Start, to: max(p.Start, p.To), low: left, high: width - right}
+	x := axis{from: p.along(p.Start), to: p.along(max(p.Start, p.To)), low: left, high: width - right}
 	y := axis{from: math.Floor(math.Log10(p.Least)), low: height - bottom, high: top}
 	y.to = y.from + 1
 	for _, l := range p.Lines {
 		for _, pt := range l.Points {
-			x.to = max(x.to, pt.X)
+			x.to = max(x.to, p.along(pt.X))
 			y.to = max(y.to, math.Ceil(math.Log10(max(pt.Y, p.Least))))
 		}
+	}
+	if p.LogX {
+		x.to += 0.1 // room for the last number
 	}
 	if x.to == x.from {
 		x.to++
 	}
 	c := newCanvas(p.Title, height)
 	if p.Shaded != "" {
-		from, to := x.at(p.From), x.at(p.To)
+		from, to := x.at(p.along(p.From)), x.at(p.along(p.To))
 		c.add(`<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="%s"/>`, from, top, to-from, height-top-bottom, shade)
 	}
 	c.axes(p, x, y)
 	for i, l := range p.Lines {
 		c.line(l, colours[i%len(colours)], func(pt Point) (float64, float64) {
-			return x.at(pt.X), y.at(math.Log10(max(pt.Y, p.Least)))
+			return x.at(p.along(pt.X)), y.at(math.Log10(max(pt.Y, p.Least)))
 		})
 	}
 	c.legend(p)
 	return c.end()
+}
+
+// along is where a value stands on the horizontal axis.
+func (p Plot) along(x float64) float64 {
+	if p.LogX {
+		return math.Log10(x)
+	}
+	return x
 }
 
 // axis maps values to pixels.
@@ -162,9 +175,12 @@ func (c *canvas) axes(p Plot, x, y axis) {
 		c.add(`<line x1="%d" y1="%.1f" x2="%d" y2="%.1f" stroke="%s"/>`, left, at, width-right, at, faint)
 		c.text(left-8, at+4, "end", number(math.Pow(10, power)))
 	}
-	step := x.step()
+	step, label := x.step(), number
+	if p.LogX {
+		step, label = 1, func(power float64) string { return number(math.Pow(10, power)) }
+	}
 	for i := math.Ceil(x.from / step); i*step <= x.to+step/1000; i++ {
-		c.text(x.at(i*step), height-bottom+18, "middle", number(i*step))
+		c.text(x.at(i*step), height-bottom+18, "middle", label(i*step))
 	}
 	c.text((left+width-right)/2, height-12, "middle", p.X)
 	c.add(`<text transform="translate(16 %d) rotate(-90)" text-anchor="middle">%s</text>`, (top+height-bottom)/2, html.EscapeString(p.Y))

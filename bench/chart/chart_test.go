@@ -55,4 +55,8 @@ func TestPlot(t *testing.T) {
 		t.Errorf("no line %s in\n%s", want, svg)
 	}
 	wellFormed(t, Plot{Least: 1}.SVG())
+	svg = Plot{LogX: true, Start: 10, Least: 1, Lines: []Line{{Points: []Point{{10, 1}, {100, 1}, {1000, 1}}}}}.SVG()
+	if want := `d="M70.0 370.0L455.7 370.0L841.4 370.0"`; !strings.Contains(string(svg), want) {
+		t.Errorf("powers of ten are not equally far apart in\n%s", svg)
+	}
 }

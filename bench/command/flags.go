@@ -59,6 +59,7 @@ var usage = `usage: warren-bench MEASUREMENT [flags]
   failover     kill (--failure kill), stop (stop) or suspend (partition) the master's node under load
   sync         synchronise a queue's mirrors under load
   rolling      stop and start every node in turn under load
+  growth       measure clusters with more and more queues, connections, …, and print a page; takes names of curves
   chain        measure bare processes that pass messages on, sync them and acknowledge: what is possible on this machine
   ring         measure the ring alone, without AMQP and storage; takes a pattern of benchmark names
   report       print tables and draw pictures from JSON files
@@ -224,7 +225,7 @@ func (o *options) check() error {
 		{o.runs >= 1, "--runs is at least 1"},
 		{o.nodes >= 1, "--nodes is at least 1"},
 		{p.AckEvery == 1 || o.measurement == "throughput", "-A is for throughput"},
-		{len(o.inputs) == 0 || o.measurement == "report" || o.measurement == "ring", "no arguments besides the flags"},
+		{len(o.inputs) == 0 || slices.Contains([]string{"report", "ring", "growth"}, o.measurement), "no arguments besides the flags"},
 	} {
 		if !c.ok {
 			return fmt.Errorf("%w: %s", errUsage, c.what)

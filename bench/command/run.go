@@ -61,7 +61,7 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 		return runSuite(ctx, args, stdout, stderr)
 	case chainNode:
 		return serveChain(args, stdout, stderr)
-	case "report", "ring", "chain":
+	case "report", "ring", "chain", "growth":
 	case "help", "-h", "--help":
 		fmt.Fprint(stdout, usage)
 		return nil
@@ -81,6 +81,9 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 		return runChain(ctx, o, commandLine(measurement, args), stdout, stderr)
 	}
 	s := &session{o: o, pool: p, run: run, stdout: stdout, progress: newProgress(stderr), command: commandLine(measurement, args)}
+	if measurement == "growth" {
+		return s.growth(ctx)
+	}
 	return s.measure(ctx)
 }
 

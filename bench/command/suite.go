@@ -30,6 +30,7 @@ var shortSet = []string{
 	"latency -c 1 --rate 0 --runs 3 -z 3 --warmup 1",
 	"chain -c 1 --runs 3 -z 3 --warmup 1",
 	"latency --rate 2000 --runs 3 -z 4 --warmup 2",
+	"latency --rate 1000 --runs 3 --peer-runs 1 -z 3 --warmup 1",
 	"failover --victim follower,leader --runs 4 --peer-runs 1 -z 2 --warmup 1",
 	"sync --depth 300k --strategy online --runs 3 --peer-runs 1 --warmup 2",
 	"sync --depth 300k --strategy blocking --no-peer --warmup 1",

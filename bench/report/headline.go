@@ -93,7 +93,7 @@ var aims = []aim{
 		aim: "≥ 0.75 × chain", times: map[string]float64{bareChain: 0.75},
 	},
 	{
-		what: "CPU time of all three nodes per message, same load", format: "%.1f µs", of: load(1, 1000, 0),
+		what: "CPU time of all three nodes per message, window 1000", format: "%.1f µs", of: load(1, 1000, 0),
 		value: func(r *measure.Result) float64 { return r.CPU }, aim: "≤ 20 µs", most: 20,
 	},
 	{
@@ -102,7 +102,7 @@ var aims = []aim{
 	},
 	{
 		what: "confirmed messages per second, ten queues with a publisher and a consumer each", format: "%.0f", of: load(10, 1000, 0), value: confirmed,
-		aim: "≥ 8 × mirrored", times: map[string]float64{peersMirrored: 8},
+		aim: "≥ 25 × mirrored", times: map[string]float64{peersMirrored: 25},
 	},
 	{
 		what: "confirm latency at window 1, p50", format: "%.2f ms", of: load(1, 1, 0),
@@ -111,6 +111,10 @@ var aims = []aim{
 	{
 		what: "confirm latency at 2,000 per second, p99", format: "%.1f ms", of: latencyAt(2000),
 		value: func(r *measure.Result) float64 { return r.Confirm.P99 }, aim: "≤ 4 ms", most: 4,
+	},
+	{
+		what: "processors that the three nodes use at 1,000 per second", format: "%.2f", of: latencyAt(1000),
+		value: func(r *measure.Result) float64 { return r.CPU * r.ConfirmedPerSec / 1e6 }, aim: "≤ 0.3", most: 0.3,
 	},
 	{
 		what: "memory of three nodes under load (window 1000)", format: "%.0f MB", of: load(1, 1000, 0),

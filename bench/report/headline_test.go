@@ -64,7 +64,7 @@ func TestHeadline(t *testing.T) {
 	if got := headline(t, append(ours, mirrored)...)[what][5]; got != "no peer in this run" {
 		t.Errorf("without a quorum queue: %q", got)
 	}
-	if got := headline(t, ours...)["CPU time of all three nodes per message, same load"][5]; got != "**no** (1.25 × the aim)" {
+	if got := headline(t, ours...)["CPU time of all three nodes per message, window 1000"][5]; got != "**no** (1.25 × the aim)" {
 		t.Errorf("25 µs of at most 20: %q", got)
 	}
 }

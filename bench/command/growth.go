@@ -1,0 +1,58 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"warren/bench/measure"
+	"warren/bench/peer"
+	"warren/bench/report"
+)
+
+// peerPatience ends another broker's curve: its next size would take ten times as long.
+const peerPatience = 4 * time.Second
+
+// growth measures the curves that are named, or all, and prints their page. If one fails, the others still run.
+func (s *session) growth(ctx context.Context) (err error) {
+	curves := slices.DeleteFunc(measure.Curves(), func(c measure.Curve) bool {
+		return len(s.o.inputs) > 0 && !slices.Contains(s.o.inputs, c.Name)
+	})
+	if len(curves) < len(s.o.inputs) {
+		return fmt.Errorf("%w: the curves are queues, connections, consumers, bindings, priorities and messages", errUsage)
+	}
+	var steps []measure.Step
+	for _, c := range curves {
+		if !s.o.noWarren {
+			some, failed := s.grow(ctx, c, &s.o.dir, s.startWarren, math.MaxInt64)
+			steps, err = append(steps, some...), errors.Join(err, failed)
+		}
+		if slices.Contains(s.o.peers, "rabbitmq") {
+			some, failed := s.grow(ctx, c, &s.o.peerDir, s.startRabbitMQ, peerPatience)
+			steps, err = append(steps, some...), errors.Join(err, failed)
+		}
+	}
+	return errors.Join(err, report.Growth(s.stdout, s.o.pictures, s.command, machine(), steps))
+}
+
+// grow measures a curve on a new cluster, so that no memory of another curve counts. start reads dir.
+func (s *session) grow(
+	ctx context.Context, c measure.Curve, dir *string, start func(context.Context) (peer.Cluster, error), patience time.Duration,
+) (_ []measure.Step, err error) {
+	parent := *dir
+	*dir = fmt.Sprintf("%s/growth-%d", parent, os.Getpid())
+	defer func() { *dir = parent }()
+	cluster, err := start(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.progress.say("%s: %s", cluster.Name(), c.Name)
+	steps, err := measure.Grow(ctx, measure.Target{Cluster: cluster, Kind: measure.Mirrored}, c, s.o.p, patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopLimit)
+	defer cancel()
+	return steps, errors.Join(err, cluster.Shutdown(ctx), os.RemoveAll(*dir))
+}

@@ -1,0 +1,70 @@
+package measure
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// Curve is a kind of things of which a cluster can have many.
+type Curve struct {
+	Name  string // in the plural
+	About string // a sentence for the reader of the figures
+	Sizes []int  // ascending
+
+	add      func(s *scene, ctx context.Context, from, to int) error
+	failover bool // a node is killed at each size
+}
+
+// Curves are all that Grow can measure.
+func Curves() []Curve {
+	sizes := []int{10, 100, 1000, 10_000}
+	return []Curve{
+		{"queues", "Durable and mirrored on all nodes. The messages pass one more queue.", sizes, (*scene).addQueues, true},
+		{"connections", "Each has one channel and is idle.", sizes, (*scene).addConnections, false},
+		{"consumers", "All consume from the one queue, with a prefetch of 10.", sizes, (*scene).addConsumers, false},
+		{"bindings", "Patterns of one topic exchange, of which one matches the messages.", sizes, (*scene).addBindings, false},
+		{"priorities", "Of one queue.", []int{1, 10, 100, 255}, (*scene).addPriorities, false},
+		{"messages", "The depth of one queue, which the measured messages pass.", append(sizes, 100_000, 1_000_000), (*scene).addMessages, false},
+	}
+}
+
+func (s *scene) addQueues(ctx context.Context, from, to int) error {
+	return s.each(ctx, from, to, func(ch *amqp.Channel, i int) error {
+		_, err := ch.QueueDeclare(fmt.Sprintf("%s.%d", s.queue, i), true, false, false, false, nil)
+		return err
+	})
+}
+
+func (s *scene) addConnections(ctx context.Context, from, to int) error {
+	return s.each(ctx, from, to, func(_ *amqp.Channel, i int) error {
+		_, err := s.connect(i)
+		return err
+	})
+}
+
+func (s *scene) addConsumers(ctx context.Context, from, to int) error {
+	return s.each(ctx, from, to, func(ch *amqp.Channel, _ int) error { return s.consume(ch, 10, math.MaxInt64) })
+}
+
+func (s *scene) addBindings(ctx context.Context, from, to int) error {
+	s.exchange, s.key = "amq.topic", "orders.0.new"
+	return s.each(ctx, from, to, func(ch *amqp.Channel, i int) error {
+		return ch.QueueBind(s.queue, fmt.Sprintf("*.%d.#", i), s.exchange, false, nil)
+	})
+}
+
+// addPriorities declares the queue again, since their number cannot be changed.
+func (s *scene) addPriorities(_ context.Context, _, to int) error {
+	_, err := s.channels[0].QueueDelete(s.queue, false, false, false)
+	if err == nil {
+		_, err = s.channels[0].QueueDeclare(s.queue, true, false, false, false, amqp.Table{"x-max-priority": int32(to)})
+	}
+	return err
+}
+
+func (s *scene) addMessages(ctx context.Context, from, to int) error {
+	return s.publish(ctx, func(sent int) bool { return from+sent < to })
+}

@@ -7,7 +7,6 @@ package machine
 import (
 	"context"
 	"net"
-	"os"
 	"runtime/debug"
 	"time"
 
@@ -70,7 +69,7 @@ func (Real) Dial(ctx context.Context, network, address string) (net.Conn, error)
 // BootTime implements Machine.
 func (Real) BootTime() time.Duration {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(bootClock, &ts); err != nil {
+	if err := readBootClock(&ts); err != nil {
 		// The clock has been there since Linux 2.6.39; without it no lease can be reckoned.
 		panic("read the clock that runs since the start of the machine: " + err.Error())
 	}
@@ -80,15 +79,5 @@ func (Real) BootTime() time.Duration {
 // ReturnMemory implements Machine.
 func (Real) ReturnMemory() { debug.FreeOSMemory() }
 
-// collectPercent is how much may be allocated, in per cent of what is alive, before the garbage is collected, unless GOGC says
-// otherwise. Little is alive in a node whose queues are short: twice Go's default saves a twentieth of the processor time for
-// some 10 MB.
-const collectPercent = 200
-
 // CollectFrom implements Machine.
-func (Real) CollectFrom(bytes int64) {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(collectPercent)
-	}
-	debug.SetMemoryLimit(bytes)
-}
+func (Real) CollectFrom(bytes int64) { debug.SetMemoryLimit(bytes) }

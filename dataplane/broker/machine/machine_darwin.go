@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bootClock also runs while the machine sleeps, which CLOCK_MONOTONIC does on this system.
-const bootClock = unix.CLOCK_MONOTONIC
+// readBootClock reads the clock that also runs while the machine sleeps, which CLOCK_MONOTONIC does on this system.
+func readBootClock(ts *unix.Timespec) error { return unix.ClockGettime(unix.CLOCK_MONOTONIC, ts) }
 
 // MemoryUsed implements Machine. It knows only what Go's runtime has.
 func (Real) MemoryUsed() (uint64, error) {

@@ -5,12 +5,18 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// bootClock also runs while the machine sleeps.
-const bootClock = unix.CLOCK_BOOTTIME
+// readBootClock reads the clock that also runs while the machine sleeps. An ordinary system call would wake Go's monitor.
+func readBootClock(ts *unix.Timespec) error {
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(ts)), 0); errno != 0 {
+		return errno
+	}
+	return nil
+}
 
 // MemoryUsed implements Machine.
 func (Real) MemoryUsed() (uint64, error) {

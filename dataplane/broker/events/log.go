@@ -24,16 +24,19 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 }
 
 func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.Queue) {
-	log = log.With("queue", now.Name, "vhost", now.Vhost, "epoch", now.Epoch, "view", now.ViewVersion)
+	// Made only for a line: a failover waits while this is called for every queue.
+	about := func() *slog.Logger {
+		return log.With("queue", now.Name, "vhost", now.Vhost, "epoch", now.Epoch, "view", now.ViewVersion)
+	}
 	switch {
 	case old.Status == state.QueueRunning && now.Status == state.QueueDown && leads():
 		var synchronised []string
 		for _, p := range now.LastSynchronised {
 			synchronised = append(synchronised, p.Node)
 		}
-		log.Error("queue is down until a synchronised copy returns", "master", now.Master, "synchronised", synchronised)
+		about().Error("queue is down until a synchronised copy returns", "master", now.Master, "synchronised", synchronised)
 	case old.Status == state.QueueDown && now.Status == state.QueueRunning && leads():
-		log.Info("queue is running again", "master", now.Master, "lossy", now.LastLossEpoch == now.Epoch)
+		about().Info("queue is running again", "master", now.Master, "lossy", now.LastLossEpoch == now.Epoch)
 	}
 	if now.Status != state.QueueRunning || now.Master != self {
 		return
@@ -45,9 +48,9 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 		}
 		switch {
 		case m.Synchronised && !was.Synchronised:
-			log.Info("mirror is synchronised", "peer", m.Node)
+			about().Info("mirror is synchronised", "peer", m.Node)
 		case was.Synchronised && !m.Synchronised && m.State == state.MemberUp:
-			log.Warn("mirror is no longer synchronised", "peer", m.Node)
+			about().Warn("mirror is no longer synchronised", "peer", m.Node)
 		}
 	}
 }

@@ -246,8 +246,22 @@ func (h *Host) forget(c *queueCopy) {
 // learns who is master from the metadata, and sends it again.
 func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	if c := h.copy(id); c != nil {
+		if showsUse(m) {
+			c.actor.Busy()
+		}
 		c.post(evMessage{from, m})
 	}
+}
+
+// showsUse says whether a message comes from publishers or consumers. Every node greets every new master, whether it has any or not.
+func showsUse(m protocol.Message) bool {
+	switch m := m.(type) {
+	case *protocol.Publish, *protocol.Ack:
+		return true
+	case *protocol.Attach:
+		return len(m.Origins)+len(m.Consumers) > 0
+	}
+	return false
 }
 
 // LetterAnswered says what became of a dead letter that the clients' side published to target (deadletter.Targets).

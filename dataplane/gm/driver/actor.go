@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
@@ -59,6 +60,9 @@ type Actor struct {
 	warm  bool // grown, and kept within maxWarm
 	quiet int  // times gone idle since the last burst
 
+	busyUntil atomic.Int64 // by Host.age
+	waiting   atomic.Bool  // in the workers' line
+
 	closed  atomic.Bool // set under mu
 	mu      sync.Mutex
 	queue   []event
@@ -103,6 +107,16 @@ func (a *Actor) Post(ev any) error { return a.post(event{kind: evPosted, ev: ev}
 // PostAlways is Post without the limit, for events that must not get lost and whose number is bounded by where they come
 // from: views, changes of the metadata, ends of connections.
 func (a *Actor) PostAlways(ev any) error { return a.post(event{kind: evPosted, ev: ev}, false) }
+
+// busyFor is for how long an actor counts as busy.
+const busyFor = 10 * time.Second
+
+// Busy says that clients use the actor: for the next ten seconds its events do not wait for those of idle actors. Call it from any
+// goroutine, before posting. Bulk messages of the actor's ring make it busy, too.
+func (a *Actor) Busy() {
+	a.busyUntil.Store(a.host.age() + int64(busyFor))
+	a.host.workers.hurry(a)
+}
 
 // Do runs f on the actor's goroutine, as an event, and waits for it. It must not be called from there. Its callers wait, so their
 // number bounds these events, and a full mailbox takes them. Errors: ctx's, in which case f may still run; ErrClosed when the actor
@@ -172,7 +186,7 @@ func (a *Actor) postFrame(m *Member, from link.PeerID, frame []byte) {
 	_ = a.push(event{kind: evFrame, member: m, from: from, frame: frame})
 }
 
-// push appends an event and starts the goroutine if there is none. a.mu is held.
+// push appends an event and has the actor run. a.mu is held.
 func (a *Actor) push(e event) error {
 	if err := a.start(); err != nil {
 		return err
@@ -188,11 +202,10 @@ func (a *Actor) start() error {
 	if a.running {
 		return nil
 	}
-	if !a.host.begin() {
+	if a.host.closing.Load() || !a.host.workers.add(a, a.host.age() < a.busyUntil.Load()) {
 		return ErrClosed
 	}
 	a.running = true
-	go a.run()
 	return nil
 }
 
@@ -201,7 +214,6 @@ func (a *Actor) ended() bool { return a.closed.Load() || a.host.closing.Load() }
 
 // run handles batches until the mailbox is empty.
 func (a *Actor) run() {
-	defer a.host.wg.Done()
 	for {
 		a.mu.Lock()
 		batch := a.queue
@@ -310,7 +322,7 @@ func (a *Actor) drain() bool { return a.carry((*gm.Group).Outputs) }
 func (a *Actor) drainReady() { a.carry((*gm.Group).Ready) }
 
 func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
-	seen := false
+	seen, bulk := false, false
 	for a.member != nil {
 		m := a.member
 		outs := outputs(m.group)
@@ -330,10 +342,13 @@ func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
 			case gm.ResetLink:
 				m.resetLink(outs[i].To)
 			default:
-				seen = true
+				seen, bulk = true, bulk || outs[i].Kind == gm.Deliver && outs[i].Class == gm.Bulk
 				a.handler.HandleOutput(outs[i])
 			}
 		}
+	}
+	if bulk {
+		a.Busy()
 	}
 	return seen
 }

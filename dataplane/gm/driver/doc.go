@@ -1,8 +1,9 @@
 // Package driver runs the members of many gm groups over the links of one node (design/gm.md, "Shape of the code").
 //
 // A [Host] owns the groups of a node and connects them to its link.Transport. Each replicated thing (a queue) is an
-// [Actor]: a mailbox and a [Handler]. Posting to an idle actor starts a goroutine, which empties the mailbox in batches
-// and ends: an idle actor has no goroutine and no timer (I8). All events of an actor are handled one at a time: those
+// [Actor]: a mailbox and a [Handler]. Posting to an idle actor gives it a worker, which empties the mailbox in batches:
+// an idle actor has no goroutine and no timer (I8). When many wake at once, the [Actor.Busy] ones go first.
+// All events of an actor are handled one at a time: those
 // that its user posts, and the ring's, once [Host.Join] has given it a [Member] of a group.
 //
 // # A batch

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/link"
 )
@@ -66,15 +66,16 @@ func (c Config) withDefaults() Config {
 
 // Host runs the groups of one node. All methods may be called from any goroutine, Join excepted.
 //
-// Lock order: Host.mu, then Actor.mu, then Host.life.
+// Lock order: Host.mu, then Actor.mu, then workers.mu.
 type Host struct {
 	cfg   Config
 	links Links
 	node  string
 	log   *slog.Logger
-	wg    sync.WaitGroup
+	made  time.Time
 
-	late lateMembers
+	workers workers
+	late    lateMembers
 
 	// Mailboxes that only an actor at work needs: 10,000 idle ones hold none.
 	queues sync.Pool
@@ -82,7 +83,6 @@ type Host struct {
 	overflows atomic.Uint64 // mailboxes that were full
 	warm      atomic.Int64  // actors that keep large output buffers
 	closing   atomic.Bool
-	life      sync.RWMutex // held to set closing, and to begin a goroutine
 
 	mu      sync.RWMutex
 	members map[uint64]*Member
@@ -104,11 +104,11 @@ type nodeLink struct {
 // NewHost makes a Host and registers it with the links, which must not have been started yet.
 func NewHost(links Links, cfg Config) *Host {
 	h := &Host{
-		cfg: cfg.withDefaults(), links: links, node: links.Node(),
+		cfg: cfg.withDefaults(), links: links, node: links.Node(), made: time.Now(),
 		members: map[uint64]*Member{}, nodes: map[string]*nodeLink{},
 	}
 	h.log = h.cfg.Log.With("node", h.node)
-	h.queues.New = func() any { q := make([]event, 0, 64); return &q }
+	h.queues.New = func() any { q := make([]event, 0, 4); return &q }
 	links.HandleFrame(KindRing, h.ringFrame)
 	links.HandleFrame(KindReset, h.resetFrame)
 	links.HandleFrame(KindResetDone, h.resetDoneFrame)
@@ -119,23 +119,13 @@ func NewHost(links Links, cfg Config) *Host {
 // Close ends every actor: those at work finish the event at hand, what waits is dropped, posting fails with ErrClosed.
 // It waits for all their goroutines. The links may be closed before or after.
 func (h *Host) Close() {
-	h.life.Lock()
 	h.closing.Store(true)
-	h.life.Unlock()
 	h.late.stop()
-	h.wg.Wait()
+	h.workers.stop()
 }
 
-// begin counts a goroutine of an actor, unless the host is closed.
-func (h *Host) begin() bool {
-	h.life.RLock()
-	defer h.life.RUnlock()
-	if h.closing.Load() {
-		return false
-	}
-	h.wg.Add(1)
-	return true
-}
+// age is the time since the host was made, in nanoseconds.
+func (h *Host) age() int64 { return int64(time.Since(h.made)) }
 
 func (h *Host) register(m *Member) error {
 	h.mu.Lock()
@@ -236,11 +226,8 @@ func (h *Host) change(id link.PeerID, up bool) {
 	if up {
 		kind = evLinkUp
 	}
-	for i, m := range told {
+	for _, m := range told {
 		_ = m.actor.post(event{kind: kind, member: m, from: id}, false)
-		if i%256 == 255 {
-			runtime.Gosched() // let the first ones work while the others are told
-		}
 	}
 }
 

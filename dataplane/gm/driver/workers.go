@@ -1,0 +1,175 @@
+package driver
+
+import (
+	"runtime"
+	"sync"
+	"time"
+)
+
+const (
+	// crowd is how many actors that are not busy work at the same time, as long as they get on.
+	crowd = 4
+	// patience is how long the line may stand before more workers serve it: those at work may wait for a disk.
+	patience = 10 * time.Millisecond
+	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
+	yieldEvery = 32
+	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
+	// takes longer than most events.
+	maxResting = 8
+	restFor    = time.Second
+)
+
+// workers run the actors that have events: busy ones at once, others in the order of a line. The death of a node wakes every
+// actor several times; without the line, each step of a busy one would wait for a step of all others.
+type workers struct {
+	all sync.WaitGroup
+
+	mu      sync.Mutex
+	stopped bool
+	line    []*Actor // those that are not waiting any more have been hurried
+	serving int      // workers that take from the line
+	served  int      // actors that left the line since watch was set
+	watch   *time.Timer
+	resting []chan job
+	dismiss *time.Timer
+}
+
+// job is what a worker is to do: run an actor, if there is one, and then the line, if it serves.
+type job struct {
+	actor  *Actor
+	serves bool
+}
+
+// add has an actor run. False: the workers were stopped.
+func (w *workers) add(a *Actor, busy bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.stopped:
+		return false
+	case busy || w.serving < crowd:
+		w.give(job{a, !busy})
+	default:
+		a.waiting.Store(true)
+		if w.line = append(w.line, a); w.watch == nil {
+			w.served, w.watch = 0, time.AfterFunc(patience, w.look)
+		}
+	}
+	return true
+}
+
+// hurry has an actor run now if it waits in the line.
+func (w *workers) hurry(a *Actor) {
+	if !a.waiting.Load() {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.stopped && a.waiting.Swap(false) {
+		w.give(job{actor: a})
+	}
+}
+
+// give is called with mu held.
+func (w *workers) give(j job) {
+	if j.serves {
+		w.serving++
+	}
+	if last := len(w.resting) - 1; last >= 0 {
+		w.resting[last] <- j
+		w.resting = w.resting[:last]
+		return
+	}
+	jobs := make(chan job, 1)
+	jobs <- j
+	w.all.Go(func() { w.work(jobs) })
+}
+
+func (w *workers) work(jobs chan job) {
+	for j := range jobs {
+		if j.actor != nil {
+			j.actor.run()
+		}
+		if j.serves {
+			w.serve()
+		}
+		w.rest(jobs)
+	}
+}
+
+// serve runs the actors of the line until it is empty.
+func (w *workers) serve() {
+	for n, a := 1, w.next(); a != nil; n, a = n+1, w.next() {
+		if a.run(); n%yieldEvery == 0 {
+			runtime.Gosched()
+		}
+	}
+}
+
+// next takes the first actor of the line. After nil the caller serves no more.
+func (w *workers) next() *Actor {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.line) > 0 {
+		a := w.line[0]
+		w.line[0], w.line = nil, w.line[1:]
+		if a.waiting.Swap(false) {
+			w.served++
+			return a
+		}
+	}
+	w.line = nil
+	w.serving--
+	return nil
+}
+
+// look doubles the workers of a line that hardly moves.
+func (w *workers) look() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped || len(w.line) == 0 {
+		w.watch = nil
+		return
+	}
+	if w.served <= w.serving {
+		for range min(w.serving, len(w.line)) {
+			w.give(job{serves: true})
+		}
+	}
+	w.served = 0
+	w.watch.Reset(patience)
+}
+
+// rest keeps a worker for the next job, or ends it.
+func (w *workers) rest(jobs chan job) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped || len(w.resting) == maxResting {
+		close(jobs)
+		return
+	}
+	if w.resting = append(w.resting, jobs); w.dismiss == nil {
+		w.dismiss = time.AfterFunc(restFor, w.endResting)
+	}
+}
+
+func (w *workers) endResting() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, jobs := range w.resting {
+		close(jobs)
+	}
+	if w.dismiss != nil {
+		w.dismiss.Stop()
+	}
+	w.resting, w.dismiss = nil, nil
+}
+
+// stop takes no more actors, and waits until those that were taken have run.
+func (w *workers) stop() {
+	w.mu.Lock()
+	w.stopped = true
+	w.mu.Unlock()
+	w.endResting()
+	w.all.Wait()
+}

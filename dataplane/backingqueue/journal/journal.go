@@ -188,13 +188,13 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	if entry && j.full != nil {
 		return Pos{}, j.full
 	}
-	c := j.room(length+record.MaxOverhead, len(head)+record.MaxOverhead)
+	c := j.room(length + record.MaxOverhead)
 	off := c.end()
 	size := c.file.frames.FrameSize() + length
 	pos := Pos{File: c.file.ID, Off: uint32(off), Size: uint32(size)}
 	c.buf = c.file.frames.AppendFrame(c.buf, off, length, sum)
 	c.buf = append(c.buf, head...)
-	j.fill(body)
+	c.buf = append(c.buf, body...)
 	c.file.size.Add(int64(size))
 	if entry {
 		c.file.live.Add(1)
@@ -247,8 +247,8 @@ func (j *Journal) kick() {
 	}
 }
 
-// room returns the chunk for the first head bytes of a record of that size, beginning a batch, a file or a buffer as needed.
-func (j *Journal) room(size, head int) *chunk {
+// room returns the chunk for size more bytes, beginning a batch, a file or a buffer as needed.
+func (j *Journal) room(size int) *chunk {
 	rotate := j.cur == nil || j.rotate || j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead &&
 		j.cur.size.Load()+int64(size) > j.o.FileSize
 	if rotate {
@@ -257,7 +257,7 @@ func (j *Journal) room(size, head int) *chunk {
 		j.nextFile++
 		j.addFile(j.cur)
 	}
-	if n := len(j.chunks); !rotate && n > 0 && len(j.chunks[n-1].buf)+head <= cap(j.chunks[n-1].buf) {
+	if n := len(j.chunks); !rotate && n > 0 && len(j.chunks[n-1].buf)+size <= cap(j.chunks[n-1].buf) {
 		return &j.chunks[n-1]
 	}
 	first, tail := len(j.chunks) == 0, j.tail
@@ -268,7 +268,7 @@ func (j *Journal) room(size, head int) *chunk {
 		tail = nil
 	}
 	c := chunk{file: j.cur, off: j.cur.size.Load() - int64(len(tail)), lead: len(tail)}
-	c.buf = append(j.buffer(len(tail)+head+int(j.cur.frames.HeaderSize())), tail...)
+	c.buf = append(j.buffer(len(tail)+size+int(j.cur.frames.HeaderSize())), tail...)
 	if rotate {
 		c.buf = j.cur.frames.AppendHeader(c.buf)
 	}
@@ -280,23 +280,13 @@ func (j *Journal) room(size, head int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-// fill appends to the newest chunk and to as many more as it takes, so that a large body needs no buffer of its own.
-func (j *Journal) fill(body []byte) {
-	for {
-		c := &j.chunks[len(j.chunks)-1]
-		n := min(len(body), cap(c.buf)-len(c.buf))
-		if c.buf, body = append(c.buf, body[:n]...), body[n:]; len(body) == 0 {
-			return
-		}
-		j.chunks = append(j.chunks, chunk{file: c.file, off: c.end(), buf: j.buffer(0)}) // a full chunk ends with a block
-	}
-}
-
 func (j *Journal) buffer(size int) []byte {
-	if n := len(j.spare); n > 0 && size <= chunkSize {
+	if n := len(j.spare); n > 0 && size <= 2*chunkSize {
 		b := j.spare[n-1]
-		j.spare = j.spare[:n-1]
-		return b
+		if j.spare[n-1], j.spare = nil, j.spare[:n-1]; size <= cap(b) {
+			return b
+		}
+		size = 2 * chunkSize // it takes the place of the small one, and fits the next large record
 	}
 	return vfs.Buffer(max(size, chunkSize))
 }

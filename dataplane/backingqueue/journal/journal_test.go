@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"bytes"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -128,37 +127,6 @@ func TestRotate(t *testing.T) {
 	}
 	if err := j.Drop(files[0].ID, false); err != nil || len(j.Files()) != len(files)-1 {
 		t.Errorf("drop: %v, %d files left of %d", err, len(j.Files()), len(files))
-	}
-}
-
-// TestBodiesSpanChunks: wherever a body ends in its last chunk, it and the next record are read back.
-func TestBodiesSpanChunks(t *testing.T) {
-	text := bytes.Repeat([]byte("seventeen letters"), chunkSize/4)
-	for short := 0; short < 100; short++ {
-		fsys := vfs.NewMem()
-		j, s := testJournal(t, fsys, 0, nil), NewStream(nil)
-		bodies := [][]byte{text[:chunkSize-short], text[:10]}
-		if short%20 == 0 {
-			bodies = append(bodies, text, text[:1])
-		}
-		for _, body := range bodies {
-			_, err := j.Put(s, 1, payload(1), body, false)
-			if err = errors.Join(err, j.Flush()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := j.Close(); err != nil {
-			t.Fatal(err)
-		}
-		testJournal(t, fsys, 0, func(_ Pos, p []byte) error {
-			if bytes.Equal(p[len(payload(1)):], bodies[0]) {
-				bodies = bodies[1:]
-			}
-			return nil
-		})
-		if len(bodies) > 0 {
-			t.Fatalf("a chunk less %d bytes: %d bodies were not read back", short, len(bodies))
-		}
 	}
 }
 

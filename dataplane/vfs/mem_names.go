@@ -204,10 +204,6 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
-func (f *memFile) WriteSync(off int64, _ bool, parts ...[]byte) error {
-	return WriteThenSync(f, off, parts...)
-}
-
 func (f *memFile) Uncache() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // OS is the real file system. The zero value works; see NewOS.
 type OS struct{ direct *direct }
 
-// NewOS returns one whose File.WriteSync goes past the system's memory where the system can do that.
+// NewOS returns one whose WriteSync goes past the system's memory where the system can do that.
 func NewOS() OS { return OS{newDirect()} }
 
 // Boot implements Booted.
@@ -27,10 +27,9 @@ type osFile struct {
 	past   *os.File // the same file, opened for direct
 }
 
-// WriteSync implements File.
-func (f *osFile) WriteSync(off int64, keep bool, parts ...[]byte) error {
+func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	if f.direct == nil || keep {
-		return WriteThenSync(f, off, parts...)
+		return writeThenSync(f, off, parts...)
 	}
 	err := f.open()
 	if err == nil {
@@ -38,7 +37,7 @@ func (f *osFile) WriteSync(off int64, keep bool, parts ...[]byte) error {
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
 		f.direct = nil
-		return WriteThenSync(f, off, parts...)
+		return writeThenSync(f, off, parts...)
 	}
 	return err
 }

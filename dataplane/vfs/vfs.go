@@ -16,10 +16,6 @@ type File interface {
 	// Sync makes the file's content and size durable (fdatasync), not its name: see FS.SyncDir. After an error nothing is
 	// known about what is durable, and another Sync proves nothing.
 	Sync() error
-	// WriteSync makes parts durable, one after the other from off on: WriteAt and Sync in one, with less work for the system. off, and the
-	// address and length of each part, are multiples of Block (see Buffer). keep: the parts will soon be read again, so the system should
-	// keep them in memory. One call at a time.
-	WriteSync(off int64, keep bool, parts ...[]byte) error
 	// Allocate makes the file at least end bytes large, with room on the disk for all of it; what is new reads as zeroes. It saves
 	// a Sync of what is then written there the file's metadata. errors.ErrUnsupported where the file system cannot; after any
 	// error the size is unknown.

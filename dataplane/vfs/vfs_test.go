@@ -49,7 +49,7 @@ func testWriteSync(t *testing.T, fsys FS, dir string) {
 			at += copy(want[at:], b)
 		}
 		end = max(end, at)
-		if err := f.WriteSync(int64(off), i%4 == 3, parts...); err != nil {
+		if err := WriteSync(f, int64(off), i%4 == 3, parts...); err != nil {
 			t.Fatal(err)
 		}
 		got := make([]byte, end)

@@ -113,14 +113,13 @@ func (f *watchedFile) Sync() error {
 	return f.File.Sync()
 }
 
-// WriteSync implements File.
-func (f *watchedFile) WriteSync(off int64, keep bool, parts ...[]byte) error {
+func (f *watchedFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	bytes := f.dirty.Swap(0)
 	for _, p := range parts {
 		bytes += int64(len(p))
 	}
 	defer f.w.begin(bytes)()
-	return f.File.WriteSync(off, keep, parts...)
+	return WriteSync(f.File, off, keep, parts...)
 }
 
 // Truncate implements File.

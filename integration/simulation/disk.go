@@ -246,11 +246,6 @@ func (f file) Sync() error {
 	return f.File.Sync()
 }
 
-// WriteSync implements vfs.File.
-func (f file) WriteSync(off int64, _ bool, parts ...[]byte) error {
-	return vfs.WriteThenSync(f, off, parts...)
-}
-
 // Truncate implements vfs.File.
 func (f file) Truncate(size int64) error {
 	if err := f.of.d.answer(f.of.p); err != nil {

@@ -45,7 +45,7 @@ type Options struct {
 	OnFatal func(error)
 	// OnCommit is called from the committer after each commit, if set; rotated: a new file was begun. It must not block.
 	OnCommit func(rotated bool)
-	// Keep is asked by the committer, if set, whether what is written will soon be read again (vfs.File.WriteSync).
+	// Keep is asked by the committer, if set, whether what is written will soon be read again (vfs.WriteSync).
 	Keep func() bool
 	// MakeRoom is called from the committer, if set, when the disk has no room for a write. True: some was made, try again now.
 	MakeRoom func() bool

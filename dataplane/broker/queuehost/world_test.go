@@ -92,10 +92,6 @@ func (f *file) Sync() error {
 	return f.File.Sync()
 }
 
-func (f *file) WriteSync(off int64, _ bool, parts ...[]byte) error {
-	return vfs.WriteThenSync(f, off, parts...)
-}
-
 // hang has the disk sync nothing until the function that it returns is called.
 func (d *disk) hang() (heal func()) {
 	gate := make(chan struct{})

@@ -141,7 +141,11 @@ func (j *Journal) reserve(file *File, end int64) {
 	if end <= file.allocated || file.refused {
 		return
 	}
-	ahead := max(end, min(end+allocate, j.o.FileSize))
+	more := int64(allocate)
+	if j.o.Spare != nil {
+		more = min(more, j.o.Spare())
+	}
+	ahead := max(end, min(end+more, j.o.FileSize))
 	if err := file.f.Allocate(ahead); err != nil {
 		file.refused = true
 		j.ahead.Store(0)

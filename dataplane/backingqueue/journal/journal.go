@@ -47,6 +47,8 @@ type Options struct {
 	OnCommit func(rotated bool)
 	// Keep is asked by the committer, if set, whether what is written will soon be read again (vfs.WriteSync).
 	Keep func() bool
+	// Spare is asked by the committer, if set, how many bytes of the disk nobody needs: no more is allocated ahead.
+	Spare func() int64
 	// MakeRoom is called from the committer, if set, when the disk has no room for a write. True: some was made, try again now.
 	MakeRoom func() bool
 }

@@ -20,8 +20,8 @@ const (
 const (
 	suffix         = ".segment"
 	volatileSuffix = ".transient"
-	// flushAt is how much is gathered before it is written, in bytes.
-	flushAt = 1 << 20
+	// Buffered is how much is gathered before it is written, in bytes.
+	Buffered = 1 << 20
 )
 
 // Options of a Set.
@@ -152,7 +152,7 @@ func (s *Set) room(size int) (*file, error) {
 		s.Seal()
 		f = nil
 	}
-	if len(s.buf) >= flushAt {
+	if len(s.buf) >= Buffered {
 		if err := s.flush(f); err != nil {
 			return nil, err
 		}

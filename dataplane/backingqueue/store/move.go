@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/backingqueue/segment"
 )
 
 // mover copies what is still wanted of one file, of the journal or of a segment, to the segments of its queues: first it
@@ -191,13 +192,25 @@ func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.R
 }
 
 // write writes what was picked, makes it durable, and lets the queues know the new places. What failed is taken back. gains says that it frees
-// more than it takes: then it may use the floor.
+// more than it takes: then it may use nearly all of the floor.
 func (m *mover) write(gains bool) error {
-	if err := m.takeRoom(gains); err != nil {
-		return err
+	size, fromFloor := m.size(), int64(0)
+	if gains {
+		fromFloor = m.s.space.floor / 16 * 15
+	}
+	if size > 0 {
+		if err := m.s.promise(size, fromFloor); err != nil {
+			return err
+		}
+		defer m.s.space.moving.Store(0)
+	}
+	rest := size
+	appended := func(bytes int) {
+		m.s.space.moving.Store(min(size, rest+segment.Buffered))
+		rest -= int64(bytes)
 	}
 	for _, g := range m.queues {
-		if err := g.write(); errors.Is(err, backingqueue.ErrClosed) {
+		if err := g.write(appended); errors.Is(err, backingqueue.ErrClosed) {
 			continue
 		} else if err != nil {
 			return fmt.Errorf("move entries of queue %d to its segments: %w", g.q.id, errors.Join(err, g.q.segs.Undo()))
@@ -205,27 +218,6 @@ func (m *mover) write(gains bool) error {
 		g.relocate()
 	}
 	return nil
-}
-
-// takeRoom takes room on the disk for what was picked, so that no message is admitted to it meanwhile.
-func (m *mover) takeRoom(gains bool) error {
-	d, size := &m.s.space, m.size()
-	if size == 0 || d.left.Add(-size) >= 0 {
-		return nil
-	}
-	if err := m.s.measure(); err != nil {
-		return err
-	}
-	least := int64(0)
-	if gains {
-		least = -d.floor
-	}
-	left := d.left.Add(-size)
-	if left >= least {
-		return nil
-	}
-	d.left.Add(size)
-	return fmt.Errorf("move %d bytes to segments, there is room for %d: %w", size, left+size-least, backingqueue.ErrFull)
 }
 
 // size is how many bytes of messages were picked.
@@ -238,7 +230,8 @@ func (m *mover) size() (n int64) {
 	return n
 }
 
-func (g *moving) write() error {
+// write tells appended of the size of each entry, when those before it are written but for segment.Buffered bytes.
+func (g *moving) write(appended func(bytes int)) error {
 	for i := range g.items {
 		it := &g.items[i]
 		if it.control == record.TypeRemove {
@@ -258,6 +251,7 @@ func (g *moving) write() error {
 		if err != nil {
 			return err
 		}
+		appended(len(it.payload))
 		it.to = slot{file: id, off: off, size: size, body: it.from.body}
 	}
 	if err := g.flushRemoved(); err != nil {

@@ -39,6 +39,7 @@ type space struct {
 	floor  int64        // messages are refused while less is free
 	left   atomic.Int64 // what they may take until the disk is measured again
 	free   atomic.Int64 // at the last measurement, less what waits to be written
+	moving atomic.Int64 // what the janitor was promised and may not have written yet
 	low    atomic.Int64 // Options.OnLow is called when less is free
 	told   atomic.Bool  // OnLow was called since free was last above that
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
@@ -94,7 +95,7 @@ func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	pending := s.unwritten()
+	pending, moving := s.unwritten(), d.moving.Load()
 	sp, err := s.fs.Space(s.o.Dir)
 	if err != nil {
 		return fmt.Errorf("measure the disk: %w", err)
@@ -102,9 +103,9 @@ func (s *Store) measure() error {
 	free := int64(sp.Free)
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
 	if !d.reserved && free > 4*d.floor {
-		d.reserved = s.reserve()
+		d.reserved, free = s.reserve(), free-d.floor
 	}
-	d.left.Store(free - d.floor - pending)
+	d.left.Store(free - d.floor - pending - moving)
 	d.free.Store(max(0, free-max(0, pending)))
 	d.told.Store(d.free.Load() < d.alarm())
 	d.tight.Store(free < d.alarm()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
@@ -189,6 +190,24 @@ func (s *Store) admit(n, fromFloor int64) error {
 	}
 	d.left.Add(n)
 	return fmt.Errorf("message of %d bytes: %w", n, backingqueue.ErrFull)
+}
+
+// promise takes room for n bytes that the janitor is about to write, so that no message is admitted to it meanwhile. Up to fromFloor bytes
+// of the floor may be used. The janitor lowers space.moving as it writes.
+func (s *Store) promise(n, fromFloor int64) error {
+	if err := s.measure(); err != nil {
+		return err
+	}
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// What the journal has allocated ahead is room for messages, but not for segments.
+	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor; over > 0 {
+		d.left.Add(n)
+		return fmt.Errorf("move %d bytes to segments, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
+	}
+	d.moving.Store(n)
+	return nil
 }
 
 // SetLow says at how much free space, in bytes, the node blocks publishers. The store calls Options.OnLow there, and gives back what it

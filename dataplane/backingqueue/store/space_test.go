@@ -102,6 +102,23 @@ func TestFillAndDrain(t *testing.T) {
 	}
 }
 
+// TestRoomIsPromisedOnce: what the janitor is about to write is not given to messages, although the disk still has it free.
+func TestRoomIsPromisedOnce(t *testing.T) {
+	r, _ := smallDisk(t)
+	q, _ := r.open(1)
+	r.s.work.Lock()
+	defer r.s.work.Unlock()
+	const promised = 30 << 20
+	if err := r.s.promise(promised, 0); err != nil {
+		t.Fatal(err)
+	}
+	r.fillUp(q, 10_000)
+	r.flush()
+	if disk, err := r.fs.Space(""); err != nil || disk.Free < promised {
+		t.Errorf("%d bytes are free, %v", disk.Free, err)
+	}
+}
+
 // TestStartOnAFullDisk: somebody else has filled the disk to the last byte while the node was down. It starts, its messages can be read
 // and removed, and what they took comes back.
 func TestStartOnAFullDisk(t *testing.T) {

@@ -3,6 +3,7 @@ package why
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,8 +65,8 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 				r.Master, strings.Join(r.Recoverers, ", "))})
 	}
 	return append(all,
-		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r.OnFailure, "ha-promote-on-failure"))},
-		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r.OnShutdown, "ha-promote-on-shutdown"))})
+		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
+		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
 }
 
 // mirroring says how many copies the queue should have, and why.
@@ -137,6 +138,9 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	}
 	switch {
 	case m.State == "away":
+		if r.Mode == "exactly" && !slices.ContainsFunc(r.Members, func(o admin.RingMember) bool { return o.Replaces == m.Node }) {
+			stands += "; after warren.mirror_replacement_delay a node without a copy takes its place, if there is one"
+		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands
 	case m.State == "joining":
 		return "shall carry a mirror and is about to join" + stands
@@ -168,8 +172,11 @@ func Lacks(m admin.RingMember, text string) string {
 	return fmt.Sprintf(text, strconv.Itoa(m.Missing))
 }
 
-func successorPhrase(s admin.Successor, key string) string {
+func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
+	mirror := func(m admin.RingMember) bool { return m.State == "up" && m.Node != r.Master }
 	switch {
+	case s.Node == "" && !slices.ContainsFunc(r.Members, mirror):
+		return "nobody is promoted, and the queue is down until the node is back (no mirror is running)"
 	case s.Node == "":
 		return "nobody is promoted, and the queue is down until a node that held everything is back (no synchronised mirror, and " + key +
 			" does not allow another)"

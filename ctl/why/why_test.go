@@ -110,3 +110,15 @@ func TestCures(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPolicyIsBlamedForAMirrorThatIsAway(t *testing.T) {
+	reasons := Explain(admin.Named{VHost: "/", Name: "orders"}, admin.RingInfo{
+		Status: "running", Master: "a@h", Mode: "exactly", Count: 2,
+		Members: []admin.RingMember{{Node: "a@h", State: "up", Synchronised: true}, {Node: "b@h", State: "away", NodeStatus: "stopped"}},
+	})
+	for i, want := range map[int]string{2: "takes its place", 3: "no mirror is running", 4: "no mirror is running"} {
+		if !strings.Contains(reasons[i].Text, want) {
+			t.Errorf("no %q in %q", want, reasons[i].Text)
+		}
+	}
+}

@@ -22,7 +22,7 @@ const sentences = {
   lose: (n) => [`${plural('queue', n)} would lose messages`, 'The mirror that takes over is not synchronised.'],
   stop: (n) => [`${plural('queue', n)} would stop`, 'Their messages are safe on the node’s disk, but nobody can use them until it is back.'],
   delete: (n) => [`${plural('queue', n)} would be deleted`, 'They are not durable and have no mirror.'],
-  alone: (n) => [`${plural('queue', n)} would have no spare until it is back`, 'They go on with one synchronised copy: one more fault stops them, or costs messages.'],
+  alone: (n) => [`${plural('queue', n)} would have no spare until it is back`, 'One synchronised copy is left: one more fault stops the queue, or costs messages.'],
   move: (n) => [`${plural('queue', n)} would go on elsewhere`, 'A synchronised mirror becomes the master. Nothing is lost.'],
 };
 

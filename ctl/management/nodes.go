@@ -87,6 +87,9 @@ func exchangeTypes() []feature {
 		{"headers", "AMQP headers exchange, as per the AMQP specification", true},
 		{"topic", "AMQP topic exchange, as per the AMQP specification", true},
 		{"x-consistent-hash", "Consistent Hashing Exchange", true},
+		{"x-delayed-message", "Holds messages back for the time in their x-delay header", true},
+		{"x-random", "Routes each message to one binding, chosen at random", true},
+		{"x-recent-history", "A fanout exchange that gives new bindings its last messages", true},
 	}
 }
 

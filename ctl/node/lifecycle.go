@@ -107,6 +107,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureMoves:      "rebalance gives nodes that were added copies of queues with ha-mode exactly",
 		state.FeatureStorage:    "Messages are stored in a format that no message body can imitate; older versions cannot read it",
 		state.FeatureParameters: "Runtime parameters of virtual hosts: shovels and federation",
+		state.FeatureAdoption:   "Virtual hosts can be taken over from another cluster; exchanges of type x-recent-history",
 		state.FeatureProtection: "Queues and virtual hosts can be protected from deletion",
 		state.FeatureImport:     "Definitions are imported as a whole or not at all",
 		state.FeatureOperators:  "Limits, topic permissions, global parameters, promotion by hand",

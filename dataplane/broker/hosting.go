@@ -2,7 +2,9 @@ package broker
 
 import (
 	"context"
+	"math"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
@@ -110,9 +112,25 @@ func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
-		Traffic: inc.node.Traffic,
+		Traffic: inc.node.Traffic, Peek: inc.peek,
 		Declare: declare.Node{Name: inc.self.Name, Locator: cfg.QueueMasterLocator, QuorumAsMirrored: cfg.QuorumAsMirrored},
 	}
+}
+
+// peek reads whole messages of a queue as if they were published now.
+func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (out []message.Message, err error) {
+	all, err := inc.node.Masters.Peek(ctx, q, 0, count, math.MaxInt)
+	for _, p := range all {
+		scan, _ := amqp.ScanProperties(p.Properties) // they were checked when the message was published
+		m := message.Message{
+			Exchange: p.Exchange, RoutingKey: p.RoutingKey, Properties: p.Properties, Body: p.Body, Persistent: scan.DeliveryMode == 2, Priority: scan.Priority,
+		}
+		if ttl, err := amqp.ParseExpiration(scan.Expiration); err == nil && scan.Present&amqp.PropExpiration != 0 {
+			m.Expiry = inc.node.detector.Time() + ttl
+		}
+		out = append(out, m)
+	}
+	return out, err
 }
 
 // sessionNode is what clients' sessions need of their node.

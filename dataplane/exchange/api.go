@@ -17,7 +17,7 @@ const (
 // ValidType tells whether Declare knows the exchange type.
 func ValidType(typ string) bool {
 	switch typ {
-	case Direct, Fanout, Topic, Headers, ConsistentHash, Random, Delayed:
+	case Direct, Fanout, Topic, Headers, ConsistentHash, Random, Delayed, History:
 		return true
 	}
 	return false

@@ -15,6 +15,8 @@ type Scratch struct {
 	pending []string // exchanges to go through
 	held    []string // exchanges
 	matcher matcher
+
+	remembered []string // exchanges
 }
 
 // smallSet is up to how many queues a linear search for duplicates is quicker than a map.
@@ -54,7 +56,7 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 func (s *Scratch) reset() {
 	s.queues, s.visited, s.pending, s.held = s.queues[:0], s.visited[:0], s.pending[:0], s.held[:0]
 	clear(s.seen)
-	s.headers, s.asked = nil, false
+	s.headers, s.asked, s.remembered = nil, false, s.remembered[:0]
 }
 
 // visit has an exchange gone through, unless it was already.
@@ -112,6 +114,9 @@ func (s *Scratch) addTargets(ts *targets) bool {
 func (e *entry) route(s *Scratch, m *Message) bool {
 	switch e.Type {
 	case Fanout:
+		return s.addTargets(&e.all)
+	case History:
+		s.remember(e, m)
 		return s.addTargets(&e.all)
 	case Random:
 		if n := e.all.len(); n > 0 {

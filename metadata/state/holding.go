@@ -8,12 +8,16 @@ import (
 )
 
 // An x-delayed-message exchange has a queue of its own, in which messages wait until they are due (docs/design/delayed.md). It is created
-// with the exchange, by one Import, and deleted with it.
+// with the exchange, by one Import, and deleted with it. An x-recent-history exchange has one, too, for its last messages.
 
 // DelayedExchange is the type of exchanges that hold messages back.
 const DelayedExchange = "x-delayed-message"
 
+// HistoryExchange is the type of exchanges that remember their last messages.
+const HistoryExchange = "x-recent-history"
+
 const (
+	historyPrefix = "amq.history."
 	holdingPrefix = "amq.delayed."
 	// ArgHolding marks the queue; only declare.HoldingQueue sets it as a compared argument.
 	ArgHolding = "x-warren-holds-for"
@@ -22,8 +26,27 @@ const (
 // HoldingQueue is the name of the queue of an x-delayed-message exchange. Clients cannot declare queues of such names.
 func HoldingQueue(exchange string) string { return holdingPrefix + exchange }
 
-// IsHoldingQueue says whether a name is that of a queue in which an exchange holds messages back.
-func IsHoldingQueue(name string) bool { return strings.HasPrefix(name, holdingPrefix) }
+// HistoryQueue is the name of the queue of an x-recent-history exchange.
+func HistoryQueue(exchange string) string { return historyPrefix + exchange }
+
+// IsHistoryQueue says whether a name is that of the queue of an x-recent-history exchange.
+func IsHistoryQueue(name string) bool { return strings.HasPrefix(name, historyPrefix) }
+
+// IsHoldingQueue says whether a name is that of an exchange's own queue, of either kind.
+func IsHoldingQueue(name string) bool {
+	return strings.HasPrefix(name, holdingPrefix) || IsHistoryQueue(name)
+}
+
+// OwnQueue is the name of an exchange's own queue; "" if exchanges of the type have none.
+func OwnQueue(exchange, typ string) string {
+	switch typ {
+	case DelayedExchange:
+		return HoldingQueue(exchange)
+	case HistoryExchange:
+		return HistoryQueue(exchange)
+	}
+	return ""
+}
 
 // HoldsFor is the exchange whose messages wait in the queue; ok is false for any other queue.
 func (q *Queue) HoldsFor() (exchange string, ok bool) {
@@ -43,7 +66,8 @@ func mirroredForAll(d policy.Definition) policy.Definition {
 
 // dropHolding deletes the queue in which an exchange's messages wait.
 func (s *State) dropHolding(x *Exchange) {
-	if q, ok := s.Queue(x.Vhost, HoldingQueue(x.Name)); ok && x.Type == DelayedExchange {
+	name := OwnQueue(x.Name, x.Type)
+	if q, ok := s.Queue(x.Vhost, name); ok && name != "" {
 		s.dropQueue(q)
 	}
 }

@@ -63,11 +63,13 @@ const (
 	// FeatureImport: definitions that are imported as a whole or not at all; policies for one type of queues; exchanges
 	// of types that older versions do not have.
 	FeatureImport = "warren_import"
+	// FeatureAdoption: virtual hosts that are taken over from another cluster; exchanges of type x-recent-history.
+	FeatureAdoption = "warren_adoption"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
 func SupportedFeatures() []string {
-	return []string{FeatureIdentity, FeatureImport, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters, FeatureProtection, FeatureQuorum, FeatureStorage}
+	return []string{FeatureAdoption, FeatureIdentity, FeatureImport, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters, FeatureProtection, FeatureQuorum, FeatureStorage}
 }
 
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature needs
@@ -78,6 +80,9 @@ func FeatureOf(cmd Command) string {
 	}
 	if x, ok := cmd.(*DeclareExchange); ok && (x.Type == DelayedExchange || x.Type == "x-random") {
 		return FeatureImport // an older node could not route through it
+	}
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
+		return FeatureAdoption
 	}
 	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
 		return FeatureImport // an older leader would match no queue

@@ -61,9 +61,9 @@ func (c *checker) exchange(d admin.Definition) error {
 	if err == nil {
 		err = c.do(cmd, false)
 	}
-	if err == nil && x.Type == state.DelayedExchange {
+	if err == nil && state.OwnQueue(x.Name, x.Type) != "" {
 		var hold *state.DeclareQueue
-		if hold, err = declare.HoldingQueue(x.VHost, x.Name, c.o.Node, 0); err == nil {
+		if hold, err = declare.HoldingQueue(cmd, c.o.Node, 0); err == nil {
 			err = c.do(hold, true)
 		}
 	}

@@ -41,9 +41,13 @@ func checkExchange(vhost string, d amqp.ExchangeDeclare) error {
 				kind, d.Name, vhost)
 		}
 	}
+	if d.Type == exchange.History {
+		_, err := historyLength(d.Arguments)
+		return err
+	}
 	if d.Type == exchange.Delayed {
 		inner, isName := d.Arguments["x-delayed-type"].(string)
-		if !isName || inner == exchange.Delayed {
+		if !isName || state.OwnQueue(d.Name, inner) != "" {
 			return amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
 		if !exchange.ValidType(inner) {

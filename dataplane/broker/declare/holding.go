@@ -10,15 +10,47 @@ import (
 	"warren/metadata/state"
 )
 
-// HoldingQueue makes the command that declares the queue in which the messages of an x-delayed-message exchange wait.
-func HoldingQueue(vhost, name string, at Node, seed uint64) (*state.DeclareQueue, error) {
+// How many messages an x-recent-history exchange remembers. A bind reads them all into memory.
+const (
+	argHistory     = "x-recent-history-length"
+	usualHistory   = 20
+	longestHistory = 10_000
+	historyBytes   = 128 << 20
+)
+
+// historyLength reads the arguments of an x-recent-history exchange. The error is an *amqp.Error.
+func historyLength(args amqp.Table) (int64, error) {
+	v, given := args[argHistory]
+	if !given {
+		return usualHistory, nil
+	}
+	n, ok := integer(v)
+	if !ok || n < 1 || n > longestHistory {
+		return 0, amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, longestHistory)
+	}
+	return n, nil
+}
+
+// HoldingQueue makes the command that declares an exchange's own queue; see state.OwnQueue.
+func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.DeclareQueue, error) {
+	vhost, name := x.Vhost, x.Name
 	args := amqp.Table{state.ArgHolding: name}
+	if x.Type == exchange.History {
+		own, err := Arguments(x.Arguments)
+		if err == nil {
+			args["x-max-length"], err = historyLength(own)
+		}
+		if err != nil {
+			return nil, err
+		}
+		args["x-max-length-bytes"] = int64(historyBytes)
+	}
 	encoded, err := amqp.AppendTable(nil, args)
 	if err != nil {
 		return nil, fmt.Errorf("arguments of the queue of exchange '%s': %w", name, err)
 	}
 	return &state.DeclareQueue{
-		Vhost: vhost, Name: state.HoldingQueue(name), Durable: true, Arguments: encoded, Compared: appendCompared(nil, args, state.ArgHolding),
+		Vhost: vhost, Name: state.OwnQueue(name, x.Type), Durable: true, Arguments: encoded, Compared: appendCompared(nil, args, state.ArgHolding),
 		Node: at.Name, DefaultLocator: at.Locator, Seed: seed,
 	}, nil
 }

@@ -28,7 +28,7 @@ type DeadLetters struct {
 // SettingsOf merges the arguments of a queue, which are args, with its policies: of two limits the smaller one, else the argument
 // (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
 func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
-	if exchange, ok := q.HoldsFor(); ok {
+	if exchange, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return holdingSettings(exchange)
 	}
 	for _, a := range queueArguments {
@@ -42,7 +42,7 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 
 // OptionsOf is what the arguments of a queue, which are args, say and policies cannot change.
 func OptionsOf(q *state.Queue, args amqp.Table) queue.Options {
-	if _, ok := q.HoldsFor(); ok {
+	if _, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return queue.Options{Delays: headerDelay{}}
 	}
 	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers}

@@ -210,6 +210,11 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 			each(q)
 		}
 	}
+	for _, exchange := range s.Remembered() {
+		if q := v.queues[state.HistoryQueue(exchange)]; q != nil {
+			each(q)
+		}
+	}
 	for _, exchange := range s.Held() {
 		if q := v.queues[state.HoldingQueue(exchange)]; q != nil {
 			each(q)

@@ -188,6 +188,10 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 	if len(targets) == 0 {
 		return c.unrouted(&p), nil
 	}
+	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) { // a history is not a destination
+		c.meters.all.Count(info.Returned, 1)
+		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
+	}
 	wait := c.queues.Publish(targets, p.Seq, p.Message)
 	if wait == nil {
 		wait = c.service.cfg.Node.Calm()

@@ -44,6 +44,8 @@ type Config struct {
 	Node   Node
 	Routes *routing.Table
 	Queues *queueproxy.Table
+	// Peek reads the first messages of a queue, which stay in it.
+	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
 	// Declare is what declarations need to know of the node.
 	Declare declare.Node
 	// ReplyWindow is how many replies to a channel may be under way that its client has not read.

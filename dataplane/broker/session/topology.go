@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
+	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -50,16 +51,16 @@ func (c *topology) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) 
 			return err
 		}
 	}
-	if d.Type == exchange.Delayed && !exists {
-		return refusal(c.declareDelayed(ctx, cmd))
+	if state.OwnQueue(d.Name, d.Type) != "" && !exists {
+		return refusal(c.declareWithQueue(ctx, cmd))
 	}
 	_, err = c.propose(ctx, cmd)
 	return refusal(err)
 }
 
-// declareDelayed declares an x-delayed-message exchange together with the queue in which its messages wait.
-func (c *topology) declareDelayed(ctx context.Context, cmd *state.DeclareExchange) error {
-	hold, err := declare.HoldingQueue(c.vhost, cmd.Name, c.service.cfg.Declare, rand.Uint64())
+// declareWithQueue declares an exchange together with its own queue.
+func (c *topology) declareWithQueue(ctx context.Context, cmd *state.DeclareExchange) error {
+	hold, err := declare.HoldingQueue(cmd, c.service.cfg.Declare, rand.Uint64())
 	if err != nil {
 		return err
 	}
@@ -111,8 +112,17 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	if err := declare.CheckBinding(source.Type, b); err != nil {
 		return err
 	}
-	_, err = c.propose(ctx, &state.Bind{Binding: binding, Owner: c.sess.owner()})
-	return refusal(err)
+	var history []message.Message
+	if source.Type == exchange.History { // before the binding exists, so that nothing comes twice
+		if history, err = c.history(ctx, b.Source); err != nil {
+			return err
+		}
+	}
+	r, err := c.propose(ctx, &state.Bind{Binding: binding, Owner: c.sess.owner()})
+	if err != nil || !r.Created {
+		return refusal(err)
+	}
+	return c.replay(ctx, history, &binding)
 }
 
 func (c *topology) unbind(ctx context.Context, b amqp.Binding, kind state.Kind) error {

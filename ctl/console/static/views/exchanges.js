@@ -10,7 +10,7 @@ import { bindingsFrom, bindingsTo } from './bindings.js';
 import { publish } from './messages.js';
 import { readObject, speed, vhostFilter } from './queues.js';
 
-const types = ['direct', 'topic', 'fanout', 'headers', 'x-consistent-hash'];
+const types = ['direct', 'topic', 'fanout', 'headers', 'x-consistent-hash', 'x-random', 'x-recent-history'];
 const title = (x) => x.name || '(default)';
 
 class Exchanges extends ListView {

@@ -84,6 +84,9 @@ func FeatureOf(cmd Command) string {
 	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
 		return FeatureAdoption
 	}
+	if p, ok := cmd.(*SetParameter); ok && (p.Component == ComponentAdoption || p.Term != 0) {
+		return FeatureAdoption // an older node would serve the clients itself, and ignore the condition
+	}
 	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
 		return FeatureImport // an older leader would match no queue
 	}

@@ -25,12 +25,15 @@ type Parameter struct {
 	Doubt bool `msgpack:"d,omitempty"`
 }
 
-// SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
+// SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost. With a Term it replaces only that
+// version under that runner: otherwise CodeStale.
 type SetParameter struct {
 	Vhost     string `msgpack:"v"`
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
+	Version   uint64 `msgpack:"x,omitempty"`
+	Term      uint64 `msgpack:"t,omitempty"`
 }
 
 // ClearParameter removes a parameter; CodeNotFound if there is none. With a Term it is from the runner, which has done what was asked for:
@@ -66,6 +69,9 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	was, existed := s.Parameter(c.Vhost, c.Component, c.Name)
 	if existed {
 		now = *was
+	}
+	if c.Term != 0 && (c.Term != now.Term || c.Version != now.Version) {
+		return stale(KindParameter, c.Vhost, c.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, now.Version, now.Term)
 	}
 	now.Value, now.Version = c.Value, index
 	if now.Runner == (Place{}) {
@@ -144,3 +150,15 @@ func (s *State) Parameters(vhost string) []*Parameter { return under(&s.paramete
 
 // AllParameters are those of all vhosts.
 func (s *State) AllParameters() []*Parameter { return s.parameters.all() }
+
+// Component and name of the parameter that a vhost has while it is taken over from another cluster (adoption.md, The record).
+const (
+	ComponentAdoption = "warren-adoption"
+	AdoptionName      = "vhost"
+)
+
+// Adoption is that parameter; nil if the vhost has none.
+func (s *State) Adoption(vhost string) *Parameter {
+	p, _ := s.Parameter(vhost, ComponentAdoption, AdoptionName)
+	return p
+}

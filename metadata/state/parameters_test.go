@@ -60,3 +60,16 @@ func TestRunners(t *testing.T) {
 	m.ok(&SetDraining{Node: "a"})
 	runner("s1", "a", false)
 }
+
+// A conditional change is refused after another change, and does not bring back what was cleared.
+func TestConditionalParameter(t *testing.T) {
+	m := newMachine(t, "a")
+	set := SetParameter{Vhost: "/", Component: ComponentAdoption, Name: AdoptionName}
+	m.ok(&set)
+	set.Version, set.Term = m.s.Adoption("/").Version, m.s.Adoption("/").Term
+	m.ok(&set)
+	m.refused(&set, ErrStale)
+	set.Version = m.s.Adoption("/").Version
+	m.ok(&ClearParameter{Vhost: "/", Component: ComponentAdoption, Name: AdoptionName})
+	m.refused(&set, ErrStale)
+}

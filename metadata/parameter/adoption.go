@@ -1,0 +1,56 @@
+package parameter
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// Phase is how far a virtual host is on its way from its home to the other cluster (adoption.md, Phases).
+type Phase string
+
+// Phases, in their order. After Cutting the other cluster is the home, and the phase is Settled.
+const (
+	Settled   Phase = "settled"
+	Preparing Phase = "preparing"
+	Copying   Phase = "copying"
+	Cutting   Phase = "cutting"
+)
+
+// Adoption is the record of a virtual host that is being taken over from another cluster. Check does not know its component: only the nodes
+// write it.
+type Adoption struct {
+	// URIs and Management are the old cluster's nodes, for AMQP and HTTP. They hold passwords.
+	URIs       []string `json:"uris"`
+	Management []string `json:"management"`
+	// MapNodes and Skip are the options with which definitions are imported.
+	MapNodes map[string]string `json:"map-nodes,omitempty"`
+	Skip     bool              `json:"skip-unsupported,omitempty"`
+	// Here: this cluster is the home, which serves the clients. Otherwise the old one is.
+	Here  bool  `json:"here"`
+	Phase Phase `json:"phase"`
+	// Withheld are the queues, sorted, whose oldest messages may have left the home. Their consumers get nothing.
+	Withheld []string `json:"withheld,omitempty"`
+}
+
+// ParseAdoption reads what JSON wrote.
+func ParseAdoption(value string) (a Adoption, err error) {
+	if err := json.Unmarshal([]byte(value), &a); err != nil {
+		return a, fmt.Errorf("read the record of an adoption: %w", err)
+	}
+	return a, nil
+}
+
+// JSON is the value of the parameter.
+func (a Adoption) JSON() string {
+	text, _ := json.Marshal(a) // texts and truth values cannot fail
+	return string(text)
+}
+
+// Split says whether the messages of a queue may be in both clusters.
+func (a Adoption) Split() bool { return a.Phase == Copying || a.Phase == Cutting }
+
+// SettledAt is the record with a home that stays.
+func (a Adoption) SettledAt(here bool) Adoption {
+	a.Here, a.Phase, a.Withheld = here, Settled, nil
+	return a
+}

@@ -35,6 +35,11 @@ type conn struct {
 	ctx     context.Context // ends when the connection is gone or failing
 	cancel  context.CancelCauseFunc
 
+	ticket       Ticket
+	returnTicket func()
+	login        connectionStartOk // until the vhost is open
+	far          *far              // if the connection is passed through
+
 	// Of serve alone.
 	channels  map[uint16]*slot
 	running   []*channel // whose goroutine may still run
@@ -50,6 +55,7 @@ type conn struct {
 
 	mu       sync.Mutex
 	present  map[*channel]struct{} // open channels
+	passing  bool                  // pass has the connection
 	failure  *Error                // why we close it
 	stopping chan struct{}         // closed with failure
 	linger   *time.Timer           // cuts the connection if close-ok does not come
@@ -103,6 +109,9 @@ func (c *conn) fail(e *Error) {
 	close(c.stopping)
 	c.linger = time.AfterFunc(c.srv.cfg.CloseTimeout, c.cut)
 	c.cancel(errGone)
+	if c.passing {
+		return
+	}
 	if c.w == nil { // the handshake is not done
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // only fails if it is closed anyway
 		return
@@ -135,8 +144,16 @@ func (c *conn) serve() {
 		c.mu.Unlock()
 	}()
 	c.fr = frameReader{br: bufio.NewReaderSize(c, readSize), max: initialFrameMax}
+	c.returnTicket = func() {}
 	if err := c.handshake(); err != nil {
+		c.returnTicket()
 		c.refuse(err)
+		return
+	}
+	defer c.returnTicket()
+	if c.far != nil {
+		defer c.closeSession()
+		c.pass()
 		return
 	}
 	c.note("connection opened", "user", c.info.User.Name, "vhost", c.info.VHost)

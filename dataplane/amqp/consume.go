@@ -49,9 +49,9 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 	if err != nil {
 		return err
 	}
-	tag := m.ConsumerTag
-	if tag == "" {
-		tag = "amq.ctag-" + randomName()
+	tag := consumerTag(m.ConsumerTag)
+	if ch.conn.ticket.withholds(queue) {
+		return ch.answer(nil, m.NoWait, &basicConsumeOk{ConsumerTag: tag})
 	}
 	c := &consumer{tag: tag, noAck: m.NoAck, waiting: true}
 	o := &ch.out
@@ -69,6 +69,14 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 		Prefetch: ch.prefetch, Arguments: m.Arguments, WindowMessages: cfg.WindowMessages, WindowBytes: cfg.WindowBytes})
 	ch.consuming(c, err, m.NoWait)
 	return err
+}
+
+// consumerTag is the client's, or a new one if it gave none.
+func consumerTag(given string) string {
+	if given == "" {
+		return "amq.ctag-" + randomName()
+	}
+	return given
 }
 
 // consuming ends the wait for consume-ok: what came for c meanwhile follows it.
@@ -115,6 +123,9 @@ func (ch *channel) get(ctx context.Context, m *basicGet) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {
 		return err
+	}
+	if ch.conn.ticket.withholds(queue) {
+		return ch.answer(nil, false, &basicGetEmpty{})
 	}
 	g, ok, err := ch.backend.Get(ctx, queue, m.NoAck)
 	if err != nil {

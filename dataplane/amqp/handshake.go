@@ -65,10 +65,11 @@ func (c *conn) handshake() error {
 
 // started hands the sending side over to the writer, unless a failure came first.
 func (c *conn) started() error {
-	c.timeout = 2 * time.Duration(c.info.HeartbeatSeconds) * time.Second
 	c.mu.Lock()
 	failure := c.failure
-	if failure == nil {
+	c.passing = c.far != nil // heartbeats are then the other broker's matter
+	if failure == nil && !c.passing {
+		c.timeout = 2 * time.Duration(c.info.HeartbeatSeconds) * time.Second
 		c.w = newWriter(c.nc, c.info.FrameMax, &c.srv.bufs, func() { c.cancel(errGone) })
 		c.open.Store(true)
 	}
@@ -82,6 +83,10 @@ func (c *conn) started() error {
 }
 
 func (c *conn) closeSession() {
+	if c.far != nil {
+		_ = c.far.Close() // all is said
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.srv.cfg.CloseTimeout)
 	defer cancel()
 	c.session.Close(ctx)
@@ -154,6 +159,7 @@ func (c *conn) authenticate() error {
 	has := func(name string) bool { v, _ := caps[name].(bool); return v }
 	c.caps = capabilities{has("consumer_cancel_notify"), has("connection.blocked"), has("authentication_failure_close")}
 	c.info.ClientProperties, c.info.Mechanism = ok.ClientProperties, ok.Mechanism
+	c.login = ok
 	cred, err := c.credentials(&ok)
 	switch {
 	case err != nil:
@@ -240,7 +246,15 @@ func (c *conn) openVHost() error {
 		return err
 	}
 	c.info.VHost = open.VirtualHost
-	session, err := c.srv.backend.Open(c.ctx, c.info)
+	err := c.takeTicket()
+	switch {
+	case err != nil:
+	case len(c.ticket.Elsewhere) > 0:
+		err = c.openFar()
+	default:
+		c.session, err = c.srv.backend.Open(c.ctx, c.info)
+	}
+	c.login = connectionStartOk{} // it has the password
 	if err != nil {
 		e, internal := asError(err)
 		if internal {
@@ -248,7 +262,6 @@ func (c *conn) openVHost() error {
 		}
 		return withMethod(e, idConnectionOpen)
 	}
-	c.session = session
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/events"
+	"warren/dataplane/broker/gate"
 	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
@@ -44,6 +45,7 @@ type incarnation struct {
 	routes   *routing.Table
 	sessions *session.Service // what this node's clients ask for
 	clients  *clients.Server
+	gate     *gate.Gate
 	relay    relay.Local // to and from other nodes
 
 	jobs      *bridge.Runner
@@ -65,6 +67,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.queues = queuehost.New(ctx, inc.hostConfig(again))
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go})
 	inc.sessions = session.New(inc.sessionConfig())
+	inc.gate = gate.New(inc.adoption)
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
 	inc.relay = relay.Local{Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay}
@@ -245,6 +248,8 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		switch c.Kind {
 		case state.NodeChanged:
 			inc.nodeChanged(c.Node)
+		case state.ParametersChanged:
+			inc.tasks.Go(inc.gate.Follow)
 		case state.NodeForgotten:
 			inc.queues.NodeForgotten(c.OldNode.Name)
 		case state.QueueCreated, state.QueueChanged:
@@ -261,6 +266,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		case state.VhostDeleted:
 			inc.node.Traffic.ForgetVHost(c.Vhost)
 			inc.clients.VhostDeleted(c.Vhost)
+			inc.tasks.Go(inc.gate.Follow)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"time"
 
 	"warren/dataplane/broker/bridge"
@@ -40,7 +41,7 @@ func (inc *incarnation) assignJobs() {
 
 func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	cfg := shovel.Config{
-		Dialer: inc.dialer(), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
+		Dialer: inc.node.Dialer(), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
 	}
 	self := state.Place{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
@@ -56,11 +57,43 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
+	for _, p := range s.AllParameters() {
+		if p.Component != state.ComponentAdoption {
+			continue
+		}
+		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() { // shovels and federation run at home only
+			all = slices.DeleteFunc(all, func(j bridge.Job) bool { return j.Key.VHost == p.Vhost })
+		}
+		if adopt := inc.node.cfg.Adopt; adopt != nil && p.Runner == self {
+			job := adopt(inc.node, p)
+			if p.Doubt {
+				job.Wait = cfg.Doubt
+			}
+			all = append(all, job)
+		}
+	}
 	return all
 }
 
-func (inc *incarnation) dialer() bridge.Dialer {
-	return bridge.Dialer{Local: inc.dialLocal, Product: "Warren", Version: inc.node.cfg.Version}
+func (inc *incarnation) adoption(vhost string) (p *state.Parameter) {
+	inc.node.meta.View(func(s *state.State) { p = s.Adoption(vhost) })
+	return p
+}
+
+// Obeys says whether all of this node's clients of a virtual host follow a version of the record of its adoption.
+func (n *Node) Obeys(vhost string, version uint64) bool {
+	inc := n.current.Load()
+	return inc != nil && inc.gate.Obeys(vhost, version)
+}
+
+// Dialer connects to other brokers, and to this node.
+func (n *Node) Dialer() bridge.Dialer {
+	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: func(ctx context.Context, user, password string) (net.Conn, error) {
+		if inc := n.current.Load(); inc != nil {
+			return inc.dialLocal(ctx, user, password)
+		}
+		return nil, ErrNotUp
+	}}
 }
 
 // dialLocal connects to this node, which may be about to serve clients.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
@@ -33,6 +34,8 @@ type Config struct {
 	Admin func(*Node, net.Conn)
 	// Answer answers what another node's AskPeer sent.
 	Answer func(ctx context.Context, n *Node, request []byte) ([]byte, error)
+	// Adopt, if not nil, makes the job for the record of an adoption. It must not block, nor read the metadata.
+	Adopt func(*Node, *state.Parameter) bridge.Job
 	// Observe, if not nil, is told of all changes of the metadata in their order, also of those that the node finds in its log when it
 	// starts. It must not block, nor ask the Node.
 	Observe raftstore.Subscriber

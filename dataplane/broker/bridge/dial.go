@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"strings"
@@ -27,6 +28,8 @@ type Dialer struct {
 	Local func(ctx context.Context, user, password string) (net.Conn, error)
 	// Product and Version are what the other broker is told.
 	Product, Version string
+	// Properties are further client properties.
+	Properties map[string]any
 }
 
 // Dial connects to a broker and logs in; vhost is the virtual host where the address names none. name is shown in the other broker's list of
@@ -38,6 +41,7 @@ func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) 
 			"capabilities": amqp.Table{"connection.blocked": true, "consumer_cancel_notify": true, "basic.nack": true,
 				"publisher_confirms": true, "exchange_exchange_bindings": true, "authentication_failure_close": true}},
 	}
+	maps.Copy(cfg.Properties, d.Properties)
 	if to.HasVHost {
 		cfg.Vhost = to.VHost
 	}

@@ -20,6 +20,7 @@ const batch = 256
 // Letter is a message as it is published.
 type Letter struct {
 	Drop          bool // acknowledge it, and do not publish it
+	Mandatory     bool // it must reach a queue, also through an exchange
 	Exchange, Key string
 	amqp.Publishing
 }
@@ -32,6 +33,8 @@ type Flow struct {
 	Window     int
 	Mode       transfer.Mode
 	Count      int64 // messages to move; negative: no limit
+	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come for so long.
+	Idle time.Duration
 	// Address makes of a delivery what is published.
 	Address func(*amqp.Delivery) Letter
 	// Moved is called with how many more messages the source has been told to forget.
@@ -76,7 +79,13 @@ func (r *run) loop(ctx context.Context) error {
 		if stop == nil && r.transfer.UnderWay() == 0 {
 			return ctx.Err()
 		}
+		var idle <-chan time.Time
+		if r.Idle > 0 && r.transfer.UnderWay() == 0 {
+			idle = time.After(r.Idle)
+		}
 		select {
+		case <-idle:
+			return nil
 		case d, open := <-r.deliveries:
 			if !open {
 				return r.lost(r.sourceClosed, "source", ErrCancelled)
@@ -115,7 +124,7 @@ func (r *run) publish(d *amqp.Delivery) error {
 		return nil // it is returned to its queue when the connection closes
 	}
 	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
-	mandatory := l.Exchange == ""
+	mandatory := l.Mandatory || l.Exchange == ""
 	if err := r.Destination.PublishWithContext(context.Background(), l.Exchange, l.Key, mandatory, false, l.Publishing); err != nil {
 		return r.lost(r.destinationClosed, "destination", err)
 	}

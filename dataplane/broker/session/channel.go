@@ -201,6 +201,14 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 
 // route finds the queues that a message goes to; the result is good until the next call.
 func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
+	if c.into != nil {
+		q, err := c.sess.queue(c.into.Name)
+		if err != nil {
+			return nil, err
+		}
+		c.targets = append(c.targets[:0], c.service.proxy(q))
+		return c.targets, nil
+	}
 	if err := c.access.exchange("write", m.Exchange); err != nil {
 		return nil, err
 	}

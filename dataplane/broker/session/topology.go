@@ -23,6 +23,8 @@ type topology struct {
 	vhost   string
 	access  *access
 	queues  *queueproxy.Channel
+	// into is the queue that a mover has declared last: its messages go there, whatever their exchange is (adoption.md, Moving messages).
+	into *state.Queue
 }
 
 // propose has a command executed; the error is a *state.Error if it was refused.
@@ -168,6 +170,9 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
 		return amqp.QueueInfo{}, err
+	}
+	if c.sess.info.Mover() {
+		c.into = q
 	}
 	if q.Status == state.QueueDown {
 		return amqp.QueueInfo{}, down(q)

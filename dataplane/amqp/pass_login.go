@@ -1,0 +1,108 @@
+package amqp
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"time"
+)
+
+// farTimeout is how long one node of the other broker has to let a client in, before the next one is asked.
+const farTimeout = 3 * time.Second
+
+// far is the connection to the broker that a client is passed through to.
+type far struct {
+	net.Conn
+	fr frameReader
+}
+
+// openFar logs in at the other broker as the client did here. The error is an *Error.
+func (c *conn) openFar() (err error) {
+	_, again := c.info.ClientProperties[ViaProperty]
+	switch vhost := c.info.VHost; {
+	case c.local != nil:
+		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
+	case again:
+		return Errorf(NotAllowed, "the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
+	case c.info.Mechanism == external:
+		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
+	}
+	for _, dial := range c.ticket.Elsewhere {
+		var refused *Error
+		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != InternalError && refused.Code != ConnectionForced {
+			return err
+		}
+	}
+	c.log.Warn("cannot pass a connection through", "vhost", c.info.VHost, "error", err)
+	return Errorf(ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
+}
+
+func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
+	ctx, cancel := context.WithTimeout(c.ctx, farTimeout)
+	defer cancel()
+	nc, err := dial(ctx)
+	if err != nil {
+		return err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // also after a failure, by cancel
+	f := &far{nc, frameReader{br: bufio.NewReaderSize(nc, readSize), max: max(c.info.FrameMax, initialFrameMax)}}
+	if err := f.logIn(c.login, &c.info); err != nil {
+		return err
+	}
+	if !stop() {
+		return ctx.Err()
+	}
+	c.far = f
+	return nil
+}
+
+// logIn agrees on what the client has agreed on, so that frames and heartbeats can pass as they are.
+func (f *far) logIn(login connectionStartOk, client *ConnectionInfo) error {
+	login.ClientProperties = Table{ViaProperty: client.Remote.String()}
+	maps.Copy(login.ClientProperties, client.ClientProperties)
+	if _, err := io.WriteString(f, protocolHeader); err != nil {
+		return err
+	}
+	if err := f.call(&connectionStart{}); err != nil {
+		return err
+	}
+	var offer connectionTune
+	if err := f.call(&offer, &login); err != nil {
+		return err
+	}
+	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
+		return Errorf(NotAllowed, "the old cluster takes frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
+	}
+	tuned := connectionTuneOk{ChannelMax: client.ChannelMax, FrameMax: client.FrameMax, Heartbeat: client.HeartbeatSeconds}
+	if offer.ChannelMax != 0 {
+		tuned.ChannelMax = min(tuned.ChannelMax, offer.ChannelMax)
+	}
+	return f.call(&connectionOpenOk{}, &tuned, &connectionOpen{VirtualHost: client.VHost})
+}
+
+// call sends methods and reads the answer into want. A refusal is an *Error.
+func (f *far) call(want method, send ...method) error {
+	for _, m := range send {
+		if _, err := f.Write(appendMethodFrame(nil, 0, m)); err != nil {
+			return fmt.Errorf("send %s: %w", m.name(), err)
+		}
+	}
+	for {
+		p, err := readPacket(&f.fr)
+		var refusal connectionClose
+		switch {
+		case err != nil:
+			return fmt.Errorf("wait for %s: %w", want.name(), err)
+		case p.is(want):
+			return nil
+		case p.is(&refusal):
+			return Errorf(refusal.ReplyCode, "the old cluster says: %s", refusal.ReplyText)
+		case p.typ != frameHeartbeat:
+			return fmt.Errorf("wait for %s: another frame came", want.name())
+		}
+	}
+}

@@ -1,0 +1,140 @@
+// Package gate decides where a node's clients are served while their virtual host moves between clusters: here, by the old cluster, or not
+// before the move has ended (adoption.md, Phases). When that changes, it revokes the tickets of the connections that it let in before.
+package gate
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Gate is one node's. Its methods may be called from any goroutine that does not hold the metadata's lock.
+type Gate struct {
+	record func(vhost string) *state.Parameter
+
+	mu     sync.Mutex
+	vhosts map[string]*vhost // those with connections
+}
+
+// vhost is what the gate knows of a virtual host.
+type vhost struct {
+	version uint64 // of the record; 0: there is none
+	record  parameter.Adoption
+	valid   context.Context // of the tickets that are given now
+	revoke  context.CancelFunc
+	tickets int // not returned yet
+	revoked int // of these
+}
+
+// New makes a gate. record finds the record of a virtual host's adoption; nil if it has none.
+func New(record func(vhost string) *state.Parameter) *Gate {
+	return &Gate{record: record, vhosts: map[string]*vhost{}}
+}
+
+// alike says whether clients are served in the same way under two records.
+func alike(a, b parameter.Adoption) bool {
+	return a.Here == b.Here && (a.Phase == parameter.Cutting) == (b.Phase == parameter.Cutting) && slices.Equal(a.Withheld, b.Withheld)
+}
+
+// follow is called with mu held.
+func (g *Gate) follow(name string, v *vhost) {
+	now, version := parameter.Adoption{Here: true}, uint64(0)
+	if p := g.record(name); p != nil {
+		if version = p.Version; version == v.version {
+			return
+		}
+		var err error
+		if now, err = parameter.ParseAdoption(p.Value); err != nil {
+			now.Phase = parameter.Cutting // nobody knows where the home is; the job reports the error
+		}
+	}
+	if !alike(v.record, now) {
+		v.revoke()
+		v.valid, v.revoke = context.WithCancel(context.Background())
+		v.revoked = v.tickets
+	}
+	v.record, v.version = now, version
+}
+
+// Follow revokes the tickets that the metadata do not allow any more.
+func (g *Gate) Follow() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for name, v := range g.vhosts {
+		g.follow(name, v)
+	}
+}
+
+// Obeys says whether all connections to a virtual host follow a version of its record, or a later one.
+func (g *Gate) Obeys(name string, version uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.record(name); p == nil || p.Version < version {
+		return false
+	}
+	v := g.vhosts[name]
+	if v == nil {
+		return true
+	}
+	g.follow(name, v)
+	return v.revoked == 0
+}
+
+// Admit is amqp.Config.Admit. It waits while neither cluster serves the virtual host.
+func (g *Gate) Admit(ctx context.Context, name string) (amqp.Ticket, error) {
+	for {
+		t, record := g.issue(name)
+		if record.Phase != parameter.Cutting {
+			if !record.Here {
+				t.Elsewhere = dialers(record.URIs)
+			}
+			return t, nil
+		}
+		select {
+		case <-t.Revoked.Done():
+			t.Return()
+		case <-ctx.Done():
+			t.Return()
+			return amqp.Ticket{}, amqp.Errorf(amqp.ConnectionForced, "vhost '%s' is moving; connect again", name)
+		}
+	}
+}
+
+func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	v := g.vhosts[name]
+	if v == nil {
+		v = &vhost{record: parameter.Adoption{Here: true}}
+		v.valid, v.revoke = context.WithCancel(context.Background())
+		g.vhosts[name] = v
+	}
+	g.follow(name, v)
+	v.tickets++
+	valid := v.valid
+	return amqp.Ticket{Withheld: v.record.Withheld, Revoked: valid, Return: func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if valid != v.valid {
+			v.revoked--
+		}
+		if v.tickets--; v.tickets == 0 {
+			delete(g.vhosts, name)
+		}
+	}}, v.record
+}
+
+// dialers are in random order, which spreads the clients over the old nodes.
+func dialers(uris []string) (all []func(context.Context) (net.Conn, error)) {
+	for _, i := range rand.Perm(len(uris)) {
+		all = append(all, func(ctx context.Context) (net.Conn, error) { return bridge.Connect(ctx, uris[i]) })
+	}
+	return all
+}

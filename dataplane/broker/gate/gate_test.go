@@ -1,0 +1,48 @@
+package gate
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+func TestGateThroughAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var record atomic.Pointer[state.Parameter]
+		g := New(func(string) *state.Parameter { return record.Load() })
+		set := func(version uint64, here bool, phase parameter.Phase) {
+			record.Store(&state.Parameter{Version: version, Value: parameter.Adoption{URIs: []string{"amqp://old"}, Here: here, Phase: phase}.JSON()})
+			g.Follow()
+		}
+		set(1, false, parameter.Settled)
+		passed, _ := g.Admit(t.Context(), "/")
+		if set(2, false, parameter.Preparing); len(passed.Elsewhere) != 1 || passed.Revoked.Err() != nil || !g.Obeys("/", 2) {
+			t.Fatal("a client is not passed through in peace while a move is prepared")
+		}
+		if g.Obeys("/", 3) {
+			t.Fatal("the gate obeys a version that it has not seen")
+		}
+		if set(3, false, parameter.Cutting); passed.Revoked.Err() == nil || g.Obeys("/", 3) {
+			t.Fatal("a cut does not wait for a client")
+		}
+		admitted := make(chan amqp.Ticket, 1)
+		go func() { ticket, _ := g.Admit(t.Context(), "/"); admitted <- ticket }()
+		passed.Return()
+		if synctest.Wait(); len(admitted) > 0 || !g.Obeys("/", 3) {
+			t.Fatal("a client gets in during a cut, or holds it up by waiting")
+		}
+		set(4, true, parameter.Settled)
+		served := <-admitted
+		record.Store(nil)
+		if g.Follow(); len(served.Elsewhere) > 0 || served.Revoked.Err() != nil {
+			t.Fatal("a client is not served here beyond the end of the adoption")
+		}
+		if served.Return(); len(g.vhosts) > 0 {
+			t.Error("the gate remembers a virtual host without clients")
+		}
+	})
+}

@@ -1,0 +1,35 @@
+package info
+
+// Adoption is a virtual host that is taken over from another cluster.
+type Adoption struct {
+	VHost string `json:"vhost"`
+	Home  string `json:"home"`  // the cluster that serves its clients: old or warren
+	Phase string `json:"phase"` // settled; or on the way to the other cluster: preparing, copying, cutting
+	Node  string `json:"node"`  // that moves the messages
+	// Moved is how many messages that node has moved, in either direction.
+	Moved uint64 `json:"messages_moved"`
+	// Withheld is how many queues give their consumers nothing until the move has ended.
+	Withheld int `json:"queues_withheld"`
+	// Problem is why the last attempt failed, or why a census is missing.
+	Problem string `json:"problem"`
+	Old     Census `json:"old"`
+	Warren  Census `json:"warren"`
+}
+
+// Homes of an Adoption.
+const (
+	HomeOld    = "old"
+	HomeWarren = "warren"
+)
+
+// Census is what one cluster has of a virtual host. RabbitMQ's figures are up to five seconds old.
+type Census struct {
+	Known    bool   `json:"known"` // the cluster has answered
+	Queues   int    `json:"queues"`
+	Messages uint64 `json:"messages"`
+	Bytes    uint64 `json:"message_bytes"`
+	// Clients are connected directly, Passed through Warren. Named are the first few of the former: user and address.
+	Clients int      `json:"clients"`
+	Passed  int      `json:"clients_passed_through"`
+	Named   []string `json:"clients_named"`
+}

@@ -22,7 +22,7 @@ import (
 const groupDefinitions = "Definitions"
 
 func definitionCommands() []command {
-	return []command{exportDefinitionsCommand(), importDefinitionsCommand()}
+	return []command{exportDefinitionsCommand(), importDefinitionsCommand(), adoptCommand()}
 }
 
 func definitionFormat(c *call) error {

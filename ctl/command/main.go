@@ -112,6 +112,12 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 			}
 			return nil
 		}},
+		&cli.Command{Name: "adopt", Usage: "take over from a running RabbitMQ cluster", SkipFlagParsing: true, HideHelp: true, Action: func(cc *cli.Context) error {
+			if status := runTool(cc.Context, newTool(toolCtl, name+" ctl"), append([]string{"adopt"}, cc.Args().Slice()...), env); status != 0 {
+				return &exitError{status: status}
+			}
+			return nil
+		}},
 		&cli.Command{Name: "version", Usage: "print the version", Action: func(*cli.Context) error {
 			print(env.Stdout, versionText()+"\n")
 			return nil

@@ -38,6 +38,7 @@ func clusterEndpoints() []endpoint {
 		{"deprecated-features", []method{get(user, "always empty", (*request).nothing)}},
 		{"deprecated-features/used", []method{get(user, "always empty", (*request).nothing)}},
 		{"extensions", []method{get(user, "always empty", (*request).nothing)}},
+		{"adoptions", []method{get(admins, "virtual hosts that are taken over from another cluster", (*request).listAdoptions)}},
 		{"shovels", []method{get(monitor, "shovels, and how they fare", (*request).listShovels)}},
 		{"shovels/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listShovels)}},
 		{"shovels/vhost/{vhost}/{name}", []method{

@@ -67,3 +67,8 @@ func (r *request) listLinks() (any, error) {
 	all = slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.sees(l.VHost) })
 	return list[info.FederationLink]{all: all}, err
 }
+
+func (r *request) listAdoptions() (any, error) {
+	all, err := admin.ListAdoptions.All(r.Context(), r.node(), admin.AdoptionQuery{Census: true})
+	return list[info.Adoption]{all: all}, err
+}

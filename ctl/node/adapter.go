@@ -22,7 +22,8 @@ type adapter struct {
 // node is the node for operators.
 func (a *adapter) node() admin.Node {
 	return admin.NewHandlers(nil, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.queueHandlers(), a.mirroringHandlers(), a.copyHandlers(), a.historyHandlers(),
-		a.topologyHandlers(), a.policyHandlers(), a.clientHandlers(), a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.jobHandlers(), a.definitionHandlers()).Audited(a.audit)
+		a.topologyHandlers(), a.policyHandlers(), a.clientHandlers(), a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.jobHandlers(),
+		a.adoptionHandlers(), a.definitionHandlers()).Audited(a.audit)
 }
 
 // peer is another node, asked over the link between nodes.

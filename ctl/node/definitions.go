@@ -57,7 +57,7 @@ func (a *adapter) exportDefinitions(_ context.Context, _ admin.None, row func(ad
 		for _, v := range s.Vhosts() {
 			policies, operators := s.Policies(v.Name, false), s.Policies(v.Name, true)
 			queues, exchanges, bindings := s.VhostQueues(v.Name), s.Exchanges(v.Name), s.Bindings(v.Name)
-			limits, parameters := s.VhostLimits(v.Name), s.Parameters(v.Name)
+			limits, parameters := s.VhostLimits(v.Name), operatorsParameters(s, v.Name)
 			shots = append(shots, func() {
 				e.vhost(v, limits)
 				for _, p := range parameters {

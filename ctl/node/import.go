@@ -34,8 +34,8 @@ func (a *adapter) applyDefinitions(ctx context.Context, f admin.DefinitionsFile)
 	return r.Report, accessRefusal(err)
 }
 
-// apply checks definitions and has them executed as one change, unless something is refused. Error: the cluster could not do it.
-func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
+// apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
+func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return check.Result{}, err
@@ -48,7 +48,7 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 		if dryRun || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}
-		err := a.execute(ctx, r.Commands)
+		err := a.execute(ctx, append(r.Commands, more...))
 		var refused *state.Error
 		switch {
 		case err == nil:

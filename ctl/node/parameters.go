@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -17,6 +18,9 @@ func (a *adapter) parameterHandlers() []admin.Handler {
 		admin.ClearParameter.By(func(ctx context.Context, p admin.ParameterName) error {
 			if p.Component == check.ComponentLimits {
 				return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost})
+			}
+			if p.Component == state.ComponentAdoption {
+				return admin.Errorf(admin.CodeRefused, "an adoption ends with warren adopt finish")
 			}
 			if !a.hasVhost(p.VHost) {
 				return noVhost(p.VHost)
@@ -72,7 +76,7 @@ func (a *adapter) listParameters(_ context.Context, q admin.AccessQuery) (out []
 			if q.ByHost && v.Name != q.VHost {
 				continue
 			}
-			for _, p := range s.Parameters(v.Name) {
+			for _, p := range operatorsParameters(s, v.Name) {
 				out = append(out, parameterInfo(p))
 			}
 			if l := s.VhostLimits(v.Name); l != nil {
@@ -85,4 +89,9 @@ func (a *adapter) listParameters(_ context.Context, q admin.AccessQuery) (out []
 
 func parameterInfo(p *state.Parameter) info.Parameter {
 	return info.Parameter{Component: p.Component, Name: p.Name, VHost: p.Vhost, Value: info.JSON(p.Value)}
+}
+
+// operatorsParameters leaves out the record of an adoption, which is the nodes' own and holds an administrator's password.
+func operatorsParameters(s *state.State, vhost string) []*state.Parameter {
+	return slices.DeleteFunc(slices.Clone(s.Parameters(vhost)), func(p *state.Parameter) bool { return p.Component == state.ComponentAdoption })
 }

@@ -13,8 +13,10 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/launch"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
+	"warren/metadata/state"
 )
 
 // Run runs a node until ctx ends and stops it in good order. It is a launch.Run.
@@ -61,6 +63,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		case broker.NextNode:
 			w := newWeb(cfg)
 			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg}, n, w} }
+			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p) }
 			settings.Observe = w.observe
 			settings.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, adapt(n).node()) }
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {

@@ -1,5 +1,6 @@
 // All screens, with their addresses and their places in the menu. The addresses of lists and of what is in them are RabbitMQ's.
 
+import './views/adoptions.js';
 import './views/overview.js';
 import './views/copies.js';
 import './views/syncs.js';
@@ -46,5 +47,6 @@ export const screens = [
   screen('users', 'view-users', 'Users', { menu: { group: 'Administration', name: 'Users', tag: 'administrator' } }),
   screen('users/:name', 'view-user', last, { under: 'Users' }),
   screen('feature-flags', 'view-flags', 'Feature flags', { menu: { group: 'Administration', name: 'Feature flags', tag: 'administrator' } }),
+  screen('adoption', 'view-adoptions', 'Adoption', { menu: { group: 'Administration', name: 'Adoption', tag: 'administrator' } }),
   screen('definitions', 'view-definitions', 'Definitions', { menu: { group: 'Administration', name: 'Definitions', tag: 'administrator' } }),
 ];

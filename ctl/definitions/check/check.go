@@ -40,6 +40,8 @@ type Result struct {
 	Commands []state.Command
 	// Fault is why the first entry was refused or left out; nil: none was.
 	Fault error
+	// Differing names the exchanges and queues that exist with other properties.
+	Differing []string
 }
 
 // File checks the entries of a file, which are in the order of definitions.Parse, against the metadata.

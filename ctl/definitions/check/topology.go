@@ -77,6 +77,7 @@ func (c *checker) stays(o object, err error) {
 		return
 	}
 	reason, _ := explain(err)
+	c.out.Differing = append(c.out.Differing, o.String())
 	c.ignore(o.String(), "it exists with other properties, and stays as it is: "+reason, "delete it first if it should be as in the file")
 }
 

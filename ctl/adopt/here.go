@@ -1,0 +1,108 @@
+package adopt
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// here is a virtual host of this cluster.
+type here struct {
+	*Service
+	vhost string
+	skip  bool // what Warren cannot have is left out
+}
+
+func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
+	return h.dialer().Dial(ctx, parameter.URI{Local: true}, h.vhost, moverName)
+}
+
+func (h here) queues(ctx context.Context, figures bool) (all []queue, err error) {
+	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: figures}, func(q info.Queue) error {
+		if !state.IsHistoryQueue(q.Name) { // it has only copies
+			all = append(all, queue{
+				Name: q.Name, VHost: q.VHost, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive, Arguments: q.Arguments,
+				Messages: q.Messages, Bytes: q.MessageBytes,
+			})
+		}
+		return nil
+	})
+	return all, err
+}
+
+func (h here) topology(ctx context.Context) (t topology, err error) {
+	if t.Queues, err = h.queues(ctx, false); err != nil {
+		return t, err
+	}
+	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost})
+	for _, b := range h.bindings() {
+		t.Bindings = append(t.Bindings, binding{Binding: describe(b)})
+	}
+	return t.moving(), err
+}
+
+func (h here) bindings() (all []*state.Binding) {
+	h.View(func(s *state.State) { all = s.Bindings(h.vhost) })
+	return all
+}
+
+func describe(b *state.Binding) info.Binding {
+	return info.Binding{
+		VHost: b.Vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
+		Arguments: amqp.DescribeTable(b.Arguments),
+	}
+}
+
+func (h here) clients(ctx context.Context) (all []client, err error) {
+	err = admin.ListConnections.Each(ctx, h.Node(h.Self), admin.None{}, func(c info.Connection) error {
+		if c.VHost == h.vhost {
+			all = append(all, client{Name: c.Name(), User: c.User})
+		}
+		return nil
+	})
+	return all, err
+}
+
+// entries are the objects of t as an import takes them.
+func (t topology) entries() ([]admin.Definition, error) {
+	text, err := json.Marshal(t)
+	if err != nil {
+		return nil, fmt.Errorf("encode definitions: %w", err)
+	}
+	return definitions.Parse(text)
+}
+
+func (h here) declare(ctx context.Context, t topology) error {
+	all, err := t.entries()
+	if err != nil {
+		return err
+	}
+	r, err := h.Import(ctx, all, false, check.Options{Skip: h.skip})
+	if err == nil && !r.Report.Imported {
+		return fmt.Errorf("the old cluster has what Warren refuses: %s", r.Report.Refusals())
+	}
+	return err
+}
+
+func (h here) unbind(ctx context.Context, all []binding) error {
+	stale := topology{Bindings: all}.objects()
+	for _, b := range h.bindings() {
+		if !stale[object{"binding", identity(describe(b))}] {
+			continue
+		}
+		if _, err := h.Propose(ctx, &state.Unbind{Binding: *b}); err != nil && !errors.Is(err, state.ErrNotFound) {
+			return fmt.Errorf("unbind '%s' from exchange '%s': %w", b.Destination, b.Source, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+)
+
+// warren adopt. The nodes do the work: the command may be stopped at any moment.
+
+func adoptCommand() command {
+	return command{
+		name: "adopt", tools: []string{toolCtl}, group: groupDefinitions, summary: "Takes virtual hosts over from a running RabbitMQ cluster, or gives them back",
+		usage: "([start] <uri>... [--management <url,…>] [--skip-unsupported] [--map-node <old=new,…>] | status | " +
+			"(switch | back | finish) [--ignore-clients] [--force]) [--vhost <vhost>]",
+		details: []string{
+			"<uri>...", "the old cluster's nodes, as amqp://USER:PASSWORD@HOST. Alone: shows what would carry over, and changes nothing",
+			"start", "imports the definitions; Warren then passes its clients through to the old cluster",
+			"status", "shows which cluster serves each virtual host, and the clients and messages of both",
+			"switch", "moves messages and clients to Warren",
+			"back", "moves them to the old cluster again",
+			"finish", "ends all contact with the old cluster",
+			"--vhost", "only this virtual host; otherwise all, one after the other",
+			"--management", "the old cluster's HTTP API; otherwise port 15672 of its nodes",
+			"--skip-unsupported, --map-node", "as for import_definitions",
+			"--ignore-clients", "goes on although clients use the old cluster directly, unless they consume from a queue that moves",
+			"--force", "at once and without checks. After switch and back the messages follow, out of order",
+		},
+		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
+		least: 1, most: anyNumber, running: true, limit: admin.MaxTimeout,
+		check: func(c *call) error {
+			alone := len(c.args) == 1
+			if alone && slices.Contains([]string{"status", "switch", "back", "finish"}, c.args[0]) || !alone && c.args[0] == "start" ||
+				strings.Contains(c.args[0], "://") {
+				return nil
+			}
+			return badArguments("expected URIs, start and URIs, status, switch, back or finish.")
+		},
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			switch c.args[0] {
+			case "status":
+				return adoptionStatus(ctx, c, node)
+			case "switch", "back", "finish":
+				return changeAdoptions(ctx, c, node)
+			case "start":
+				return startAdoption(ctx, c, node, admin.AdoptionStart{URIs: c.args[1:]})
+			}
+			return startAdoption(ctx, c, node, admin.AdoptionStart{URIs: c.args, DryRun: true})
+		}),
+	}
+}
+
+// say prints a line for people.
+func (c *call) say(text string, args ...any) {
+	if !c.format.Machine() && !c.set["silent"] {
+		print(c.env.Stdout, fmt.Sprintf(text, args...)+"\n")
+	}
+}
+
+func (c *call) sayImport(r *admin.ImportReport) {
+	for _, l := range r.Lines {
+		c.say("%s", l)
+	}
+	if r.More > 0 {
+		c.say("%d more lines", r.More)
+	}
+}
+
+func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionStart) (err error) {
+	q.VHost, q.SkipUnsupported = c.text["vhost"], c.set["skip-unsupported"]
+	q.Management = strings.FieldsFunc(c.text["management"], func(r rune) bool { return r == ',' })
+	if q.MapNodes, err = config.ParseNodeMap(c.text["map-node"]); err != nil {
+		return errorf(exitUsage, "--map-node: %v", err)
+	}
+	r, err := admin.StartAdoption.Ask(ctx, node, q)
+	if err == nil && c.format == format.FormatJSON {
+		err = c.document(r)
+	}
+	if err != nil {
+		return err
+	}
+	for _, a := range r.VHosts {
+		c.sayAdoption(a)
+	}
+	for _, note := range r.Notes {
+		c.say("note: %s", note)
+	}
+	c.sayImport(&r.Import)
+	c.say("definitions: %s", r.Import.Summary())
+	switch {
+	case r.Import.Refused > 0 && !q.SkipUnsupported:
+		return errorf(exitUnavailable, "Nothing was changed. Correct what is refused in the old cluster, or leave it out with --skip-unsupported")
+	case q.DryRun:
+		c.say("Nothing was changed. Next: warren adopt start, with the same arguments")
+	default:
+		c.say("Point the clients to Warren, in any order. Next: warren adopt status, warren adopt switch")
+	}
+	return nil
+}
+
+// whereabouts is the first line about a virtual host.
+func whereabouts(a info.Adoption) string {
+	home, other := "the old cluster", "Warren"
+	if a.Home == info.HomeWarren {
+		home, other = other, home
+	}
+	text := fmt.Sprintf("vhost '%s': served by %s", a.VHost, home)
+	if a.Phase != string(parameter.Settled) {
+		text = fmt.Sprintf("vhost '%s': moving to %s (%s; messages moved: %d, queues whose consumers wait: %d)", a.VHost, other, a.Phase, a.Moved, a.Withheld)
+	}
+	if a.Problem != "" {
+		text += "\n  last failure: " + a.Problem
+	}
+	return text
+}
+
+func (c *call) sayAdoption(a info.Adoption) {
+	c.say("%s", whereabouts(a))
+	if o := a.Old; o.Known {
+		c.say("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
+	}
+	for _, name := range a.Old.Named {
+		c.say("    left: %s", name)
+	}
+	if w := a.Warren; w.Known {
+		c.say("  Warren: %d queues, %d messages, %d bytes; %d clients", w.Queues, w.Messages, w.Bytes, w.Clients)
+	}
+}
+
+func adoptionStatus(ctx context.Context, c *call, node Client) error {
+	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: c.text["vhost"], Census: true})
+	switch {
+	case err != nil:
+		return err
+	case c.format == format.FormatJSON:
+		return c.document(append([]info.Adoption{}, all...))
+	case len(all) == 0:
+		c.say("Nothing is being adopted.")
+	}
+	for _, a := range all {
+		c.sayAdoption(a)
+	}
+	return nil
+}
+
+func changeAdoptions(ctx context.Context, c *call, node Client) error {
+	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: c.text["vhost"]})
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 && c.args[0] != "finish" {
+		return errorf(exitUnavailable, "No such virtual host is being adopted. Begin with warren adopt start")
+	} else if len(all) == 0 {
+		c.say("Nothing is being adopted.")
+	}
+	for _, a := range all {
+		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
+		if c.args[0] != "finish" {
+			err = moveAdoption(ctx, c, node, change)
+		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
+			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.done()
+}
+
+// moveAdoption begins a move, or finds it under way, and prints its progress until it has ended.
+func moveAdoption(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
+	report, err := admin.MoveAdoption.Ask(ctx, node, change)
+	if err != nil {
+		return err
+	}
+	c.sayImport(&report)
+	for last := ""; ; {
+		all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
+		if err != nil {
+			return errorf(exitUnavailable, "%v. The move goes on; run the command again, on any node, to follow it", err)
+		}
+		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
+		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
+			return errorf(exitUnavailable, "The move of vhost '%s' was called off", change.VHost)
+		}
+		if now := whereabouts(all[0]); now != last {
+			c.say("%s", now)
+			last = now
+		}
+		if settled {
+			return nil
+		}
+		select {
+		case <-time.After(time.Second / 2):
+		case <-ctx.Done(): // the next request fails
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -16,10 +17,9 @@ type mark struct {
 	tag uint64
 }
 
-// watchDeliveries closes channels with a delivery that has waited for its acknowledgement for ConsumerTimeout, until stop.
+// watchDeliveries closes channels with a delivery that has waited for its acknowledgement for too long, until stop.
 func (s *Server) watchDeliveries(stop <-chan struct{}) {
-	timeout := s.cfg.ConsumerTimeout
-	tick := time.NewTicker(max(min(timeout/4, tickInterval), time.Millisecond))
+	tick := time.NewTicker(max(min(cmp.Or(s.cfg.ConsumerTimeout/4, tickInterval), tickInterval), time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -36,16 +36,17 @@ func (s *Server) watchDeliveries(stop <-chan struct{}) {
 			channels := slices.Collect(maps.Keys(c.present))
 			c.mu.Unlock()
 			for _, ch := range channels {
-				ch.checkOverdue(now, timeout)
+				ch.checkOverdue(now)
 			}
 		}
 	}
 }
 
 // checkOverdue fails the channel if a delivery is overdue. Deliveries have no time of their own; what was given by each look is
-// enough: a channel is closed between one timeout and one and a half after the delivery.
-func (ch *channel) checkOverdue(now time.Time, timeout time.Duration) {
-	if !ch.out.overdue(now, timeout) {
+// enough: a channel is closed at most two looks late.
+func (ch *channel) checkOverdue(now time.Time) {
+	timeout := ch.out.overdue(now, ch.conn.srv.timeoutOf)
+	if timeout == 0 {
 		return
 	}
 	ch.conn.log.Warn("channel closed: its client did not acknowledge a delivery in time", "channel", ch.info.Number, "timeout", timeout)
@@ -53,30 +54,45 @@ func (ch *channel) checkOverdue(now time.Time, timeout time.Duration) {
 		"This timeout value can be configured, see consumers doc guide to learn more", ch.info.Number, timeout.Milliseconds()))
 }
 
-func (o *outbox) overdue(now time.Time, timeout time.Duration) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	oldest, ok := o.unacked.oldest()
-	if !ok {
-		o.marks = nil
-		return false
-	}
-	o.marks = slices.DeleteFunc(o.marks, func(m mark) bool { return m.tag < oldest })
-	if len(o.marks) > 0 && now.Sub(o.marks[0].at) >= timeout {
-		return true
-	}
-	if n := len(o.marks); n == 0 || o.marks[n-1].tag < o.nextTag { // so there are no more marks than looks in a timeout
-		o.marks = append(o.marks, mark{now, o.nextTag})
-	}
-	return false
-}
-
-// oldest is the lowest tag that waits.
-func (u *unacked) oldest() (tag uint64, ok bool) {
-	for i := range u.entries {
-		if !u.entries[i].settled {
-			return u.entries[i].tag, true
+// overdue returns the timeout that a delivery has exceeded; 0 if none has.
+func (o *outbox) overdue(now time.Time, timeoutOf func(ref any) time.Duration) time.Duration {
+	for ref, since := range o.waiting(now) { // the backend is not asked under the lock
+		if timeout := timeoutOf(ref); timeout > 0 && now.Sub(since) >= timeout {
+			return timeout
 		}
 	}
-	return 0, false
+	return 0
+}
+
+// waiting says, by Token.Ref, at which look the oldest delivery that waits was first seen. Only the marks of deliveries that wait are kept.
+func (o *outbox) waiting(now time.Time) map[any]time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	marks, since := append(o.marks, mark{now, o.nextTag}), map[any]time.Time{}
+	o.marks = nil
+	for _, e := range o.unacked.entries {
+		if e.settled {
+			continue
+		}
+		for marks[0].tag < e.tag {
+			marks = marks[1:]
+		}
+		if n := len(o.marks); n == 0 || o.marks[n-1].tag != marks[0].tag {
+			o.marks = append(o.marks, marks[0])
+		}
+		if _, older := since[e.token.Ref]; !older {
+			since[e.token.Ref] = marks[0].at
+		}
+	}
+	return since
+}
+
+// timeoutOf is the time to acknowledge deliveries with a Token.Ref; 0: for ever.
+func (s *Server) timeoutOf(ref any) time.Duration {
+	if s.cfg.QueueTimeout != nil {
+		if own, ok := s.cfg.QueueTimeout(ref); ok {
+			return own
+		}
+	}
+	return s.cfg.ConsumerTimeout
 }

@@ -14,7 +14,7 @@ func TestOverdue(t *testing.T) {
 	look := func(minutes int) (at int) {
 		for i := range minutes {
 			now = now.Add(time.Minute)
-			if o.overdue(now, timeout) {
+			if o.overdue(now, func(any) time.Duration { return timeout }) > 0 {
 				return i + 1
 			}
 		}
@@ -82,5 +82,20 @@ func TestConsumerTimeout(t *testing.T) {
 	r.send(2, &queueDeclare{Queue: "q", Passive: true})
 	if m := expect[*queueDeclareOk](r); m.MessageCount != 1 {
 		t.Errorf("%d messages are back in the queue", m.MessageCount)
+	}
+}
+
+// A delivery from a patient queue neither closes the channel nor hides a later one that is overdue.
+func TestOverdueByQueue(t *testing.T) {
+	o, now := &outbox{nextTag: 1}, time.Unix(1000, 0)
+	look := func(minute time.Duration) time.Duration {
+		return o.overdue(now.Add(minute*time.Minute), func(ref any) time.Duration { return ref.(time.Duration) })
+	}
+	o.unacked.add(1, Token{Ref: time.Hour})
+	look(0)
+	o.nextTag++
+	o.unacked.add(2, Token{Ref: 5 * time.Minute})
+	if first, early, late := look(40), look(44), look(45); first != 0 || early != 0 || late != 5*time.Minute {
+		t.Errorf("overdue: %v, %v, %v", first, early, late)
 	}
 }

@@ -39,6 +39,8 @@ type Config struct {
 	Logger           *slog.Logger  // slog.Default()
 	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.
 	Now func() int64
+	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
+	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
 	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
 	Admit func(ctx context.Context, vhost string) (Ticket, error)
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
@@ -171,7 +173,7 @@ func (s *Server) Serve(l net.Listener) error {
 		return ErrServerClosed
 	}
 	s.listeners[l] = struct{}{}
-	if s.cfg.ConsumerTimeout > 0 && !s.watching {
+	if !s.watching {
 		s.watching = true
 		s.wg.Go(func() { s.watchDeliveries(s.over) })
 	}

@@ -173,7 +173,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	n := inc.node
 	server := clients.AMQPConfig(n.cfg.Config)
 	server.Version, server.Logger, server.UnfinishedBytes = n.cfg.Version, inc.log, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
-	server.Now, server.Admit = n.detector.Time, inc.gate.Admit
+	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.WindowMessages, server.WindowBytes = int(consumerWindow.Count), consumerWindow.Bytes
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},

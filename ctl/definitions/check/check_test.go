@@ -80,8 +80,7 @@ func TestLines(t *testing.T) {
 			"ignored: exchange 'federation: x -> y B' in vhost '/': a link of federation created it for itself (nothing: a link that still runs creates it again)",
 			"ignored: queue 'federation: x -> y' in vhost '/': a link of federation created it for itself (nothing: a link that still runs creates it again)"}},
 		{"policies of 3.12", `{"policies":[{"vhost":"/","name":"p","pattern":".","apply-to":"classic_queues","priority":0,
-			"definition":{"ha-mode":"all","federation-upstream-set":"all","consumer-timeout":5000}}]}`, Options{}, []string{
-			"ignored: policy 'p' in vhost '/': its consumer-timeout has no effect: channels have one timeout for all queues (set consumer_timeout in the configuration)"}},
+			"definition":{"ha-mode":"all","federation-upstream-set":"all","consumer-timeout":5000}}]}`, Options{}, nil},
 		{"nodes that there are not", `{"policies":[{"vhost":"/","name":"p","pattern":".","definition":{"ha-mode":"nodes","ha-params":["old1","old2","a"]}}]}`,
 			Options{MapNodes: map[string]string{"old1": "b"}}, []string{
 				"ignored: policy 'p' in vhost '/': it puts mirrors on old2, which this cluster does not have (say which nodes take their place: --map-node old2=NAME)"}},

@@ -217,9 +217,6 @@ func (c *checker) knownKeys(subject string, keys map[string]json.RawMessage, ope
 		delete(keys, key)
 		fewer = true
 	}
-	if _, ok := keys["consumer-timeout"]; ok {
-		c.ignore(subject, "its consumer-timeout has no effect: channels have one timeout for all queues", "set consumer_timeout in the configuration")
-	}
 	return fewer
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/origin"
+	"warren/metadata/state"
 )
 
 // Consumer translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
@@ -42,4 +43,11 @@ func announces(client amqp.Table, capability string) bool {
 	capabilities, _ := client["capabilities"].(amqp.Table)
 	on, _ := capabilities[capability].(bool)
 	return on
+}
+
+// ConsumerTimeout is the time in milliseconds to acknowledge a delivery from a queue, if its argument or a policy sets one: the shorter.
+func ConsumerTimeout(q *state.Queue) (ms int64, ok bool) {
+	args, _ := Arguments(q.Arguments) // without them, the policy still holds
+	l := merged{key: "x-consumer-timeout", args: args, policies: q.Effective}.limit()
+	return min(l.Value, maxTimer), l.Set
 }

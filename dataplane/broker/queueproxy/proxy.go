@@ -24,6 +24,9 @@ type Proxy struct {
 	replies  map[uint64]chan *origin.Reply
 }
 
+// ID is the queue's.
+func (p *Proxy) ID() backingqueue.ID { return p.id }
+
 func newProxy(t *Table, id backingqueue.ID) *Proxy {
 	return &Proxy{
 		table: t, id: id,

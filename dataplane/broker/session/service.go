@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
@@ -164,4 +165,15 @@ func (s *Service) deleteQueue(
 
 func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {
 	return s.cfg.Queues.Proxy(backingqueue.ID(q.ID))
+}
+
+// ConsumerTimeout is amqp.Config.QueueTimeout.
+func (s *Service) ConsumerTimeout(ref any) (timeout time.Duration, ok bool) {
+	var q *state.Queue
+	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(ref.(*queueproxy.Proxy).ID())) })
+	if !ok {
+		return 0, false
+	}
+	ms, ok := declare.ConsumerTimeout(q)
+	return time.Duration(ms) * time.Millisecond, ok
 }

@@ -61,8 +61,9 @@ func (s *Service) record(vhost string) (record, error) {
 
 // update writes the record, unless somebody has changed it since it was read.
 func (r record) update() state.Command {
-	return &state.SetParameter{
-		Vhost: r.vhost, Component: state.ComponentAdoption, Name: state.AdoptionName, Value: r.JSON(), Version: r.version, Term: r.term,
+	return &state.ReplaceParameter{
+		Set:     state.SetParameter{Vhost: r.vhost, Component: state.ComponentAdoption, Name: state.AdoptionName, Value: r.JSON()},
+		Version: r.version, Term: r.term,
 	}
 }
 

@@ -84,9 +84,6 @@ func FeatureOf(cmd Command) string {
 	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
 		return FeatureAdoption
 	}
-	if p, ok := cmd.(*SetParameter); ok && (p.Component == ComponentAdoption || p.Term != 0) {
-		return FeatureAdoption // an older node would serve the clients itself, and ignore the condition
-	}
 	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
 		return FeatureImport // an older leader would match no queue
 	}
@@ -97,6 +94,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureLifecycle
 	case n == numSetParameter, n == numClearParameter:
 		return FeatureParameters
+	case n == numReplaceParameter:
+		return FeatureAdoption
 	case n == numMoveMirror:
 		return FeatureMoves
 	case n == numProtect:

@@ -4,8 +4,9 @@ import "slices"
 
 // Numbers of the commands about runtime parameters; see command.go.
 const (
-	numSetParameter   = 65
-	numClearParameter = 66
+	numSetParameter     = 65
+	numClearParameter   = 66
+	numReplaceParameter = 67
 )
 
 // Parameter is a runtime parameter of a virtual host, such as a shovel; Value is JSON that package parameter has accepted. Limits
@@ -25,15 +26,19 @@ type Parameter struct {
 	Doubt bool `msgpack:"d,omitempty"`
 }
 
-// SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost. With a Term it replaces only that
-// version under that runner: otherwise CodeStale.
+// SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
 type SetParameter struct {
 	Vhost     string `msgpack:"v"`
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
-	Version   uint64 `msgpack:"x,omitempty"`
-	Term      uint64 `msgpack:"t,omitempty"`
+}
+
+// ReplaceParameter is SetParameter for a parameter that still has a Version and a Term, or with both 0 does not exist: otherwise CodeStale.
+type ReplaceParameter struct {
+	Set     SetParameter `msgpack:"s"`
+	Version uint64       `msgpack:"x"`
+	Term    uint64       `msgpack:"t"`
 }
 
 // ClearParameter removes a parameter; CodeNotFound if there is none. With a Term it is from the runner, which has done what was asked for:
@@ -46,15 +51,20 @@ type ClearParameter struct {
 	Term      uint64 `msgpack:"t,omitempty"`
 }
 
-func (*SetParameter) number() uint16   { return numSetParameter }
-func (*ClearParameter) number() uint16 { return numClearParameter }
+func (*SetParameter) number() uint16     { return numSetParameter }
+func (*ReplaceParameter) number() uint16 { return numReplaceParameter }
+func (*ClearParameter) number() uint16   { return numClearParameter }
 
-func parameterCommands() []Command { return []Command{&SetParameter{}, &ClearParameter{}} }
+func parameterCommands() []Command {
+	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}}
+}
 
 func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) {
 	switch c := cmd.(type) {
 	case *SetParameter:
 		return s.setParameter(index, c), true
+	case *ReplaceParameter:
+		return s.replaceParameter(index, c), true
 	case *ClearParameter:
 		return s.clearParameter(c), true
 	}
@@ -70,15 +80,23 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	if existed {
 		now = *was
 	}
-	if c.Term != 0 && (c.Term != now.Term || c.Version != now.Version) {
-		return stale(KindParameter, c.Vhost, c.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, now.Version, now.Term)
-	}
 	now.Value, now.Version = c.Value, index
 	if now.Runner == (Place{}) {
 		s.nameRunner(index, &now, false)
 	}
 	s.putParameter(&now)
 	return Result{Created: !existed}
+}
+
+func (s *State) replaceParameter(index uint64, c *ReplaceParameter) Result {
+	var now Parameter
+	if p, ok := s.Parameter(c.Set.Vhost, c.Set.Component, c.Set.Name); ok {
+		now = *p
+	}
+	if c.Term != now.Term || c.Version != now.Version {
+		return stale(KindParameter, c.Set.Vhost, c.Set.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, now.Version, now.Term)
+	}
+	return s.setParameter(index, &c.Set)
 }
 
 func (s *State) clearParameter(c *ClearParameter) Result {

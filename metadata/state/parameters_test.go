@@ -64,7 +64,7 @@ func TestRunners(t *testing.T) {
 // A conditional change is refused after another change, and does not bring back what was cleared.
 func TestConditionalParameter(t *testing.T) {
 	m := newMachine(t, "a")
-	set := SetParameter{Vhost: "/", Component: ComponentAdoption, Name: AdoptionName}
+	set := ReplaceParameter{Set: SetParameter{Vhost: "/", Component: ComponentAdoption, Name: AdoptionName}}
 	m.ok(&set)
 	set.Version, set.Term = m.s.Adoption("/").Version, m.s.Adoption("/").Term
 	m.ok(&set)

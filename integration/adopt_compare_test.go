@@ -91,7 +91,7 @@ func (o *takeOver) interrupted(verb, phase string, fault func(mover int)) {
 	if err := first.Start(); err != nil {
 		o.t.Fatal(err)
 	}
-	o.await("messages are being copied", func(a info.Adoption) bool { return a.Moved > before.Moved+1000 })
+	o.await("messages are being copied", func(a info.Adoption) bool { return a.Withheld > 0 && a.Moved > 1000 })
 	_, _ = first.Process.Kill(), first.Wait()                                                                               // it ends by the signal
 	for began := time.Now(); !strings.Contains(o.c.Log(mover)[logged:], "phase="+phase); time.Sleep(2 * time.Millisecond) { // a cut is short
 		if time.Since(began) > 3*hang {

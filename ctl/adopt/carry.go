@@ -19,8 +19,9 @@ import (
 const (
 	// lanes is how many queues are worked on at once.
 	lanes = 16
-	// window is how many messages of a queue are under way, and so come twice after a failure.
-	window = 256
+	// window is how many messages of a queue are under way, and so come twice after a failure; fewer if they are large.
+	window      = 1000
+	windowBytes = 8 << 20
 	// idle is how long a message is waited for that was counted: it may have expired.
 	idle = 250 * time.Millisecond
 	// inletPrefix begins the names of the exchanges through which messages go back to the old cluster.
@@ -78,6 +79,19 @@ type carrier struct {
 	// impersonates: the old cluster takes messages with any user_id.
 	impersonates bool
 	moved        func(int)
+	windows      map[string]int // by queue, where the size of the messages is known
+}
+
+// weigh fits the windows to the average size of each queue's messages.
+func (c *carrier) weigh(ctx context.Context, from side) error {
+	all, err := from.queues(ctx, true)
+	c.windows = map[string]int{}
+	for _, q := range all {
+		if q.Bytes > 0 {
+			c.windows[q.Name] = int(min(max(windowBytes*q.Messages/q.Bytes, 1), window))
+		}
+	}
+	return err
 }
 
 func (c *carrier) close() {
@@ -110,7 +124,8 @@ func (c *carrier) carry(ctx context.Context, q amqp.Queue) (err error) {
 		return fmt.Errorf("find it in the other cluster: %w", err)
 	}
 	flow := bridge.Flow{
-		Destination: to.ch, Window: min(window, q.Messages), Mode: transfer.OnConfirm, Count: int64(q.Messages), Idle: idle, Moved: c.moved,
+		Destination: to.ch, Window: min(cmp.Or(c.windows[q.Name], window), q.Messages),
+		Mode: transfer.OnConfirm, Count: int64(q.Messages), Idle: idle, Moved: c.moved,
 		Address: func(d *amqp.Delivery) bridge.Letter {
 			return bridge.Letter{Exchange: d.Exchange, Key: d.RoutingKey, Mandatory: true, Publishing: bridge.Copy(d)}
 		},

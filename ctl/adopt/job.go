@@ -117,6 +117,9 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		ctx, cancel = context.WithTimeout(ctx, cutLimit)
 		defer cancel()
 	}
+	if r.Phase == parameter.Preparing {
+		j.progress.Recount()
+	}
 	from, to := j.sides(r)
 	if r.Phase == parameter.Settled {
 		from, to = to, from
@@ -137,13 +140,14 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	switch r.Phase {
-	case parameter.Preparing:
-		return prepare(ctx, c, from, queues, r.Adoption)
+	case parameter.Cutting:
+		return r.SettledAt(!r.Here), drain(ctx, c, queues)
 	case parameter.Copying:
-		r.Phase = parameter.Cutting
-		return r.Adoption, copyAhead(ctx, c, queues, r.Withheld)
+		if err := copyAhead(ctx, c, from, queues, r.Withheld); err != nil {
+			return next, err
+		}
 	}
-	return r.SettledAt(!r.Here), drain(ctx, c, queues)
+	return prepare(ctx, c, from, queues, r.Adoption)
 }
 
 func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error) {
@@ -188,6 +192,9 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 
 // sweep brings home what arrives in the other cluster, such as delayed messages. It returns only with an error.
 func (j *job) sweep(ctx context.Context, c *carrier, from side) error {
+	if err := c.weigh(ctx, from); err != nil {
+		return err
+	}
 	for {
 		began := time.Now()
 		all, err := from.queues(ctx, false)
@@ -209,7 +216,8 @@ func (j *job) sweep(ctx context.Context, c *carrier, from side) error {
 	}
 }
 
-// prepare finds what would make a cut fail, before any client notices, and chooses the queues that are copied ahead.
+// prepare finds what would make a cut fail, before any client notices, and chooses the queues that are copied ahead. Others may have
+// grown when that is done.
 func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
 	all, err := home.queues(ctx, true)
 	if err != nil {
@@ -230,14 +238,18 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 			all[n].Messages = max(q.Messages, ready[i])
 		}
 	}
-	if a.Phase, a.Withheld = parameter.Copying, long(all); len(a.Withheld) == 0 {
-		a.Phase = parameter.Cutting
+	a.Phase = parameter.Cutting
+	if more := long(except(all, func(q queue) bool { _, ok := slices.BinarySearch(a.Withheld, q.Name); return ok })); len(more) > 0 {
+		a.Phase, a.Withheld = parameter.Copying, slices.Sorted(slices.Values(slices.Concat(a.Withheld, more)))
 	}
 	return a, c.find(ctx, queues)
 }
 
 // copyAhead empties the withheld queues, as far as their publishers let it.
-func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error {
+func copyAhead(ctx context.Context, c *carrier, from side, queues, withheld []string) error {
+	if err := c.weigh(ctx, from); err != nil {
+		return err
+	}
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
 	var keeping sync.WaitGroup
 	defer keeping.Wait()

@@ -182,7 +182,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 		return err
 	}
 	c.sayImport(&report)
-	for last := ""; ; {
+	for last, problem := "", ""; ; {
 		all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 		if err != nil {
 			return errorf(exitUnavailable, "%v. The move goes on; run the command again, on any node, to follow it", err)
@@ -190,6 +190,11 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
 			return errorf(exitUnavailable, "The move of vhost '%s' was called off", change.VHost)
+		}
+		if all[0].Problem == problem {
+			all[0].Problem = "" // it was said
+		} else {
+			problem = all[0].Problem
 		}
 		if now := whereabouts(all[0]); now != last {
 			c.say("%s", now)

@@ -39,6 +39,7 @@ func TestTickets(t *testing.T) {
 			t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)
 		}
 		<-returned
+		_ = r.nc.Close()
 		r = rawDial(t, home)
 		r.begin(usualTune, nil)
 		r.openChannel(1)
@@ -46,6 +47,8 @@ func TestTickets(t *testing.T) {
 		if m := expect[*queueDeclareOk](r); m.MessageCount != 1 {
 			t.Errorf("passed %v: the queue has %d messages", passed, m.MessageCount)
 		}
+		r.send(0, &connectionClose{})
+		expect[*connectionCloseOk](r)
 	}
 }
 

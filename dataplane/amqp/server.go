@@ -173,7 +173,7 @@ func (s *Server) Serve(l net.Listener) error {
 		return ErrServerClosed
 	}
 	s.listeners[l] = struct{}{}
-	if !s.watching {
+	if (s.cfg.ConsumerTimeout > 0 || s.cfg.QueueTimeout != nil) && !s.watching {
 		s.watching = true
 		s.wg.Go(func() { s.watchDeliveries(s.over) })
 	}

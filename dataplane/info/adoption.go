@@ -6,7 +6,7 @@ type Adoption struct {
 	Home  string `json:"home"`  // the cluster that serves its clients: old or warren
 	Phase string `json:"phase"` // settled; or on the way to the other cluster: preparing, copying, cutting
 	Node  string `json:"node"`  // that moves the messages
-	// Moved is how many messages that node has moved, in either direction.
+	// Moved is how many messages that node has moved since the last move began.
 	Moved uint64 `json:"messages_moved"`
 	// Withheld is how many queues give their consumers nothing until the move has ended.
 	Withheld int `json:"queues_withheld"`

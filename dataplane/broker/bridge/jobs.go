@@ -64,6 +64,9 @@ func (p *Progress) Connected(from, to string) {
 	p.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Running, "", from, to })
 }
 
+// Recount has the count of messages begin anew.
+func (p *Progress) Recount() { p.change(func(s *Status) { s.Moved = 0 }) }
+
 // Moved counts messages.
 func (p *Progress) Moved(n int) {
 	p.mu.Lock()

@@ -70,6 +70,9 @@ type run struct {
 	confirms                        chan amqp.Confirmation
 	returns                         chan amqp.Return
 	sourceClosed, destinationClosed chan *amqp.Error
+	// verdicts are those of the publishes that wait for their confirms, in order. The client's stream of confirms reports a refusal as a success
+	// if it overtakes earlier confirms and an acknowledgement of several messages follows.
+	verdicts []interface{ Acked() bool }
 }
 
 func (r *run) loop(ctx context.Context) error {
@@ -125,8 +128,12 @@ func (r *run) publish(d *amqp.Delivery) error {
 	}
 	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
 	mandatory := l.Mandatory || l.Exchange == ""
-	if err := r.Destination.PublishWithContext(context.Background(), l.Exchange, l.Key, mandatory, false, l.Publishing); err != nil {
+	verdict, err := r.Destination.PublishWithDeferredConfirm(l.Exchange, l.Key, mandatory, false, l.Publishing)
+	if err != nil {
 		return r.lost(r.destinationClosed, "destination", err)
+	}
+	if verdict != nil {
+		r.verdicts = append(r.verdicts, verdict)
 	}
 	return nil
 }
@@ -156,6 +163,9 @@ func (r *run) note(c amqp.Confirmation) error {
 	case <-r.returns:
 		return ErrUnroutable
 	default:
+	}
+	if len(r.verdicts) > 0 {
+		c.Ack, r.verdicts = r.verdicts[0].Acked(), r.verdicts[1:]
 	}
 	if !c.Ack {
 		return ErrRefused

@@ -37,3 +37,16 @@ func TestEveryConfirmCounts(t *testing.T) {
 		t.Error("a message that is not safe counts as such")
 	}
 }
+
+type verdict bool
+
+func (v verdict) Acked() bool { return bool(v) }
+
+func TestRefusalUnderALaterConfirm(t *testing.T) {
+	r := &run{transfer: transfer.New(transfer.OnConfirm, -1)}
+	r.verdicts = append(r.verdicts, verdict(true), verdict(false))
+	first, second := r.note(amqp.Confirmation{DeliveryTag: 1, Ack: true}), r.note(amqp.Confirmation{DeliveryTag: 2, Ack: true})
+	if first != nil || !errors.Is(second, ErrRefused) {
+		t.Errorf("the confirmed message: %v; the refused one: %v", first, second)
+	}
+}

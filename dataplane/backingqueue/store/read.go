@@ -52,20 +52,22 @@ func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) {
 		}
 		// The record may have been moved between the look-up and the read: only the same place twice is a failure.
 		if it.slot == before {
-			return backingqueue.Entry{}, false, h.unreadable(seq, it.slot, err)
+			if err := h.unreadable(seq, it.slot, err); err != nil {
+				return backingqueue.Entry{}, false, err
+			}
 		}
 		before = it.slot
 		h.read = window{}
 	}
 }
 
-// unreadable drops a message that the disk has lost, and says so.
+// unreadable drops a message that the disk has lost, and says so. nil: the janitor has moved or dropped it meanwhile; look again.
 func (h *handle) unreadable(seq uint64, at slot, why error) error {
 	q := h.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if it, ok := q.idx.get(seq); !ok || it.slot != at || h.closed {
-		return fmt.Errorf("get %d from queue %d: %w", seq, q.id, why)
+		return nil
 	}
 	err := fmt.Errorf("get %d from queue %d: %w: %w", seq, q.id, backingqueue.ErrDamaged, why)
 	q.st.log.Error("message has become unreadable", "queue", uint64(q.id), "position", seq, "error", why)

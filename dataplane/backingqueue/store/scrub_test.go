@@ -69,3 +69,32 @@ func TestUnreadableSector(t *testing.T) {
 	}
 	r.stop()
 }
+
+// TestDamageIsFoundTwiceAtOnce: the janitor drops a message while a reader fails to read it. For the reader it is gone; the copy has not failed.
+func TestDamageIsFoundTwiceAtOnce(t *testing.T) {
+	r := newRig(t, Options{})
+	q, _ := r.open(1)
+	r.fill(q, 1, 3, 1000)
+	r.stop()
+	r.start()
+	q, _ = r.open(1)
+	reads, inner := 0, r.s.lookup(1)
+	r.fs.Fault(func(op vfs.Op) error {
+		if op.Kind != vfs.OpRead {
+			return nil
+		}
+		if reads++; reads == 2 {
+			inner.mu.Lock()
+			defer inner.mu.Unlock()
+			if err := inner.condemn([]uint64{2}); err != nil {
+				t.Error(err)
+			}
+		}
+		return unix.EIO
+	})
+	if _, ok, err := q.Get(2); ok || err != nil || len(q.Lost()) != 1 {
+		t.Errorf("found: %t, lost %v, %v", ok, q.Lost(), err)
+	}
+	r.fs.Fault(nil)
+	r.stop()
+}

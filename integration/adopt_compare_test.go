@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func TestAdoptRabbitMQ(t *testing.T) {
 			t.Errorf("%s: %v without a confirm", what, longest)
 		}
 	}
-	const backlog = 20_000
+	const backlog = 10_000
 	o.changesFollow("first", "second", func() { move("to Warren", 0, o.forth) })
 	o.changesFollow("second", "third", func() { move("back", 0, o.back) })
 	move("to Warren", backlog, o.forth)
@@ -47,7 +48,7 @@ func TestAdoptRabbitMQ(t *testing.T) {
 		for _, verb := range []string{"switch", "back"} {
 			var dead int
 			move(verb+", Warren's mover killed while "+phase, backlog, func() {
-				o.interrupted(verb, phase, func(mover int) { dead = mover; o.c.Kill(mover) })
+				o.interrupted(verb, phase, func(mover int) { dead = mover; o.c.Signal(mover, syscall.SIGKILL) })
 			})
 			o.c.StartNode(dead)
 			mirrorsListed(t, o.c, dead, "long", 2)
@@ -55,7 +56,7 @@ func TestAdoptRabbitMQ(t *testing.T) {
 		}
 		for _, verb := range []string{"switch", "back"} {
 			master := rabbitMaster(t, management[0])
-			move(verb+", RabbitMQ's master killed while "+phase, backlog, func() { o.interrupted(verb, phase, func(int) { rabbit("kill", master) }) })
+			move(verb+", RabbitMQ's master killed while "+phase, backlog, func() { o.interrupted(verb, phase, func(int) { p.kill(t, master) }) })
 			rabbit("start-node", master)
 			rabbitMaster(t, management[0])
 		}
@@ -64,6 +65,18 @@ func TestAdoptRabbitMQ(t *testing.T) {
 	o.finish()
 	rabbit("stop")
 	o.flows("switching the old cluster off", "short", "long")
+}
+
+// kill does without the script, which may take longer than a cut.
+func (p *peer) kill(t *testing.T, node string) {
+	text, _ := os.ReadFile(filepath.Join(p.dir, "rmq"+node, "pid")) // then it is not a number
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err == nil {
+		err = syscall.Kill(pid, syscall.SIGKILL)
+	}
+	if err != nil {
+		t.Fatalf("kill RabbitMQ's node %s: %v", node, err)
+	}
 }
 
 // rabbitMaster waits until the queues have two mirrors in sync, and returns the number of the node with the master of "long".

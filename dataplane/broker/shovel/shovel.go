@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -42,12 +43,18 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		return j
 	}
 	j.Retry = settings.ReconnectDelay
-	counted := &count{left: settings.Count, known: !settings.WholeQueue}
+	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: p.Term > p.Version}
 	attempts := 0
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
 		s := &shovel{Config: c, Shovel: settings, key: j.Key, progress: progress, attempt: attempts, count: counted}
 		attempts++
-		return s.run(ctx)
+		err := s.run(ctx)
+		if err == nil && settings.WholeQueue && counted.short {
+			*counted = count{most: int64(attempts * settings.Prefetch)}
+			err = s.run(ctx)
+		}
+		counted.short = counted.short || err != nil && counted.known
+		return err
 	}
 	return j
 }
@@ -55,7 +62,11 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 // count is how many messages are left to move, over all attempts of this node.
 type count struct {
 	left  int64 // negative: no limit
-	known bool  // false: it is what is in the queue
+	known bool  // false: it is what is in the queue, up to most
+	most  int64
+	// short: the queue is counted once more at the end. Its length leaves out what the node before still held, and after a failure
+	// messages whose acknowledgements were lost count twice.
+	short bool
 }
 
 // shovel is one attempt.
@@ -158,7 +169,7 @@ func (s *shovel) openSource() (ch *amqp.Channel, queue string, err error) {
 			return nil, "", err
 		}
 		if !s.count.known {
-			s.count.left, s.count.known = int64(q.Messages), true
+			s.count.left, s.count.known = min(int64(q.Messages), s.count.most), true
 		}
 		ch, err = s.from.Channel()
 		return ch, queue, err

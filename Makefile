@@ -117,7 +117,7 @@ clean: ## remove what was built, and the data of local clusters
 compare: compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus ## all comparisons with a live RabbitMQ cluster
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
-	$(GO) test -tags compare -timeout 30m -count=1 -v -run TestAdoptRabbitMQ ./integration
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestAdoptRabbitMQ ./integration
 
 compare-ctl: build ## compare what the command line tools print (ten minutes)
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration

@@ -16,8 +16,13 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestAdoptRabbitMQ moves three nodes of RabbitMQ to three of Warren and back, under load, and kills nodes of both on the way.
-func TestAdoptRabbitMQ(t *testing.T) {
+// TestAdoptRabbitMQ moves three nodes of RabbitMQ to three of Warren and back, under load.
+func TestAdoptRabbitMQ(t *testing.T) { adoptRabbitMQ(t) }
+
+// TestAdoptRabbitMQThroughKills also kills nodes of both clusters on the way.
+func TestAdoptRabbitMQThroughKills(t *testing.T) { adoptRabbitMQ(t, "copying", "cutting") }
+
+func adoptRabbitMQ(t *testing.T, killWhile ...string) {
 	p := startPeer(t, filepath.Join(os.Getenv("WARREN_PEERS"), "rabbitmq-cluster"))
 	rabbit := func(args ...string) {
 		t.Helper()
@@ -44,7 +49,7 @@ func TestAdoptRabbitMQ(t *testing.T) {
 	o.changesFollow("second", "third", func() { move("back", 0, o.back) })
 	move("to Warren", backlog, o.forth)
 	move("back", backlog, o.back)
-	for _, phase := range []string{"copying", "cutting"} {
+	for _, phase := range killWhile {
 		for _, verb := range []string{"switch", "back"} {
 			var dead int
 			move(verb+", Warren's mover killed while "+phase, backlog, func() {

@@ -128,7 +128,9 @@ func (o *takeOver) changesFollow(was, now string, move func()) {
 	})
 	move()
 	onChannel(o.t, o.warren[0], func(ch *amqp.Channel) error {
-		err := ch.Publish("shop", "news.a", false, false, amqp.Publishing{})
+		confirms := ch.NotifyPublish(make(chan amqp.Confirmation, 1))
+		err := firstOf(ch.Confirm(false), ch.Publish("shop", "news.a", false, false, amqp.Publishing{}))
+		<-confirms // in a cluster of RabbitMQ, a get may overtake the publish
 		_, atNew, errNew := ch.Get(now, true)
 		_, atOld, errOld := ch.Get(was, true)
 		if !atNew || atOld {

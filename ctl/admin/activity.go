@@ -18,6 +18,7 @@ type NodeActivity struct {
 	Events []EventCount `json:"events"`
 	// Traffic is what clients did with messages, by virtual host and by exchange.
 	Traffic []info.Traffic `json:"traffic"`
+	Sizes   info.Sizes     `json:"sizes"`
 }
 
 // EventCount is one of a node's counters.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	dto "github.com/prometheus/client_model/go"
-
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 )
@@ -29,13 +27,7 @@ type collector struct {
 	node  admin.Node
 	about About
 	found families
-}
-
-// Gather implements prometheus.Gatherer.
-func (c *collector) Gather() ([]*dto.MetricFamily, error) {
-	c.found = families{}
-	err := c.collect()
-	return c.found.sorted(), err
+	sizes *info.Sizes // nil: not asked for
 }
 
 func (c *collector) collect() error {
@@ -78,6 +70,7 @@ func (c *collector) collect() error {
 	}
 	if !c.detailed {
 		c.global(f)
+		c.sizes = &f.Sizes
 	}
 	c.clients(f.clients)
 	c.traffic(f.Traffic)
@@ -116,7 +109,7 @@ func (c *collector) identify(a admin.NodeActivity) {
 		"rabbitmq_cluster", a.ClusterName, "rabbitmq_cluster_permanent_id", a.ClusterID, "rabbitmq_endpoint", endpoint, "rabbitmq_node", c.about.Node,
 	))
 	c.sendAs("rabbitmq_build_info", "The versions that the node tells clients, and its own", 1, label(
-		"erlang_version", "", "product_name", "Warren", "product_version", c.about.ProductVersion, "prometheus_client_version", "client_golang",
+		"erlang_version", "", "product_name", "Warren", "product_version", c.about.ProductVersion, "prometheus_client_version", "expfmt",
 		"prometheus_plugin_version", c.about.Version, "rabbitmq_version", c.about.Version,
 	))
 }

@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 )
@@ -67,7 +65,17 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 		http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
 		return
 	}
-	promhttp.HandlerFor(&collector{selection: s, ctx: ctx, node: h.node, about: h.about}, promhttp.HandlerOpts{ErrorLog: errorLog{h.log}}).ServeHTTP(w, r)
+	c := &collector{selection: s, ctx: ctx, node: h.node, about: h.about, found: families{}}
+	if err := c.collect(); err != nil {
+		h.log.Warn("could not collect metrics", "error", err)
+		http.Error(w, "the metrics cannot be collected: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	// A client that does not read gives its place up. Not every writer has deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout))
+	if err := c.answer(w, r); err != nil {
+		h.log.Debug("could not send metrics", "error", err)
+	}
 }
 
 func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
@@ -90,8 +98,3 @@ func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
 	}
 	return false
 }
-
-type errorLog struct{ log *slog.Logger }
-
-// Println implements promhttp.Logger.
-func (l errorLog) Println(v ...any) { l.log.Warn("could not serve metrics", "error", v) }

@@ -163,7 +163,8 @@ func TestDashboardsFindTheirMetrics(t *testing.T) {
 		global_messages_delivered_consume_auto_ack_total global_messages_delivered_consume_manual_ack_total
 		global_messages_delivered_get_auto_ack_total global_messages_delivered_get_manual_ack_total global_messages_get_empty_total
 		global_messages_redelivered_total queue_messages queue_messages_ready queue_messages_unacked queue_consumers
-		channel_messages_unroutable_returned_total channel_messages_unroutable_dropped_total identity_info build_info`) {
+		channel_messages_unroutable_returned_total channel_messages_unroutable_dropped_total identity_info build_info
+		message_size_bytes_bucket message_size_bytes_sum message_size_bytes_count`) {
 		if !regexp.MustCompile(`(?m)^rabbitmq_` + name + `[ {]`).MatchString(text) {
 			t.Errorf("no rabbitmq_%s", name)
 		}

@@ -15,6 +15,7 @@ import (
 type Meter struct {
 	key    key
 	counts [info.Deeds]atomic.Uint64
+	sizes  sizes
 	told   Tally // of counts, what is in the sum of key
 	window Window
 }
@@ -49,9 +50,10 @@ type Register struct {
 	// Node counts what comes and goes on the node, but for channels, which Channel and Close count.
 	Node *Meter
 
-	mu   sync.Mutex
-	open map[*Meter]struct{}
-	sums map[key]*sum
+	mu     sync.Mutex
+	open   map[*Meter]struct{}
+	sums   map[key]*sum
+	closed info.Sizes // of the meters that are closed
 }
 
 // NewRegister makes a register.
@@ -88,6 +90,9 @@ func (r *Register) Close(m *Meter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(m)
+	if _, open := r.open[m]; open {
+		m.sizes.addTo(&r.closed)
+	}
 	delete(r.open, m)
 }
 

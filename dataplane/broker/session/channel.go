@@ -184,7 +184,7 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.meters.published(p.Message.Exchange, len(targets))
+	c.meters.published(p.Message.Exchange, len(p.Message.Body), len(targets))
 	if len(targets) == 0 {
 		return c.unrouted(&p), nil
 	}

@@ -29,8 +29,9 @@ func (m *meters) close() {
 	}
 }
 
-func (m *meters) published(exchange string, targets int) {
+func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
+	m.all.CountSize(size)
 	if m.lastMeter == nil || m.last != exchange {
 		x := m.exchanges[exchange]
 		if x == nil {

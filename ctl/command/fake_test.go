@@ -216,6 +216,7 @@ type session struct {
 	t        *testing.T
 	node     *fakeNode
 	nodeName string
+	etc      string
 	dialErr  error
 	// graceDials is how many dials fail with dialErr before the node can be reached; 0: all.
 	graceDials int
@@ -236,6 +237,7 @@ func (s *session) run(argv ...string) result {
 		Getenv:   func(key string) string { return map[string]string{"RABBITMQ_NODENAME": s.nodeName}[key] },
 		Hostname: func() (string, error) { return "HOST", nil },
 		Dial:     s.dial,
+		Etc:      s.etc,
 	}
 	if s.graceDials > 0 {
 		env.StartupGrace = time.Minute

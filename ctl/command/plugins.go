@@ -2,7 +2,10 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,7 +15,8 @@ import (
 )
 
 // rabbitmq-plugins: what RabbitMQ has plugins for is built into Warren, or missing. Scripts that enable a plugin, or ask whether it is
-// enabled, find that it is if its function is there.
+// enabled, find that it is if its function is there. Which ones were enabled by name is remembered, for tools that compare
+// that list with their own; the others count as implicitly enabled.
 
 func pluginCommands() []command {
 	const group = "Plugin Management"
@@ -46,7 +50,7 @@ func pluginCommands() []command {
 			},
 		},
 		changePlugins("enable", "Succeeds if the function of the plugins is built in", "Enabling"),
-		changePlugins("disable", "Does nothing: what is built in cannot be disabled", "Disabling"),
+		changePlugins("disable", "Lists plugins as implicitly enabled: what is built in keeps working", "Disabling"),
 	}
 }
 
@@ -94,11 +98,15 @@ func listPlugins(ctx context.Context, c *call) error {
 	if err != nil {
 		return errorf(exitUsage, "the pattern is not a regular expression: %v", err)
 	}
+	explicit, err := c.explicitPlugins()
+	if err != nil {
+		return err
+	}
 	var names []string
 	for _, name := range info.Plugins() {
 		if ok, err := m.Match(name); err != nil {
 			return errorf(exitUsage, "%v", err)
-		} else if ok {
+		} else if ok && (!c.set["enabled"] || slices.Contains(explicit, name)) {
 			names = append(names, name)
 		}
 	}
@@ -118,6 +126,10 @@ func listPlugins(ctx context.Context, c *call) error {
 		width = max(width, len(name))
 	}
 	for _, name := range names {
+		sign := sign
+		if !slices.Contains(explicit, name) {
+			sign = strings.ToLower(sign)
+		}
 		lines = append(lines, fmt.Sprintf("%s %-*s %s", sign, width, name, Version))
 	}
 	return c.lines(lines)
@@ -136,7 +148,48 @@ func changePlugins(name, summary, doing string) command {
 			if missing := missingPlugins(c.args); name == "enable" && len(missing) > 0 {
 				return errorf(exitSoftware, "Warren has no plugins, and the function of %s is not built in", strings.Join(missing, ", "))
 			}
-			return c.message("Plugin configuration unchanged.")
+			return c.notePlugins(name == "enable")
 		},
 	}
+}
+
+// pluginsFile lists the plugins that are explicitly enabled, one in a line. No node reads it.
+func (c *call) pluginsFile() string {
+	if c.env.Etc == "" {
+		return ""
+	}
+	return filepath.Join(c.env.Etc, "warren", "enabled_plugins")
+}
+
+// explicitPlugins are all, until one is disabled.
+func (c *call) explicitPlugins() ([]string, error) {
+	text, err := os.ReadFile(c.pluginsFile())
+	if errors.Is(err, os.ErrNotExist) {
+		return info.Plugins(), nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
+	}
+	return strings.Fields(string(text)), nil
+}
+
+// notePlugins remembers that the plugins of the command line are explicitly enabled, or are not.
+func (c *call) notePlugins(enabled bool) error {
+	before, err := c.explicitPlugins()
+	if err != nil {
+		return err
+	}
+	now := slices.DeleteFunc(slices.Clone(info.Plugins()), func(name string) bool {
+		if c.set["all"] || slices.Contains(c.args, name) {
+			return !enabled
+		}
+		return !slices.Contains(before, name)
+	})
+	if slices.Equal(now, before) {
+		return c.message("Plugin configuration unchanged.")
+	}
+	if err := os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {
+		// Nothing but the next list depends on it, so a container's start script must not fail here.
+		return c.message("Plugin configuration unchanged: " + err.Error())
+	}
+	return c.message("The list of explicitly enabled plugins has changed. What is built in keeps working.")
 }

@@ -2,6 +2,8 @@ package command
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -33,4 +35,17 @@ func TestPlugins(t *testing.T) {
 		list+"[failed to contact rmq1@localhost - status not shown]\n |/\n[E ] rabbitmq_prometheus "+Version+"\n", "")
 	s.run("rabbitmq-plugins", "-q", "is_enabled", "rabbitmq_management").want(t, exitUnavailable, "", "nothing listens there")
 	s.run("rabbitmq-plugins", "-q", "is_enabled", "rabbitmq_management", "--offline").want(t, exitOK, "Plugin rabbitmq_management is enabled on node rmq1@localhost\n", "")
+}
+
+// Ansible disables what it finds beside its own list, and expects not to find it again.
+func TestExplicitPlugins(t *testing.T) {
+	s := newSession(t)
+	s.etc = t.TempDir()
+	if err := os.Mkdir(filepath.Join(s.etc, "warren"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	s.run("rabbitmq-plugins", "disable", "--all")
+	s.run("rabbitmq-plugins", "enable", "rabbitmq_shovel")
+	s.run("rabbitmq-plugins", "-q", "list", "-E", "-m").want(t, exitOK, "rabbitmq_shovel\n", "")
+	s.run("rabbitmq-plugins", "-q", "list", "-e", "prometheus").want(t, exitOK, "[e*] rabbitmq_prometheus "+Version+"\n", "")
 }

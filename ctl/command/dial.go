@@ -61,7 +61,26 @@ attempted to contact: [%[1]s]
 }
 
 // Dialer finds nodes through a registry and connects with the cookie handshake.
-type Dialer struct{ Registry locate.Registry }
+type Dialer struct {
+	Registry locate.Registry
+	// Cookie, if not empty, is for nodes of which no cookie file is known: the tool runs in another container.
+	Cookie string
+}
+
+// cookieVariable is where nodes and tools in containers get the cookie from.
+const cookieVariable = "RABBITMQ_ERLANG_COOKIE"
+
+// cookie returns the secret for a place, and where it is from.
+func (d Dialer) cookie(t Target, p place) (secret []byte, source string, err error) {
+	if d.Cookie != "" && t.CookieFile == "" && !p.known {
+		return []byte(strings.TrimSpace(d.Cookie)), cookieVariable, nil
+	}
+	if source, err = d.cookieFile(t, p.entry, p.known); err != nil {
+		return nil, "", err
+	}
+	secret, err = locate.ReadCookie(source)
+	return secret, source, err
+}
 
 // tlsOf is the client's side of TLS, nil for a connection without: with the files of t, or of the registry's entry.
 func tlsOf(t Target, entry locate.Entry) (*tls.Config, error) {

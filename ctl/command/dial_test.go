@@ -58,7 +58,7 @@ func TestDialOverTheInternodeListener(t *testing.T) {
 		"a neighbour's cookie": {registry, Target{Node: "rmq9@localhost", Address: address}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client, err := Dialer{tc.registry}.Dial(t.Context(), tc.target)
+			client, err := Dialer{Registry: tc.registry}.Dial(t.Context(), tc.target)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -95,7 +95,7 @@ func TestDialFindsOtherNodes(t *testing.T) {
 		"dead@localhost":  "it was at " + closed + " as process 1073741824, which has ended",
 		"x@localhost":     "did you mean -n rmq1@localhost?\n  * no address of node x@localhost is known; the default is localhost:25672\n",
 	} {
-		_, err := Dialer{registry}.Dial(t.Context(), Target{Node: node})
+		_, err := Dialer{Registry: registry}.Dial(t.Context(), Target{Node: node})
 		unreachable, ok := err.(*unreachableError)
 		if !ok || !strings.Contains(unreachable.text(), want) {
 			t.Errorf("%s: %v", node, err)
@@ -103,7 +103,7 @@ func TestDialFindsOtherNodes(t *testing.T) {
 	}
 	node.cluster.Nodes[1].Name = "rmq2@localhost"
 	node.status.Name = "rmq2@localhost"
-	c, err := Dialer{registry}.Dial(t.Context(), Target{Node: "rmq2@localhost"})
+	c, err := Dialer{Registry: registry}.Dial(t.Context(), Target{Node: "rmq2@localhost"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestDialExplainsFailure(t *testing.T) {
 		"no such host": {Target{Node: "x@no-such-host.invalid", CookieFile: cookieFile}, []string{"no-such-host.invalid"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Dialer{registry}.Dial(t.Context(), tc.target)
+			_, err := Dialer{Registry: registry}.Dial(t.Context(), tc.target)
 			unreachable, ok := err.(*unreachableError)
 			if !ok {
 				t.Fatalf("got %v", err)

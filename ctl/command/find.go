@@ -99,11 +99,7 @@ func (d Dialer) ask(ctx context.Context, t Target, other locate.Entry) (info inf
 
 // connect opens a connection to a place with the cookie and the TLS files of t or the place; it returns the cookie's file too.
 func (d Dialer) connect(ctx context.Context, t Target, p place) (c *admin.Client, cookieFile string, err error) {
-	cookieFile, err = d.cookieFile(t, p.entry, p.known)
-	if err != nil {
-		return nil, "", err
-	}
-	cookie, err := locate.ReadCookie(cookieFile)
+	cookie, cookieFile, err := d.cookie(t, p)
 	if err != nil {
 		return nil, cookieFile, err
 	}

@@ -23,7 +23,7 @@ import (
 func SystemEnv() Env {
 	// The packaged service reads the first of these files itself; tools need the name of its node, too.
 	getenv := withEnvFile(withEnvFile(os.Getenv, "/etc/default/warren"), "/etc/rabbitmq/rabbitmq-env.conf")
-	d := Dialer{Registry: locate.UserRegistry(os.Getenv)}
+	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
 		Dial: d.Dial, CookieFile: d.CookieFile, Etc: "/etc", StartupGrace: 10 * time.Second,

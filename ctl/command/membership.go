@@ -17,7 +17,7 @@ func membershipCommands() []command {
 	return []command{
 		resetCommand(false), startAppCommand(), stopAppCommand(),
 		changeNodeTypeCommand(), forceBootCommand(), resetCommand(true), forgetNodeCommand(), joinClusterCommand(),
-		renameNodeCommand(), updateNodesCommand(),
+		renameNodeCommand(), retireNodesCommand(), updateNodesCommand(),
 	}
 }
 
@@ -44,7 +44,7 @@ func requireStopped(ctx context.Context, c *call) error {
 // awaitStatus asks the node anew until its status fits: the connection that asked for the change ends with it.
 func awaitStatus(ctx context.Context, c *call, fits func(admin.NodeStatus) bool) error {
 	return waitFor(ctx, func() (bool, error) {
-		node, err := c.env.Dial(ctx, Target{Node: c.node, Address: c.text["address"], CookieFile: c.text["cookie-file"]})
+		node, err := c.env.Dial(ctx, c.target())
 		if err != nil {
 			return false, nil // its listener is closed for a moment
 		}
@@ -61,17 +61,19 @@ func stopAppCommand() command {
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Stopping rabbit application on node %s ...", c.node)}
 		},
-		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			status, err := admin.Status.Ask(ctx, node, admin.None{})
-			if err != nil || status.State == stoppedState {
-				return err
-			}
-			if err := admin.StopApp.Do(ctx, node, admin.None{}); err != nil {
-				return err
-			}
-			return awaitStatus(ctx, c, func(s admin.NodeStatus) bool { return s.State == stoppedState })
-		}),
+		run: withClient(stopApp),
 	}
+}
+
+func stopApp(ctx context.Context, c *call, node Client) error {
+	status, err := admin.Status.Ask(ctx, node, admin.None{})
+	if err != nil || status.State == stoppedState {
+		return err
+	}
+	if err := admin.StopApp.Do(ctx, node, admin.None{}); err != nil {
+		return err
+	}
+	return awaitStatus(ctx, c, func(s admin.NodeStatus) bool { return s.State == stoppedState })
 }
 
 func startAppCommand() command {

@@ -48,7 +48,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
-	if s.Cookie, err = cookie(s.CookieFile, env.Getenv("RABBITMQ_ERLANG_COOKIE")); err != nil {
+	if s.Cookie, err = cookie(s.CookieFile, env.Getenv(cookieVariable)); err != nil {
 		return err
 	}
 	unregister, err := register(s, env)

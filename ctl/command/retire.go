@@ -1,0 +1,208 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/locate"
+	"warren/dataplane/info"
+)
+
+const retireLimit = 10 * time.Minute
+
+func retireNodesCommand() command {
+	return command{
+		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
+		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
+		usage:   "<node> [<node> ...] [--timeout <timeout>]",
+		details: []string{"<node>", "another node than the one that is asked; one that has left already is passed over"},
+		guides:  []string{"clustering"},
+		least:   1,
+		most:    anyNumber,
+		limit:   retireLimit,
+		running: true,
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			return retirement{c, node}.run(ctx)
+		}),
+	}
+}
+
+// retirement takes nodes out one after the other, so that a queue with copies on several of them always has one left.
+type retirement struct {
+	*call
+	staying Client
+}
+
+func (r retirement) run(ctx context.Context) error {
+	nodes, err := r.members(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if err := r.check(ctx, n); err != nil {
+			return err
+		}
+	}
+	for _, n := range nodes {
+		if err := r.message("Taking node " + n.Name + " out of the cluster ..."); err != nil {
+			return err
+		}
+		if err := r.retire(ctx, n); err != nil {
+			print(r.env.Stderr, "Node "+n.Name+" keeps its data. After 'rabbitmqctl start_app' on it, run this command again, "+
+				"or put it back into service with 'rabbitmq-upgrade revive'.\n")
+			return err
+		}
+	}
+	return nil
+}
+
+// members are those of the named nodes that are in the cluster.
+func (r retirement) members(ctx context.Context) (nodes []info.Node, err error) {
+	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	for _, arg := range r.args {
+		name, err := locate.NodeName(arg, r.env.Hostname)
+		if err != nil {
+			return nil, err
+		}
+		if name == cluster.Node {
+			return nil, errorf(exitUsage, "%s cannot retire itself; ask a node that stays, with --node", name)
+		}
+		if i := slices.IndexFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == name }); i >= 0 {
+			nodes = append(nodes, cluster.Nodes[i])
+			cluster.Nodes = slices.Delete(cluster.Nodes, i, i+1)
+		} else if err := r.message("Node " + name + " is not in the cluster"); err != nil {
+			return nil, err
+		}
+	}
+	return nodes, nil
+}
+
+// on runs a step on a leaving node, with a connection of its own: connections end when the application stops.
+func (r retirement) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
+	there := *r.call
+	there.node, there.dialled, there.text = n.Name, nil, map[string]string{"address": n.Address}
+	for name, value := range r.text {
+		if name != "address" {
+			there.text[name] = value
+		}
+	}
+	node, err := there.client(ctx)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	// The node at that address is going to be emptied.
+	if s, err := admin.Status.Ask(ctx, node, admin.None{}); err != nil {
+		return err
+	} else if s.Name != n.Name {
+		return &strangerError{n.Address, s.Name}
+	}
+	return step(ctx, &there, node)
+}
+
+// masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
+func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
+	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range vhosts {
+		queues, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: v.Name})
+		if err != nil {
+			return nil, err
+		}
+		for _, q := range queues {
+			switch {
+			case q.Exclusive || !q.Durable && !q.Mirrored:
+			case q.State == "down":
+				return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
+					node, q.Name, q.VHost)
+			case q.Node == node:
+				on = append(on, q)
+			}
+		}
+	}
+	return on, nil
+}
+
+// check finds what would be lost with a node, before anything is changed.
+func (r retirement) check(ctx context.Context, n info.Node) error {
+	queues, err := r.masters(ctx, n.Name)
+	if err != nil {
+		return err
+	}
+	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
+		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
+			"mirror them by a policy, or delete them", n.Name, len(alone), alone[0].Name, alone[0].VHost)
+	}
+	return r.on(ctx, n, func(ctx context.Context, _ *call, node Client) error {
+		if !n.Running() { // its application is stopped, and cannot be asked
+			return errorf(exitUnavailable, "cannot retire %s: it is %s; start it with 'rabbitmqctl start_app' first", n.Name, n.Status)
+		}
+		sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
+		if len(sets) > 0 {
+			return errorf(exitUnavailable, "cannot retire %s: it has messages that were set aside; publish them again with 'salvage'", n.Name)
+		}
+		return err
+	})
+}
+
+func (r retirement) retire(ctx context.Context, n info.Node) error {
+	for _, step := range []func(context.Context, *call, Client) error{r.moveMasters, stopApp, r.empty} {
+		if err := r.on(ctx, n, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveMasters returns when the node is in maintenance and has no masters. Mirrors that wait for an operator are synchronised.
+func (r retirement) moveMasters(ctx context.Context, there *call, node Client) error {
+	var left []info.Queue
+	err := waitFor(ctx, func() (bool, error) {
+		if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
+			return false, err
+		}
+		queues, err := r.masters(ctx, there.node)
+		if err != nil {
+			return false, err
+		}
+		left = queues
+		for _, q := range left {
+			if len(q.Mirrors) > 0 && len(q.InSync) == 0 {
+				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name}))
+			}
+		}
+		return len(left) == 0, err
+	})
+	if err != nil && len(left) > 0 {
+		return errorf(exitUnavailable, "move queue '%s' in vhost '%s' off %s: %v", left[0].Name, left[0].VHost, there.node, err)
+	}
+	return err
+}
+
+// empty resets the stopped node. It looks at the queues once more: another node's failure may have made it a master again.
+func (r retirement) empty(ctx context.Context, there *call, node Client) error {
+	err := waitFor(ctx, func() (bool, error) {
+		cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
+		return !slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == there.node && n.Running() }), err
+	})
+	if err != nil {
+		return err
+	}
+	left, err := r.masters(ctx, there.node)
+	if err != nil {
+		return err
+	}
+	if len(left) > 0 {
+		return fmt.Errorf("queue '%s' in vhost '%s' has its master on %s again", left[0].Name, left[0].VHost, there.node)
+	}
+	return admin.Reset.Do(ctx, node, admin.ResetQuery{})
+}

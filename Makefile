@@ -93,17 +93,20 @@ packages: ## make packages, container images, archives, checksums and a list of 
 	cd packaging && $(GO) run ./build -root $(CURDIR) -out $(DIST) -version "$(VERSION)" -commit "$(COMMIT)" \
 		-time $(or $(SOURCE_DATE_EPOCH),$(shell git log -1 --format=%ct 2>/dev/null),0) -platforms $(PLATFORMS)
 
-# Needs root on Debian, and installs the tools that are missing. RUN= selects tests. Helm built from its module takes Kubernetes for 1.20, which
-# the chart refuses.
-HELM ?= $(GO) run -ldflags=-X=helm.sh/helm/v3/pkg/chartutil.k8sVersionMinor=30 helm.sh/helm/v3/cmd/helm@v3.21.4
-PACKAGES_TOOLS = debootstrap systemd-container iproute2 podman netavark iptables runc
-packages-test: packages ## install all packages on clean systems and use them (half an hour)
-	dpkg -s $(PACKAGES_TOOLS) >/dev/null 2>&1 || { apt-get update -q && apt-get install -yq --no-install-recommends $(PACKAGES_TOOLS); }
-	cd packaging && HELM="$(HELM)" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./test
+# Kubernetes' API server, kubectl and Helm come from conda-forge, by micromamba. KUBERNETES= names another directory that has them and
+# etcd in its bin/.
+KUBERNETES ?= $(HOME)/.cache/warren-packages-test/kubernetes
+$(KUBERNETES)/bin/helm:
+	micromamba create -y -q -p $(KUBERNETES) -c conda-forge kubernetes-server kubernetes-client kubernetes-helm etcd
 
-manifests: ## write packaging/kubernetes/warren.yaml anew from the Helm chart
-	mkdir -p packaging/kubernetes
-	$(HELM) template warren packaging/helm/warren --set auth.existingSecret=warren > packaging/kubernetes/warren.yaml
+# Needs root on Debian, and installs the tools that are missing. RUN= selects tests.
+PACKAGES_TOOLS = debootstrap systemd-container iproute2 podman netavark iptables runc openssl
+packages-test: packages $(KUBERNETES)/bin/helm ## install all packages on clean systems and use them (a quarter of an hour)
+	dpkg -s $(PACKAGES_TOOLS) >/dev/null 2>&1 || { apt-get update -q && apt-get install -yq --no-install-recommends $(PACKAGES_TOOLS); }
+	cd packaging && PATH="$(KUBERNETES)/bin:$$PATH" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./test
+
+manifests: $(KUBERNETES)/bin/helm ## write packaging/kubernetes/warren.yaml anew from the Helm chart
+	$< template warren packaging/helm/warren --set auth.existingSecret=warren > packaging/kubernetes/warren.yaml
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: ## drive the web console in a headless browser, against a live cluster

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // user is the one of RabbitMQ's image, so that its volumes can be taken over.
@@ -66,6 +68,17 @@ func (r release) image(p platform, binary, work string) error {
 	return create(r.name("image-"+p.String()+".tar"), func(w io.Writer) error { return writeTar(w, items, r.time) })
 }
 
+// authorities are those that Mozilla trusts without conditions, for issuers of tokens, directories and the other ends of shovels.
+func authorities() string {
+	var all []byte
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return string(all)
+}
+
 // layer is the image's only one.
 func (r release) layer(binary, work string) (v1.Layer, error) {
 	items := []item{
@@ -81,6 +94,7 @@ func (r release) layer(binary, work string) (v1.Layer, error) {
 		"etc/passwd":                           fmt.Sprintf("root:x:0:0:root:/root:/sbin/nologin\nrabbitmq:x:%[1]d:%[1]d:Warren:/var/lib/rabbitmq:/sbin/nologin\n", user),
 		"etc/group":                            fmt.Sprintf("root:x:0:\nrabbitmq:x:%d:\n", user),
 		"etc/rabbitmq/conf.d/10-defaults.conf": defaults,
+		"etc/ssl/certs/ca-certificates.crt":    authorities(),
 	} {
 		file := filepath.Join(work, "root", path)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {

@@ -24,6 +24,11 @@ fi
 chown warren:warren /etc/warren/cookie
 chmod 0400 /etc/warren/cookie
 
+if [ -e /etc/warren/.removed ]; then
+	rm /etc/warren/.removed
+	before=''
+fi
+
 running=''
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

@@ -9,6 +9,9 @@ esac
 if [ -d /run/systemd/system ]; then
 	systemctl stop warren.service
 fi
-if [ "$1" = 0 ]; then
+if [ "$1" = remove ]; then
+	# To postinstall.sh, an installation after a removal looks like an upgrade.
+	touch /etc/warren/.removed
+else
 	systemctl disable warren.service >/dev/null 2>&1 || :
 fi

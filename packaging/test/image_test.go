@@ -61,6 +61,7 @@ func TestImage(t *testing.T) {
 	if out := sh("docker exec warren rabbitmqctl -q list_users; docker inspect warren --format '{{.Config.User}}'"); !strings.Contains(out, "app\t[administrator]\n999:999") {
 		t.Errorf("users:\n%s", out)
 	}
+	sh("docker cp warren:/etc/ssl/certs/ca-certificates.crt " + dir + "; openssl x509 -noout -in " + dir + "/ca-certificates.crt")
 	if out := sh("docker stop --time 90 warren; docker inspect warren --format 'exit {{.State.ExitCode}}'; docker logs warren 2>/dev/null"); !strings.Contains(out, "exit 0\n") ||
 		!strings.Contains(out, "serving AMQP clients") {
 		t.Errorf("after the stop:\n%s", out)

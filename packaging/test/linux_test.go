@@ -19,6 +19,23 @@ func (h *host) wants(script, part string) {
 	}
 }
 
+// upgrade installs the same package with a higher number.
+func (h *host) upgrade() {
+	h.t.Helper()
+	h.run("cd /tmp; dpkg-deb -R /dist/warren_*_amd64.deb new; sed -i 's/^Version:.*/Version: 99.0-1/' new/DEBIAN/control; " +
+		"dpkg-deb -Znone -b new warren_99.0-1_amd64.deb")
+	h.restartsBy("cd /tmp; " + block(h.t, "Upgrading", 0))
+}
+
+func (h *host) restartsBy(script string) {
+	h.t.Helper()
+	const pid = "systemctl show warren --property MainPID --value"
+	before := h.run(pid)
+	if h.run(script); h.run(pid) == before {
+		h.t.Errorf("on %s: the service was not restarted by %s", h.name, script)
+	}
+}
+
 // A Debian host, from the installation to the purge.
 func TestDebian(t *testing.T) {
 	n := newNetwork(t)
@@ -44,23 +61,37 @@ func TestDebian(t *testing.T) {
 	h.wants("rabbitmqctl status", "Status of node rabbit@host1.example")
 	h.run("systemctl stop warren; rm -r /etc/default/warren /var/lib/warren/data; mv /tmp/data /var/lib/warren; systemctl start warren")
 
-	before := h.run("systemctl show warren --property MainPID --value")
-	upgrade := strings.ReplaceAll(block(t, "Upgrading", 0), "./warren_*_amd64.deb", "./warren_99*_amd64.deb")
-	h.run("cd /tmp; cp -r /dist/warren_*_amd64.deb .; dpkg-deb -R warren_*_amd64.deb new; sed -i 's/^Version:.*/Version: 99.0-1/' new/DEBIAN/control; " +
-		"dpkg-deb -Zgzip -z1 -b new warren_99.0-1_amd64.deb; " + upgrade)
-	if after := h.run("systemctl show warren --property MainPID --value"); after == before {
-		t.Error("the upgrade did not restart the service")
-	}
+	h.upgrade()
 	if got := n.client(h, "get", "orders"); got != "kept\n" {
 		t.Errorf("after the upgrade the queue has %q", got)
 	}
 
+	n.client(h, "publish", "orders", "kept again")
 	h.run("apt-get remove -y warren")
 	h.wants("ls /var/lib/warren/data /etc/warren; systemctl is-active warren || :", "\ninactive\n")
+	h.run("cd /dist; " + block(t, "Debian and Ubuntu", 0))
+	if got := n.client(h, "get", "orders"); got != "kept again\n" {
+		t.Errorf("after a removal and a new installation the queue has %q", got)
+	}
+	h.logsAndSettings()
 	h.run("apt-get purge -y warren")
 	if left := h.run("for f in /var/lib/warren /var/log/warren /etc/warren /usr/bin/warren; do [ ! -e $f ] || echo $f; done; getent passwd warren || :"); left != "" {
 		t.Errorf("the purge left %s", left)
 	}
+}
+
+// logsAndSettings: RabbitMQ's files are read, and the log reaches the journal and a file, in spite of the unit's restrictions.
+func (h *host) logsAndSettings() {
+	h.t.Helper()
+	h.run(`mkdir -p /etc/rabbitmq/conf.d; cd /etc/rabbitmq
+echo 'log.file = warren.log' > rabbitmq.conf
+echo 'log.file.formatter = json' > conf.d/json.conf
+echo '[{rabbit, [{heartbeat, 7}]}].' > advanced.config
+systemctl restart warren; rabbitmqctl await_startup; rabbitmqctl rotate_logs; rabbitmqctl add_vhost audited`)
+	h.wants("rabbitmqctl environment", "heartbeat = 7")
+	h.wants("ls /var/log/warren | wc -l", "2\n")
+	h.wants("grep audited /var/log/warren/warren.log", `{"time":`)
+	h.wants("journalctl --sync; journalctl --unit warren", "serving AMQP clients")
 }
 
 // Three hosts become a cluster, which survives the loss of one.
@@ -80,6 +111,14 @@ func TestClusterOfThree(t *testing.T) {
 		t.Errorf("the third host's queue has %q", got)
 	}
 	hosts[0].run("systemctl start warren; rabbitmqctl await_startup; rabbitmqctl await_online_nodes 3")
+
+	n.client(hosts[1], "publish", "orders", "upgraded")
+	for _, h := range hosts {
+		h.upgrade()
+	}
+	if got := n.client(hosts[0], "get", "orders"); got != "upgraded\n" {
+		t.Errorf("after the upgrade of all hosts the queue has %q", got)
+	}
 }
 
 // The other package, with Red Hat's tools. The system is Debian; a package without files stands for what Red Hat has from the beginning.
@@ -101,6 +140,11 @@ rpmbuild -bb --define "_rpmdir /tmp/base" base.spec && rpm --install noarch/*.rp
 	h.run("cd /dist; " + block(t, "Red Hat and Fedora", 0))
 	h.run(block(t, "A user", 0))
 	n.client(h, "declare", "orders")
+	n.client(h, "publish", "orders", "kept")
+	h.restartsBy("rpm --reinstall /dist/warren-*.x86_64.rpm") // runs the scripts as an upgrade does
+	if got := n.client(h, "get", "orders"); got != "kept\n" {
+		t.Errorf("after the upgrade the queue has %q", got)
+	}
 	h.run("dnf remove -y warren")
 	h.wants("ls /var/lib/warren; systemctl is-active warren || :", "data\ninactive\n")
 }

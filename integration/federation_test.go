@@ -30,11 +30,7 @@ func TestFederation(t *testing.T) {
 	}
 	c.Ctl(1, "set_parameter", "federation-upstream", "up", fmt.Sprintf(`{"uri":"%sup","reconnect-delay":1}`, c.URI(1)))
 	c.Ctl(1, "set_policy", "fed", "^fed", `{"federation-upstream-set":"all"}`)
-	cluster.Eventually(t, hang, "both links run", func() bool {
-		var links []info.FederationLink
-		return getJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) && len(links) == 2 &&
-			links[0].Status == "running" && links[1].Status == "running"
-	})
+	awaitLinks(t, c)
 
 	const messages = 3000
 	publishNumbers(t, up, "fed.q", messages)
@@ -81,5 +77,27 @@ func TestFederation(t *testing.T) {
 		} else if d.RoutingKey != "a.b" {
 			t.Errorf("%s came, although it is not bound or has come far enough", d.RoutingKey)
 		}
+	}
+	restartLink(t, c)
+}
+
+func awaitLinks(t *testing.T, c *cluster.Cluster) {
+	cluster.Eventually(t, hang, "both links run", func() bool {
+		var links []info.FederationLink
+		return getJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) && len(links) == 2 &&
+			links[0].Status == "running" && links[1].Status == "running"
+	})
+}
+
+func restartLink(t *testing.T, c *cluster.Cluster) {
+	var links []info.FederationLink
+	if !getJSON(t, c.HTTPAddress(1)+"/api/federation-links/state/down", &links) || len(links) > 0 {
+		t.Errorf("links that are down: %v", links)
+	}
+	if !getJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) || len(links) == 0 {
+		t.Fatal("there are no links")
+	}
+	if status, text := httpAPI(t, c, 1, "DELETE", "federation-links/vhost/%2F/"+links[0].ID+"/"+links[0].Node+"/restart", ""); status != 204 {
+		t.Errorf("restart of a link: %d %s", status, text)
 	}
 }

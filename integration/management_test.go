@@ -99,6 +99,10 @@ func httpAPIWorks(t *testing.T, c *cluster.Cluster) {
 		{1, "DELETE", "queues/web/q%2F1?if-empty=true", "", 204, ""},
 		{1, "DELETE", "queues/web/q%2F1", "", 404, "Object Not Found"},
 		{2, "GET", "nodes?columns=name,running,type", "", 200, `{"name":"` + c.Name(3) + `","running":true,"type":"disc"}`},
+		{2, "GET", "overview?columns=rabbitmq_version,disable_stats", "", 200, `{"disable_stats":false,"rabbitmq_version":"3.13.7"}`}, // NServiceBus
+		{2, "GET", "feature-flags?columns=name,state", "", 200, `{"name":"stream_queue","state":"enabled"}`},
+		{2, "GET", "queues/web/there?columns=type,arguments,consumer_utilisation,effective_policy_definition", "", 200,
+			`{"arguments":{},"consumer_utilisation":0,"effective_policy_definition":{},"type":"classic"}`},
 		{2, "GET", "aliveness-test/%2F", "", 200, `{"status":"ok"}`},
 		{2, "GET", "health/checks/node-is-mirror-sync-critical", "", 200, `{"status":"ok"}`},
 		{3, "DELETE", "users/web", "", 204, ""},

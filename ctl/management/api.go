@@ -51,13 +51,12 @@ const (
 
 // API serves the HTTP API of one node. It is an http.Handler.
 type API struct {
-	node     Node
-	cfg      Config
-	log      *slog.Logger
-	router   *router
-	places   chan struct{} // a token for each request that runs
-	live     chan struct{} // a token for each client that follows live answers
-	failures failures
+	node   Node
+	cfg    Config
+	log    *slog.Logger
+	router *router
+	places chan struct{} // a token for each request that runs
+	live   chan struct{} // a token for each client that follows live answers
 
 	ctx        context.Context // of what goes on after its answer
 	cancel     context.CancelFunc
@@ -66,7 +65,7 @@ type API struct {
 
 // New returns the API of a node.
 func New(node Node, cfg Config, log *slog.Logger) *API {
-	a := &API{node: node, cfg: cfg, log: log, places: make(chan struct{}, requestsAtOnce), live: make(chan struct{}, livePages), failures: newFailures()}
+	a := &API{node: node, cfg: cfg, log: log, places: make(chan struct{}, requestsAtOnce), live: make(chan struct{}, livePages)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.router = newRouter(a.endpoints())
 	return a
@@ -291,6 +290,8 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return nil
 	}
+	// A client that stops sending gives its place up. Not every writer has deadlines.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout))
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
 	var tooLarge *http.MaxBytesError
 	switch {

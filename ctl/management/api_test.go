@@ -110,7 +110,7 @@ func TestTransport(t *testing.T) {
 	}
 	w := ask(a, "GET", "/mq/api/whoami", "management", "", "Accept", "application/bert", "Origin", "http://a.example")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" || w.Header().Get("Access-Control-Allow-Origin") != "http://a.example" ||
-		w.Header().Get("Content-Security-Policy") == "" || w.Body.String() != `{"name":"management","tags":["management"]}` {
+		w.Header().Get("Content-Security-Policy") == "" || w.Body.String() != `{"login_session_timeout":480,"name":"management","tags":["management"]}` {
 		t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
 	}
 	if w := ask(a, "GET", "/mq/api/whoami", "management", "", "Origin", "http://b.example"); w.Header().Get("Access-Control-Allow-Origin") != "" {
@@ -135,6 +135,16 @@ func TestTransport(t *testing.T) {
 	w = ask(a, "PUT", "/mq/api/users/x", "administrator", strings.Repeat(" ", 20_000_001))
 	if w.Code != http.StatusRequestEntityTooLarge {
 		t.Errorf("a large request: %d", w.Code)
+	}
+}
+
+func TestTokensOnly(t *testing.T) {
+	a := newAPI(t, func(c *Config) { c.TokensOnly = true })
+	if w := ask(a, "GET", "/api/whoami", "administrator", ""); w.Code != 401 || !strings.Contains(w.Body.String(), "access tokens only") {
+		t.Errorf("a password: %d %s", w.Code, w.Body)
+	}
+	if w := ask(a, "GET", "/api/whoami", "", "", "Authorization", "Bearer abc"); !strings.Contains(w.Body.String(), "Login failed") {
+		t.Errorf("a token was not checked: %d %s", w.Code, w.Body)
 	}
 }
 

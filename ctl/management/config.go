@@ -12,5 +12,6 @@ type Config struct {
 	Version         string        // of RabbitMQ that the node is compatible with, as AMQP clients are told
 	ProductVersion  string        // Warren's
 	ClusterSize     int           // nodes that the configuration names; 0: none
+	ConnectionMax   int           // of clients to this node; 0: no limit
 	ConsumerTimeout time.Duration // that deliveries must be acknowledged in
 }

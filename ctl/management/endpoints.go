@@ -47,6 +47,9 @@ func clusterEndpoints() []endpoint {
 		{"shovels/vhost/{vhost}/{name}/restart", []method{remove(policyInVHost, "have it connect anew at once", (*request).restartShovel)}},
 		{"federation-links", []method{get(monitor, "links from upstreams to queues and exchanges", (*request).listLinks)}},
 		{"federation-links/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listLinks)}},
+		{"federation-links/state/down", []method{get(monitor, "links that do not run", (*request).listLinksDown)}},
+		{"federation-links/{vhost}/state/down", []method{get(monitor, "those of a virtual host", (*request).listLinksDown)}},
+		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "have a link connect anew at once", (*request).restartLink)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
 		{"definitions", []method{
 			get(admins, "everything that outlives a restart", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
@@ -81,6 +84,9 @@ func healthEndpoints() []endpoint {
 		}},
 		{"health/checks/ready-to-serve-clients", []method{get(anybody, "this node serves clients; needs no login", (*request).checkInService)}},
 		{"health/checks/is-in-service", []method{get(anybody, "the same", (*request).checkInService)}},
+		{"health/checks/below-node-connection-limit", []method{
+			get(anybody, "this node has fewer clients than connection_max; needs no login", (*request).checkConnections),
+		}},
 		{"healthchecks/node", []method{get(user, "this node runs and has no alarm", (*request).checkNode)}},
 		{"healthchecks/node/{node}", []method{get(user, "a node runs and has no alarm", (*request).checkNode)}},
 		{"aliveness-test/{vhost}", []method{get(inVHost, "a message can be published and got", (*request).checkAliveness)}},

@@ -209,6 +209,15 @@ func (r *request) checkInService() (any, error) {
 	return unhealthy("the node does not serve clients: it is "+s.State, nil)
 }
 
+func (r *request) checkConnections() (any, error) {
+	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
+	limit := uint64(r.api.cfg.ConnectionMax)
+	if err != nil || limit == 0 || s.Connections < limit {
+		return healthyUnless(err)
+	}
+	return unhealthy("the node has as many connections as connection_max allows", map[string]any{"connections": s.Connections, "limit": limit})
+}
+
 // checkClusterSize answers the startup probe of RabbitMQ's cluster operator: whether all configured nodes have joined.
 func (r *request) checkClusterSize() (any, error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})

@@ -152,5 +152,5 @@ func partial(err error) error {
 }
 
 func (r *request) whoAmI() (any, error) {
-	return map[string]any{"name": r.user.Name, "tags": r.user.Tags}, nil
+	return map[string]any{"name": r.user.Name, "tags": r.user.Tags, "login_session_timeout": r.api.cfg.SessionTimeout.Minutes()}, nil
 }

@@ -1,15 +1,12 @@
 package management
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -39,6 +36,9 @@ func (r *request) body() (body, error) { return readBody(r.raw) }
 // logIn checks the user's name and password.
 func (r *request) logIn(w http.ResponseWriter) error {
 	name, password, given := r.BasicAuth()
+	if given && r.api.cfg.TokensOnly {
+		return unauthorised("This node takes access tokens only (management.disable_basic_auth): send the header Authorization: Bearer TOKEN")
+	}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
 		password, given = strings.TrimSpace(token), true // it names the user
 	}
@@ -57,7 +57,6 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	}
 	user, err := admin.LogIn.Ask(r.Context(), r.node(), admin.Login{Name: name, Password: password, Address: host})
 	if admin.CodeOf(err) == admin.CodeDenied {
-		r.api.failures.wait(r.Context(), host)
 		w.Header().Set("WWW-Authenticate", realm)
 		return errLoginFailed
 	} else if err != nil {
@@ -198,57 +197,4 @@ func wholeNumber(text string, least, most int) (int, error) {
 func (r *request) sees(vhost string) bool {
 	_, ok := r.permissions[vhost]
 	return ok
-}
-
-// failures slows down who tries passwords: after some failures from an address, each further one is answered late.
-type failures struct {
-	mu     sync.Mutex
-	recent map[string]*attempts // by address
-}
-
-type attempts struct {
-	count int
-	last  time.Time
-}
-
-const (
-	failuresAtOnce  = 10          // from an address before answers are delayed
-	failureMemory   = time.Minute // after which an address begins anew
-	failureDelay    = time.Second
-	failureAdresses = 10_000
-)
-
-func newFailures() failures { return failures{recent: map[string]*attempts{}} }
-
-func (f *failures) wait(ctx context.Context, address string) {
-	if !f.count(address, time.Now()) {
-		return
-	}
-	select {
-	case <-time.After(failureDelay):
-	case <-ctx.Done():
-	}
-}
-
-// count notes a failure and reports whether its answer is delayed.
-func (f *failures) count(address string, now time.Time) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.recent) >= failureAdresses {
-		for a, old := range f.recent {
-			if now.Sub(old.last) > failureMemory {
-				delete(f.recent, a)
-			}
-		}
-	}
-	a := f.recent[address]
-	if a == nil || now.Sub(a.last) > failureMemory {
-		a = &attempts{}
-		if len(f.recent) < failureAdresses {
-			f.recent[address] = a
-		}
-	}
-	a.count++
-	a.last = now
-	return a.count > failuresAtOnce
 }

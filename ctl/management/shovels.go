@@ -58,17 +58,40 @@ func (r *request) restartShovel() (any, error) {
 	return done, admin.RestartJob.Do(r.Context(), r.node(), r.shovelNamed())
 }
 
-func (r *request) listLinks() (any, error) {
+func (r *request) links() ([]info.FederationLink, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
 	all, err := ofAllNodes(r, admin.LinksOfNode)
 	vhost, one := r.path["vhost"]
-	all = slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.sees(l.VHost) })
+	return slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.sees(l.VHost) }), err
+}
+
+func (r *request) listLinks() (any, error) {
+	all, err := r.links()
 	return list[info.FederationLink]{all: all}, err
 }
 
 func (r *request) listAdoptions() (any, error) {
 	all, err := admin.ListAdoptions.All(r.Context(), r.node(), admin.AdoptionQuery{Census: true})
 	return list[info.Adoption]{all: all}, err
+}
+
+func (r *request) listLinksDown() (any, error) {
+	all, err := r.links()
+	return list[info.FederationLink]{all: slices.DeleteFunc(all, func(l info.FederationLink) bool { return l.Status == "running" })}, err
+}
+
+// restartLink finds the link by its id alone: it may have left the node that the path names.
+func (r *request) restartLink() (any, error) {
+	all, err := r.links()
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range all {
+		if l.ID == r.path["id"] {
+			return done, admin.RestartLink.Do(r.Context(), r.api.peer(l.Node), admin.Named{Name: l.ID})
+		}
+	}
+	return nil, notFound()
 }

@@ -87,6 +87,7 @@ func (a *adapter) logIn(ctx context.Context, l admin.Login) (info.User, error) {
 	user, err := a.checkLogin(ctx, l)
 	if err != nil {
 		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", l.Name, "peer", l.Address, "error", err)
+		a.web.failures.wait(ctx, l.Address)
 	}
 	return user, err
 }

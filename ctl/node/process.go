@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
 
@@ -99,6 +100,14 @@ func (p process) certificates() (out []admin.Certificate) {
 		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CertFile, false)...)
 		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
 	}
+	overHTTP := func(protocol string, h config.HTTP) {
+		if h.SSL.Port != 0 {
+			out = append(out, certificatesIn(protocol, h.SSL.Port, h.TLS.CertFile, false)...)
+			out = append(out, certificatesIn(protocol, h.SSL.Port, h.TLS.CACertFile, true)...)
+		}
+	}
+	overHTTP("https", c.Management.HTTP)
+	overHTTP("https/prometheus", c.Prometheus.HTTP)
 	return out
 }
 

@@ -46,12 +46,15 @@ type web struct {
 	tally   *history.Tally // since began
 	began   time.Time
 
+	failures failures // of logins, to the API and to the metrics
+
 	mu        sync.Mutex
 	listeners []info.Listener // that are open
 }
 
 func newWeb(cfg launch.Config) *web {
 	w := &web{cfg: cfg, series: series.New(time.Now().UnixMilli(), seriesBytes), history: history.New(historyEvents), tally: history.NewTally(), began: time.Now()}
+	w.failures = newFailures()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -234,6 +237,7 @@ func serveWeb(a *adapter) (stop func(), err error) {
 	version := a.rabbitVersion()
 	api := management.New(&webNode{a, a.node()}, management.Config{
 		Management: cfg.Management, Version: version, ProductVersion: a.cfg.Version, ClusterSize: len(cfg.Peers), ConsumerTimeout: cfg.ConsumerTimeout,
+		ConnectionMax: cfg.ConnectionMax,
 	}, a.cfg.Log)
 	stop = func() {
 		a.web.close()

@@ -12,6 +12,12 @@ const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'curre
   h('circle', { cx: 12, cy: 13, r: 7.5 }), h('circle', { cx: 12, cy: 5.5, r: 3.2, fill: 'currentColor' }),
   h('circle', { cx: 5.5, cy: 16.8, r: 3, fill: 'var(--surface)' }), h('circle', { cx: 18.5, cy: 16.8, r: 3, fill: 'var(--surface)' }));
 
+// What the API's short reasons mean to somebody who signs in.
+const refusals = {
+  'Login failed': 'The name or the password is wrong.',
+  'Not management user': 'This user lacks the tag management. An administrator can add it.',
+};
+
 class App extends HTMLElement {
   // What stands beside the names of the screens, and below them.
   #summary = {
@@ -78,7 +84,7 @@ class App extends HTMLElement {
         this.refused = '';
         follow(this.#summary);
       } catch (error) {
-        this.refused = error.status === 401 ? 'The name or the password is wrong.' : error.message;
+        this.refused = refusals[error.message] ?? error.message;
       }
       this.paint();
     };

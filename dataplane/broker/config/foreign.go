@@ -65,6 +65,7 @@ func foreign() []foreignKey {
 		{"ssl_options.log_level", goTLS, nil},
 		{"ssl_options.bypass_pem_cache", "changed files are read again by themselves", nil},
 
+		{"management.listener.ssl", "TLS for the HTTP API is set by management.ssl.port, .certfile and .keyfile", off},
 		{"management.**", noSuchAPI, nil},
 		{"management_agent.**", noSuchAPI, nil},
 		{"prometheus.**", noSuchAPI, nil},

@@ -33,6 +33,10 @@ type Management struct {
 	OriginMaxAge time.Duration // for which browsers remember that
 	// OperatorPoliciesFixed: the API does not change operator policies.
 	OperatorPoliciesFixed bool
+	// TokensOnly: nobody logs in with a name and a password.
+	TokensOnly bool
+	// SessionTimeout is how long a user stays signed in to the console.
+	SessionTimeout time.Duration
 	// Headers are added to every answer, by their names.
 	Headers map[string]string
 }
@@ -47,6 +51,7 @@ type Prometheus struct {
 func defaultManagement() Management {
 	return Management{
 		HTTP: HTTP{TCP: Listener{Port: DefaultManagementPort}, TLS: defaultTLS()}, MaxBody: 20_000_000, OriginMaxAge: 30 * time.Minute,
+		SessionTimeout: 8 * time.Hour,
 		Headers: map[string]string{
 			"Content-Security-Policy": "default-src 'self'", "X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY",
 		},
@@ -81,6 +86,8 @@ func httpKeys() []key {
 			func(c *Config) []string { return c.Management.Origins }),
 		value("management.cors.max_age", func(c *Config) *time.Duration { return &c.Management.OriginMaxAge }, whole(time.Second, 0, (1<<31)*time.Second)),
 		value("management.restrictions.operator_policy_changes.disabled", func(c *Config) *bool { return &c.Management.OperatorPoliciesFixed }, flag()),
+		value("management.disable_basic_auth", func(c *Config) *bool { return &c.Management.TokensOnly }, flag()),
+		value("management.login_session_timeout", func(c *Config) *time.Duration { return &c.Management.SessionTimeout }, whole(time.Minute, time.Minute, 3650*day)),
 		header("management.csp.policy", "Content-Security-Policy"),
 		header("management.hsts.policy", "Strict-Transport-Security"),
 		header("management.headers.content_type_options", "X-Content-Type-Options"),
@@ -136,6 +143,7 @@ func (p *parser) finishHTTP() {
 	}
 	for _, group := range []string{"management", "prometheus"} {
 		h := map[string]*HTTP{"management": &p.c.Management.HTTP, "prometheus": &p.c.Prometheus.HTTP}[group]
+		p.finishOffer(group+".ssl", &h.TLS)
 		if h.SSL.Port == 0 {
 			continue
 		}

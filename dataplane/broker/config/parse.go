@@ -46,14 +46,12 @@ type parser struct {
 	noLogFile     bool
 	tagsSet       bool
 	noSSL         bool
-	cipherGiven   bool // one that is not there
 	listeners     []entry[Listener]
 
 	sslListeners []entry[Listener]
 	origins      []entry[string]
-	httpSet      map[*HTTP]bool // whose port without TLS was given
-	versions     []entry[uint16]
-	ciphers      []entry[uint16]
+	httpSet      map[*HTTP]bool       // whose port without TLS was given
+	offers       map[string]*tlsOffer // by group of keys
 	mechanisms   []entry[string]
 	backends     []entry[AuthBackend]
 	cached       AuthBackend

@@ -58,19 +58,6 @@ func sslKeys() []key {
 			func(c *Config) []string { return texts(c.SSLListeners) }),
 		none("ssl_options", "", func(*parser) {}, never),
 	}, tlsKeys("ssl_options", options), []key{
-		list("ssl_options.versions.*", func(p *parser) *[]entry[uint16] { return &p.versions }, parseVersion, func(c *Config) (out []string) {
-			for _, v := range slices.Backward(sslVersions) {
-				if v.version >= c.ClientTLS.MinVersion && v.version <= c.ClientTLS.MaxVersion {
-					out = append(out, v.name)
-				}
-			}
-			return out
-		}),
-		{"ssl_options.ciphers.*", (*parser).setCipher, func(s *settings, c *Config) {
-			for i, id := range c.ClientTLS.Ciphers {
-				s.add(fmt.Sprintf("ssl_options.ciphers.%d", i+1), tls.CipherSuiteName(id))
-			}
-		}},
 		warned("ssl_options.honor_cipher_order", true, honor),
 		warned("ssl_options.honor_ecc_order", true, honor),
 		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
@@ -99,7 +86,36 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, verify),
 		value(group+".fail_if_no_peer_cert", func(c *Config) *bool { return &of(c).FailIfNoPeerCert }, flag()),
 		value(group+".depth", func(c *Config) *int { return &of(c).Depth }, number(0, 255)),
+		list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
+			for _, v := range slices.Backward(sslVersions) {
+				if v.version >= of(c).MinVersion && v.version <= of(c).MaxVersion {
+					out = append(out, v.name)
+				}
+			}
+			return out
+		}),
+		{group + ".ciphers.*", func(p *parser, wild, value string) error { return p.setCipher(group, wild, value) }, func(s *settings, c *Config) {
+			for i, id := range of(c).Ciphers {
+				s.add(fmt.Sprintf("%s.ciphers.%d", group, i+1), tls.CipherSuiteName(id))
+			}
+		}},
 	}
+}
+
+// tlsOffer are the versions and ciphers that the keys of one group name.
+type tlsOffer struct {
+	versions, ciphers []entry[uint16]
+	unknownCipher     bool
+}
+
+func (p *parser) offer(group string) *tlsOffer {
+	if p.offers == nil {
+		p.offers = map[string]*tlsOffer{}
+	}
+	if p.offers[group] == nil {
+		p.offers[group] = &tlsOffer{}
+	}
+	return p.offers[group]
 }
 
 // sslVersions are RabbitMQ's names, by ascending version.
@@ -118,15 +134,15 @@ func parseVersion(s string) (uint16, error) {
 }
 
 // setCipher takes OpenSSL's and IANA's names. Those that Go has not are left out with a warning; those of TLS 1.3 are always on.
-func (p *parser) setCipher(wild, value string) error {
+func (p *parser) setCipher(group, wild, value string) error {
 	name := strings.ToUpper(value)
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if s.Name == name || openSSLName(s.Name) == name {
-			return add(&p.ciphers, entry[uint16]{wild, p.place, s.ID})
+			return add(&p.offer(group).ciphers, entry[uint16]{wild, p.place, s.ID})
 		}
 	}
-	p.cipherGiven = true
-	p.warn("ssl_options.ciphers.%s: %s is not among the ciphers that Go has; it is left out", clip(wild), clip(value))
+	p.offer(group).unknownCipher = true
+	p.warn("%s.ciphers.%s: %s is not among the ciphers that Go has; it is left out", group, clip(wild), clip(value))
 	return nil
 }
 
@@ -146,14 +162,7 @@ func openSSLName(name string) string {
 // finishSSL checks what the keys of TLS for clients say together.
 func (p *parser) finishSSL() {
 	t := &p.c.ClientTLS
-	p.finishVersions()
-	sortEntries(p.ciphers)
-	for _, e := range p.ciphers {
-		t.Ciphers = append(t.Ciphers, e.value)
-	}
-	if len(p.ciphers) == 0 && p.cipherGiven {
-		p.fail(errors.New("ssl_options.ciphers: none of those named is among the ciphers that Go has"))
-	}
+	p.finishOffer("ssl_options", t)
 	if len(p.mechanisms) > 0 {
 		p.c.AuthMechanisms = nil
 	}
@@ -175,20 +184,27 @@ func (p *parser) finishSSL() {
 	}
 }
 
-// finishVersions makes a range of the versions that are named.
-func (p *parser) finishVersions() {
-	t := &p.c.ClientTLS
-	if len(p.versions) == 0 {
+// finishOffer takes the ciphers that a group names, and makes a range of its versions.
+func (p *parser) finishOffer(group string, t *ClientTLS) {
+	o := p.offer(group)
+	sortEntries(o.ciphers)
+	for _, e := range o.ciphers {
+		t.Ciphers = append(t.Ciphers, e.value)
+	}
+	if len(o.ciphers) == 0 && o.unknownCipher {
+		p.fail(fmt.Errorf("%s.ciphers: none of those named is among the ciphers that Go has", group))
+	}
+	if len(o.versions) == 0 {
 		return
 	}
-	named := make([]uint16, len(p.versions))
-	for i, e := range p.versions {
+	named := make([]uint16, len(o.versions))
+	for i, e := range o.versions {
 		named[i] = e.value
 	}
 	t.MinVersion, t.MaxVersion = slices.Min(named), slices.Max(named)
 	for _, v := range sslVersions {
 		if v.version > t.MinVersion && v.version < t.MaxVersion && !slices.Contains(named, v.version) {
-			p.fail(fmt.Errorf("ssl_options.versions: %s is missing between those that are named", v.name))
+			p.fail(fmt.Errorf("%s.versions: %s is missing between those that are named", group, v.name))
 		}
 	}
 }

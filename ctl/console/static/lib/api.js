@@ -1,6 +1,7 @@
 // The HTTP API of the node that served the page.
 
 const STORE = 'warren.login';
+const ENDS = 'warren.login.ends';
 const base = new URL('api/', document.baseURI.split('#')[0]);
 const signedOut = new EventTarget();
 
@@ -30,14 +31,19 @@ export async function signIn(name, password) {
   login = btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${password}`)));
   const user = await get('whoami');
   sessionStorage.setItem(STORE, login);
+  sessionStorage.setItem(ENDS, Date.now() + user.login_session_timeout * 60_000);
   return user;
 }
 
 export function signOut() {
   login = null;
   sessionStorage.removeItem(STORE);
+  sessionStorage.removeItem(ENDS);
   signedOut.dispatchEvent(new Event('out'));
 }
+
+// The clock is read again and again, since one long timer stands still while the machine sleeps.
+setInterval(() => Date.now() > (sessionStorage.getItem(ENDS) ?? Infinity) && signOut(), 1000);
 
 export const refusal = (status, reason) => new Refusal(status, reason);
 

@@ -64,11 +64,15 @@ connection_max = 1
 		if err := ch.Publish("", "none", false, false, amqp.Publishing{Body: make([]byte, size)}); err != nil {
 			t.Fatal(err)
 		}
+		if err := ch.Confirm(false); err != nil { // from the second message on
+			t.Fatal(err)
+		}
 	}
 	has(metrics("guest"), `le="1000000"} 2`)
 	if err := ch.Close(); err != nil {
 		t.Fatal(err)
 	}
+	has(metrics("guest"), `received_confirm_total{protocol="amqp091"} 1`)
 	has(metrics("guest"), `le="100"} 1`)
 	has(metrics("guest"), `rabbitmq_message_size_bytes_sum{protocol="amqp091"} 201`)
 	has(api+"health/checks/below-node-connection-limit", "503 ")

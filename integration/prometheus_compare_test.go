@@ -35,7 +35,7 @@ func startPrometheus(t *testing.T, c *cluster.Cluster) prometheus {
 		targets = append(targets, "'"+strings.TrimPrefix(c.MetricsAddress(i), "http://")+"'")
 	}
 	dir := t.TempDir()
-	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: ['%s']\nscrape_configs:\n- job_name: warren\n  static_configs: [{targets: [%s]}]\n",
+	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: ['%s']\nscrape_configs:\n- job_name: warren\n  static_configs: [{targets: [%s], labels: {namespace: mq}}]\n",
 		rules, strings.Join(targets, ", "))
 	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
@@ -119,6 +119,7 @@ func TestPrometheus(t *testing.T) {
 			}
 		}
 	}
+	p.fillsRabbitMQsDashboards(c)
 	c.Kill(3)
 	cluster.Eventually(t, hang, "the alert about the node is pending", func() bool { return p.query(`ALERTS{alertname="WarrenNodeDown"}`) == 1 })
 }
@@ -140,4 +141,33 @@ func dashboardExpressions(t *testing.T) (all []string) {
 		}
 	}
 	return all
+}
+
+// fillsRabbitMQsDashboards: every metric of RabbitMQ's overview dashboards and of common alerts has a series for each node, when it is
+// joined with the node's identity as their panels do it. So have the pairs that panels combine.
+func (p prometheus) fillsRabbitMQsDashboards(c *cluster.Cluster) {
+	names, err := os.ReadFile("../ctl/metrics/testdata/dashboards.txt")
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	all := []string{
+		"rabbitmq_resident_memory_limit_bytes - rabbitmq_process_resident_memory_bytes", "rabbitmq_process_max_fds - rabbitmq_process_open_fds",
+		"rabbitmq_global_messages_received_confirm_total - rabbitmq_global_messages_confirmed_total",
+		"rabbitmq_global_messages_delivered_consume_auto_ack_total + rabbitmq_global_messages_delivered_consume_manual_ack_total",
+		"rabbitmq_erlang_uptime_seconds * on(instance, job) group_left(rabbitmq_version) rabbitmq_build_info",
+		`rabbitmq_message_size_bytes_bucket{le="50000000"}`,
+	}
+	for _, name := range strings.Fields(string(names)) {
+		if name = "rabbitmq_" + name; strings.HasSuffix(name, "_total") {
+			name = "rate(" + name + "[1m])"
+		}
+		all = append(all, name)
+	}
+	const identity = `rabbitmq_identity_info{namespace="mq", rabbitmq_cluster="local", rabbitmq_endpoint="aggregated"}`
+	for _, e := range all {
+		if n := p.query("sum by (rabbitmq_node) ((" + e + ") * on(instance, job) group_left(rabbitmq_node) " + identity + ")"); n != c.Nodes {
+			p.t.Errorf("%s has series of %d nodes", e, n)
+		}
+	}
+	p.t.Logf("%d expressions in the form of RabbitMQ's dashboards", len(all))
 }

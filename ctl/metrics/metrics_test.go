@@ -153,18 +153,11 @@ func TestNothingToCount(t *testing.T) {
 // The panels of RabbitMQ's dashboard and the rules that people use read these.
 func TestDashboardsFindTheirMetrics(t *testing.T) {
 	_, text := get(t, nil, "/metrics", "")
-	for _, name := range strings.Fields(`
-		connections_opened_total connections_closed_total channels_opened_total channels_closed_total queues_declared_total queues_created_total
-		queues_deleted_total connections channels consumers queues process_open_fds process_max_fds process_open_tcp_sockets process_max_tcp_sockets
-		process_resident_memory_bytes resident_memory_limit_bytes disk_space_available_bytes disk_space_available_limit_bytes erlang_uptime_seconds
-		alarms_memory_used_watermark alarms_free_disk_space_watermark alarms_file_descriptor_limit global_messages_received_total
-		global_messages_received_confirm_total global_messages_confirmed_total global_messages_routed_total global_messages_unroutable_dropped_total
-		global_messages_unroutable_returned_total global_publishers global_consumers global_messages_acknowledged_total global_messages_delivered_total
-		global_messages_delivered_consume_auto_ack_total global_messages_delivered_consume_manual_ack_total
-		global_messages_delivered_get_auto_ack_total global_messages_delivered_get_manual_ack_total global_messages_get_empty_total
-		global_messages_redelivered_total queue_messages queue_messages_ready queue_messages_unacked queue_consumers
-		channel_messages_unroutable_returned_total channel_messages_unroutable_dropped_total identity_info build_info
-		message_size_bytes_bucket message_size_bytes_sum message_size_bytes_count`) {
+	names, err := os.ReadFile("testdata/dashboards.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range strings.Fields(string(names)) {
 		if !regexp.MustCompile(`(?m)^rabbitmq_` + name + `[ {]`).MatchString(text) {
 			t.Errorf("no rabbitmq_%s", name)
 		}

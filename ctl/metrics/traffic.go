@@ -12,7 +12,7 @@ type deeds struct {
 var (
 	published = []deeds{
 		{"received_total", "Messages published", []info.Deed{info.Published}},
-		{"received_confirm_total", "Messages published that were confirmed or will be", []info.Deed{info.Confirmed}},
+		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
 		{"confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
 		{"unroutable_dropped_total", "Messages that no queue took", []info.Deed{info.Dropped}},
 		{"unroutable_returned_total", "Messages that no queue took, returned to their publishers", []info.Deed{info.Returned}},

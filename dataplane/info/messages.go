@@ -34,6 +34,7 @@ const (
 	QueueCreated // its master is on the node, as with the next two
 	QueueDeleted
 	QueuePromoted
+	ToConfirm // published by a client that waits for the confirm
 	Deeds
 )
 
@@ -41,7 +42,7 @@ const (
 var deedNames = [Deeds]string{
 	"publish", "confirm", "return_unroutable", "drop_unroutable", "ack", "deliver", "deliver_no_ack", "get", "get_empty", "get_no_ack",
 	"redeliver", "publish_in", "publish_out", "connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared",
-	"queue_created", "queue_deleted", "queue_promoted",
+	"queue_created", "queue_deleted", "queue_promoted", "to_confirm",
 }
 
 // String returns RabbitMQ's name.

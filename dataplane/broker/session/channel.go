@@ -185,6 +185,9 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 		return nil, err
 	}
 	c.meters.published(p.Message.Exchange, len(p.Message.Body), len(targets))
+	if p.Seq != 0 {
+		c.meters.all.Count(info.ToConfirm, 1)
+	}
 	if len(targets) == 0 {
 		return c.unrouted(&p), nil
 	}

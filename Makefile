@@ -13,7 +13,7 @@ TAGS = soak,compare,upgrade,browser
 export CGO_ENABLED = 0
 
 .PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate upgrade-test bench bench-growth bench-full bench-parts \
-	compare compare-ctl compare-amqp compare-amqp091 compare-prometheus console-test
+	compare compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management console-test
 
 build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
@@ -106,7 +106,7 @@ packages-test: packages $(KUBERNETES)/bin/helm ## install all packages on clean 
 	cd packaging && PATH="$(KUBERNETES)/bin:$$PATH" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./test
 
 manifests: $(KUBERNETES)/bin/helm ## write packaging/kubernetes/warren.yaml anew from the Helm chart
-	$< template warren packaging/helm/warren --set auth.existingSecret=warren > packaging/kubernetes/warren.yaml
+	$< template warren packaging/helm/warren --set auth.existingSecret=warren | sed '/^$$/d' > packaging/kubernetes/warren.yaml
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: ## drive the web console in a headless browser, against a live cluster
@@ -117,7 +117,7 @@ clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
 # The comparisons need WARREN_PEERS=, as `make bench` does.
-compare: compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus ## all comparisons with a live RabbitMQ cluster
+compare: compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestAdoptRabbitMQ ./integration
@@ -133,4 +133,9 @@ compare-amqp091: build ## run the Go client's own tests against Warren (needs po
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration
 
 compare-prometheus: build ## check the packaged alerts and dashboard with a Prometheus server (Debian's package prometheus)
+	command -v prometheus >/dev/null || { apt-get update -q && apt-get install -yq --no-install-recommends prometheus; }
 	$(GO) test -tags compare -timeout 10m -count=1 -v -run TestPrometheus ./integration
+
+compare-management: build ## run Ansible's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
+	command -v ansible-playbook >/dev/null || { apt-get update -q && apt-get install -yq --no-install-recommends ansible python3-requests; }
+	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestRabbitHole' ./integration

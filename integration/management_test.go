@@ -116,8 +116,15 @@ func httpAPIWorks(t *testing.T, c *cluster.Cluster) {
 	}
 	cluster.Eventually(t, 30*time.Second, "the published message in the samples of a queue and of the whole", func() bool {
 		const ranges = "?msg_rates_age=60&msg_rates_incr=5&lengths_age=60&lengths_incr=5"
-		_, text := httpAPI(t, c, 2, "GET", "overview"+ranges+"&columns=message_stats.publish_details.samples", "")
-		return strings.Contains(text, `{"sample":`) && !strings.HasPrefix(text, `{"message_stats":{"publish_details":{"samples":[{"sample":0`)
+		var overview struct {
+			Stats struct {
+				Ack     *int                                     // although it is not asked for, as in RabbitMQ
+				Publish struct{ Samples []struct{ Sample int } } `json:"publish_details"`
+			} `json:"message_stats"`
+		}
+		s := &overview.Stats
+		return getJSON(t, c.HTTPAddress(2)+"/api/overview"+ranges+"&columns=message_stats.publish_details.samples", &overview) &&
+			s.Ack != nil && len(s.Publish.Samples) > 0 && s.Publish.Samples[0].Sample > 0
 	})
 	metrics, err := http.Get(c.MetricsAddress(2) + "/metrics")
 	if err != nil {

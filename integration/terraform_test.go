@@ -126,11 +126,16 @@ func terraformWorks(t *testing.T, c *cluster.Cluster) {
 	f.apply("queues/tf/a%2Fb", `{"durable":true,"auto_delete":false,"arguments":{"x-message-ttl":5000,"x-dead-letter-exchange":"other"}}`, nil)
 	f.apply("policies/tf/ha", `{"vhost":"tf","name":"ha","pattern":"^a","apply-to":"queues","priority":3,"definition":{"ha-mode":"nodes","ha-params":["`+c.Name(1)+`","`+c.Name(2)+`"]}}`, nil)
 	f.apply("operator-policies/tf/cap", `{"vhost":"tf","name":"cap","pattern":".*","apply-to":"queues","priority":0,"definition":{"max-length":1000}}`, nil)
+	f.apply("parameters/shovel/tf/move", `{"value":{"src-uri":["amqp:///tf"],"src-protocol":"amqp091","src-queue":"from","src-prefetch-count":10,`+
+		`"dest-uri":["amqp:///tf"],"dest-protocol":"amqp091","dest-queue":"to","ack-mode":"on-confirm","reconnect-delay":1}}`, nil)
+	f.apply("parameters/federation-upstream/tf/up", `{"value":{"uri":["amqp:///tf"],"prefetch-count":1000,"reconnect-delay":5,"ack-mode":"on-confirm",`+
+		`"trust-user-id":false,"max-hops":1}}`, nil)
 	for _, key := range []string{`"order.#"`, `""`, `"a/b %2F ~ ü"`} {
 		f.bind("bindings/tf/e/events/q/a%2Fb", `{"source":"events","vhost":"tf","destination":"a/b","destination_type":"queue","routing_key":`+key+`,"arguments":{},"properties_key":""}`)
 	}
 	f.bind("bindings/tf/e/events/e/amq.fanout", `{"source":"events","destination":"amq.fanout","destination_type":"exchange","routing_key":"k","arguments":{"x-match":"all","n":5}}`)
 	for _, path := range []string{
+		"parameters/shovel/tf/move", "parameters/federation-upstream/tf/up",
 		"operator-policies/tf/cap", "policies/tf/ha", "queues/tf/a%2Fb", "exchanges/tf/events", "topic-permissions/tf/tf", "permissions/tf/tf", "users/tf", "vhosts/tf",
 	} {
 		f.destroy(path)

@@ -158,6 +158,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string) any {
 	if list, ok := result.(answerable); ok {
 		result, err = list.answer(r.URL.Query())
 	} else if columns := splitColumns(r.URL.Query().Get("columns")); result != nil && len(columns) > 0 {
+		if e.path == "overview" {
+			wholeStatistics(columns)
+		}
 		result = only(result, columns)
 	}
 	if err != nil {

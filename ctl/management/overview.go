@@ -109,6 +109,15 @@ func (r *request) overview() (any, error) {
 	return r.sampled(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
 }
 
+// wholeStatistics widens columns that name a part of message_stats: RabbitMQ's overview has all of it then.
+func wholeStatistics(columns [][]string) {
+	for i, path := range columns {
+		if path[0] == "message_stats" {
+			columns[i] = path[:1]
+		}
+	}
+}
+
 // count fills in the totals of what the user may see.
 func (r *request) count(ctx context.Context, o *overview) error {
 	if err := r.readPermissions(); err != nil {

@@ -81,7 +81,7 @@ func TestOverviewRates(t *testing.T) {
 			return admin.NodeActivity{Traffic: []info.Traffic{{VHost: "/", Messages: counts}, {VHost: "/", OfExchange: true, Messages: counts}, {VHost: "closed", Messages: counts}}}, nil
 		}))...)
 	w := ask(a, "GET", "/api/overview?columns=message_stats.publish", "management", "")
-	if want := `{"message_stats":{"publish":14}}`; w.Body.String() != want {
+	if want := `{"message_stats":{"publish":14,"publish_details":{"rate":0},"confirm":0,`; !strings.HasPrefix(w.Body.String(), want) {
 		t.Errorf("%s, want %s", w.Body, want)
 	}
 }

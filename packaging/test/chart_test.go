@@ -77,7 +77,8 @@ func TestChart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(written) != do(t, "helm", "template", "warren", chart, "--set", "auth.existingSecret=warren") {
+	// Versions of Helm differ in empty lines.
+	if string(written) != do(t, "sh", "-c", "helm template warren "+chart+" --set auth.existingSecret=warren | sed '/^$/d'") {
 		t.Error("packaging/kubernetes/warren.yaml is not what the chart renders; run make manifests")
 	}
 }

@@ -164,8 +164,9 @@ func (r *request) listCopies() (any, error) {
 
 // countMessages fills in the lengths of queues.
 func (r *request) countMessages(all []copiesOf) error {
-	queues := make([]queue, len(all))
+	queues := make([]*queue, len(all))
 	for i, q := range all {
+		queues[i] = &queue{}
 		queues[i].VHost, queues[i].Name = q.VHost, q.Name
 	}
 	err := r.measure(queues)

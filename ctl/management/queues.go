@@ -14,26 +14,26 @@ import (
 // queue is a queue. What RabbitMQ tells of its own storage and runtime is 0, where clients read it.
 type queue struct {
 	info.Queue
-	Type                      string         `json:"type"`
-	Policy                    *string        `json:"policy"`
-	OperatorPolicy            *string        `json:"operator_policy"`
-	EffectivePolicyDefinition info.JSON      `json:"effective_policy_definition"`
-	Mirrors                   []string       `json:"slave_nodes,omitzero"`
-	InSync                    []string       `json:"synchronised_slave_nodes,omitzero"`
-	Recoverable               []string       `json:"recoverable_slaves"`
-	Leader                    string         `json:"leader,omitzero"` // like the next two, of queues that were declared as quorum queues
-	Members                   []string       `json:"members,omitzero"`
-	Online                    []string       `json:"online,omitzero"`
-	ExclusiveConsumerTag      *string        `json:"exclusive_consumer_tag"`
-	SingleActiveConsumerTag   *string        `json:"single_active_consumer_tag"`
-	HeadMessageTimestamp      *int64         `json:"head_message_timestamp"`
-	ConsumerCapacity          float64        `json:"consumer_capacity"`
-	ConsumerUtilisation       float64        `json:"consumer_utilisation"`
-	MessagesPagedOut          uint64         `json:"messages_paged_out"`
-	MessageBytesPagedOut      uint64         `json:"message_bytes_paged_out"`
-	BackingQueueStatus        map[string]any `json:"backing_queue_status"`
-	MessagesReadyRAM          uint64         `json:"messages_ready_ram"`
-	MessagesUnacknowledgedRAM uint64         `json:"messages_unacknowledged_ram"`
+	Type                      string    `json:"type"`
+	Policy                    *string   `json:"policy"`
+	OperatorPolicy            *string   `json:"operator_policy"`
+	EffectivePolicyDefinition info.JSON `json:"effective_policy_definition"`
+	Mirrors                   []string  `json:"slave_nodes,omitzero"`
+	InSync                    []string  `json:"synchronised_slave_nodes,omitzero"`
+	Recoverable               []string  `json:"recoverable_slaves"`
+	Leader                    string    `json:"leader,omitzero"` // like the next two, of queues that were declared as quorum queues
+	Members                   []string  `json:"members,omitzero"`
+	Online                    []string  `json:"online,omitzero"`
+	ExclusiveConsumerTag      *string   `json:"exclusive_consumer_tag"`
+	SingleActiveConsumerTag   *string   `json:"single_active_consumer_tag"`
+	HeadMessageTimestamp      *int64    `json:"head_message_timestamp"`
+	ConsumerCapacity          float64   `json:"consumer_capacity"`
+	ConsumerUtilisation       float64   `json:"consumer_utilisation"`
+	MessagesPagedOut          uint64    `json:"messages_paged_out"`
+	MessageBytesPagedOut      uint64    `json:"message_bytes_paged_out"`
+	BackingQueueStatus        storage   `json:"backing_queue_status"`
+	MessagesReadyRAM          uint64    `json:"messages_ready_ram"`
+	MessagesUnacknowledgedRAM uint64    `json:"messages_unacknowledged_ram"`
 	process
 	changes
 	IdleSince    *string        `json:"idle_since,omitempty"`
@@ -45,12 +45,18 @@ type queue struct {
 	Deliveries      any        `json:"deliveries,omitempty"`
 }
 
+type storage struct {
+	Length  uint64 `json:"len"`
+	Mode    string `json:"mode"`
+	Version int    `json:"version"`
+}
+
 func describeQueue(q info.Queue) queue {
 	out := queue{
 		Queue: q, Type: "classic", Policy: orNull(q.Policy), OperatorPolicy: orNull(q.OperatorPolicy), EffectivePolicyDefinition: q.EffectivePolicy,
 		ExclusiveConsumerTag: orNull(q.ExclusiveConsumerTag), SingleActiveConsumerTag: orNull(q.SingleActiveConsumerTag),
 		MessagesPagedOut: q.Messages - min(q.Messages, q.MessagesRAM), MessageBytesPagedOut: q.MessageBytes - min(q.MessageBytes, q.MessageBytesRAM),
-		BackingQueueStatus: map[string]any{"len": q.MessagesReady, "mode": "default", "version": 1}, MessageStats: statsOf(q.MessageStats),
+		BackingQueueStatus: storage{Length: q.MessagesReady, Mode: "default", Version: 1}, MessageStats: statsOf(q.MessageStats),
 		MessagesReadyRAM: min(q.MessagesReady, q.MessagesRAM), MessagesUnacknowledgedRAM: q.MessagesRAM - min(q.MessagesReady, q.MessagesRAM),
 	}
 	if out.EffectivePolicyDefinition == "" {
@@ -105,23 +111,24 @@ func (r *request) listQueues() (any, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	var all []queue
+	var all []*queue // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
 	for _, vhost := range r.vhosts() {
 		err := admin.ListQueues.Each(r.Context(), r.node(), admin.QueueQuery{VHost: vhost}, func(q info.Queue) error {
-			all = append(all, describeQueue(q))
+			all = append(all, new(describeQueue(q)))
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	return list[queue]{
-		all: all, name: func(q *queue) string { return q.Name }, known: knownOfQueues(), complete: r.measure, sample: sampleRows(r, (*queue).subject),
+	return list[*queue]{
+		all: all, name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(), complete: r.measure,
+		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
 	}, nil
 }
 
 // measure fills in the figures of queues. A queue whose master does not answer keeps zeros.
-func (r *request) measure(all []queue) error {
+func (r *request) measure(all []*queue) error {
 	names := make([]admin.QueueName, len(all))
 	at := make(map[admin.QueueName]int, len(all))
 	for i, q := range all {
@@ -129,7 +136,7 @@ func (r *request) measure(all []queue) error {
 		at[names[i]] = i
 	}
 	return partial(admin.DescribeQueues.Each(r.Context(), r.node(), names, func(q info.Queue) error {
-		all[at[admin.QueueName{VHost: q.VHost, Name: q.Name}]] = describeQueue(q)
+		*all[at[admin.QueueName{VHost: q.VHost, Name: q.Name}]] = describeQueue(q)
 		return nil
 	}))
 }

@@ -143,7 +143,7 @@ func statsOf(m info.Messages) *info.Messages {
 	if !m.Some() {
 		return nil
 	}
-	return &m
+	return new(m)
 }
 
 // idleSince is when something was done last, nil if something is being done.

@@ -3,6 +3,7 @@ package policy
 import (
 	"encoding/json"
 	"sort"
+	"strconv"
 	"strings"
 )
 
@@ -63,7 +64,11 @@ func (d Definition) String(key string) (value string, ok bool) {
 // Int is the value of a key that is a JSON integer; ok is false otherwise.
 func (d Definition) Int(key string) (value int64, ok bool) {
 	raw, ok := d.Raw(key)
-	if !ok || raw == "null" || json.Unmarshal([]byte(raw), &value) != nil {
+	if !ok {
+		return 0, false
+	}
+	value, err := strconv.ParseInt(raw, 10, 64)
+	if err != nil {
 		return 0, false
 	}
 	return value, true
@@ -167,6 +172,9 @@ func (d Definition) locator() string {
 
 // quote is s as a JSON string without HTML escapes.
 func quote(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
+		return `"` + s + `"` // as all keys are, which lists write for each queue
+	}
 	var b strings.Builder
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/series"
 	"warren/dataplane/info"
 )
 
@@ -21,7 +22,7 @@ type connection struct {
 	ProvidedName string `json:"user_provided_name,omitempty"` // by the client, in its property connection_name
 	CreatedBy    string `json:"user_who_performed_action"`
 	process
-	// Since the connection was opened, on average.
+	// Of the last seconds; until there are samples, since the connection was opened.
 	ReceivedDetails details `json:"recv_oct_details"`
 	SentDetails     details `json:"send_oct_details"`
 }
@@ -73,7 +74,37 @@ func (r *request) connections(keep func(info.Connection) bool) (all []connection
 
 func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, error) {
 	all, err := r.connections(keep)
-	return list[connection]{all: all, name: func(c *connection) string { return c.Name }, sample: sampleRows(r, (*connection).subject)}, err
+	return list[connection]{
+		all: all, name: func(c *connection) string { return c.Name }, sample: sampleRows(r, (*connection).subject),
+		complete: r.recentRates, known: []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "connected_at"},
+	}, err
+}
+
+// recentRates takes the rates of connections from their samples.
+func (r *request) recentRates(all []connection) error {
+	const atOnce = 5000
+	step := series.Tiers()[0].Step
+	for part := range slices.Chunk(all, atOnce) {
+		of, columns := make([][]subject, len(part)), make([]map[string][]series.Sample, len(part))
+		for i := range part {
+			of[i], columns[i] = []subject{part[i].subject()}, map[string][]series.Sample{}
+		}
+		if err := r.readSeries(sampleRange{2 * step, step}, []string{"data_rates"}, of, columns); err != nil {
+			return err
+		}
+		for i := range part {
+			part[i].ReceivedDetails.follow(columns[i]["recv_oct"])
+			part[i].SentDetails.follow(columns[i]["send_oct"])
+		}
+	}
+	return nil
+}
+
+// follow sets the rate by samples of a counter, unless it began to count after the oldest of them.
+func (d *details) follow(samples []series.Sample) {
+	if len(samples) > 1 && samples[len(samples)-1].Figures[0] > 0 {
+		d.Rate = max(0, averageRate(samples))
+	}
 }
 
 func (r *request) listConnections() (any, error) {
@@ -96,7 +127,8 @@ func (r *request) findConnection() (connection, error) {
 	if err != nil {
 		return connection{}, err
 	}
-	return all[0], nil
+	err = r.recentRates(all)
+	return all[0], err
 }
 
 func (r *request) getConnection() (any, error) {

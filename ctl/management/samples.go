@@ -198,12 +198,17 @@ func addSamples(v any, columns map[string][]series.Sample) {
 			list[i] = sample{s.Figures[0], s.Time}
 			sum += float64(s.Figures[0])
 		}
-		newest, oldest := samples[0], samples[len(samples)-1]
-		details["samples"], details["avg"], details["avg_rate"] = list, sum/float64(len(list)), 0.0
-		if newest.Time > oldest.Time {
-			details["avg_rate"] = float64(newest.Figures[0]-oldest.Figures[0]) * 1000 / float64(newest.Time-oldest.Time)
-		}
+		details["samples"], details["avg"], details["avg_rate"] = list, sum/float64(len(list)), averageRate(samples)
 	}
+}
+
+// averageRate is how much a figure grew a second between the last of its samples and the first, which is the newest.
+func averageRate(samples []series.Sample) float64 {
+	newest, oldest := samples[0], samples[len(samples)-1]
+	if newest.Time == oldest.Time {
+		return 0
+	}
+	return float64(newest.Figures[0]-oldest.Figures[0]) * 1000 / float64(newest.Time-oldest.Time)
 }
 
 // sampleRows samples the rows of a list, if they are no more than a page has.

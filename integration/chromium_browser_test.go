@@ -54,6 +54,7 @@ func startBrowser(t *testing.T, home string) *browser {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--no-first-run",
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
 		"--remote-debugging-pipe", "--user-data-dir="+t.TempDir(), "about:blank")
 	cmd.ExtraFiles = []*os.File{fromTest, toTest}
 	if err := cmd.Start(); err != nil {
@@ -311,4 +312,49 @@ func (b *browser) clean(where string, but ...string) {
 		}
 	}
 	b.troubles = nil
+}
+
+// namesControls fails the test if a screen reader has no name for something that can be used.
+func (b *browser) namesControls(where string) {
+	b.t.Helper()
+	var tree struct {
+		Nodes []struct {
+			Ignored    bool
+			Role, Name struct{ Value string }
+		}
+	}
+	b.call("Accessibility.getFullAXTree", nil, &tree)
+	for _, n := range tree.Nodes {
+		switch n.Role.Value {
+		case "button", "link", "textbox", "searchbox", "combobox", "checkbox", "spinbutton", "image":
+			if !n.Ignored && n.Name.Value == "" {
+				b.t.Errorf("%q has a %s without a name", where, n.Role.Value)
+			}
+		}
+	}
+}
+
+// Keys, by their codes.
+const (
+	keyTab   = 9
+	keyEnter = 13
+)
+
+func (b *browser) press(key rune) {
+	b.t.Helper()
+	name := map[rune]string{keyTab: "Tab", keyEnter: "Enter"}[key]
+	b.call("Input.dispatchKeyEvent", map[string]any{"type": "keyDown", "key": name, "windowsVirtualKeyCode": key, "text": string(key)}, nil)
+	b.call("Input.dispatchKeyEvent", map[string]any{"type": "keyUp", "key": name, "windowsVirtualKeyCode": key}, nil)
+}
+
+// tabTo presses Tab until the control with a text has the focus.
+func (b *browser) tabTo(text string) {
+	b.t.Helper()
+	for range 100 {
+		b.press(keyTab)
+		if there, _ := b.eval(`document.activeElement.innerText.trim() === ` + quoted(text)); there == true {
+			return
+		}
+	}
+	b.t.Fatalf("the keyboard does not reach %q", text)
 }

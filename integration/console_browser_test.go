@@ -169,6 +169,8 @@ func TestConsole(t *testing.T) {
 	}
 	t.Run("Queue", func(t *testing.T) { consoleChangesQueue(t, c, b) })
 	t.Run("Actions", func(t *testing.T) { consoleActs(t, c, b) })
+	t.Run("Topology", func(t *testing.T) { consoleChangesTopology(t, c, b) })
+	t.Run("Synchronisation", func(t *testing.T) { consoleCancelsSync(t, c, b) })
 	t.Run("OutOfService", func(t *testing.T) { consoleTakesNodeOut(t, c, b) })
 	t.Run("NodeDown", func(t *testing.T) { consoleWithoutNode(t, c, b, front) })
 }
@@ -199,7 +201,7 @@ func (f *front) choose(t *testing.T, c *cluster.Cluster, node int) {
 	f.node.Store(u)
 }
 
-// consoleShowsAll: no screen has an error, fails a request, or is wider than the window, in either theme, on a desk or on a phone.
+// consoleShowsAll looks at every screen, also with names that are very long.
 func consoleShowsAll(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.t = t
 	long := strings.Repeat("quarterly-report.", 12)
@@ -210,6 +212,18 @@ func consoleShowsAll(t *testing.T, c *cluster.Cluster, b *browser) {
 		defer httpAPI(t, c, 1, "DELETE", thing, "")
 	}
 	screens := append(consoleScreens[:len(consoleScreens):len(consoleScreens)], "queues/%2F/"+long, "exchanges/%2F/"+long, "users/"+long)
+	var all []struct{ Name string }
+	if !getJSON(t, c.HTTPAddress(1)+"/api/connections?sort=recv_oct_details.rate&sort_reverse=true", &all) || len(all) == 0 {
+		t.Fatal("there are no connections")
+	}
+	screens = append(screens, "connections/"+url.PathEscape(all[0].Name))
+	b.showsWell("shop", screens)
+}
+
+// showsWell: no screen has an error, fails a request, is wider than the window, or has a control without a name, in either theme, on a
+// desk or on a phone.
+func (b *browser) showsWell(scene string, screens []string) {
+	t := b.t
 	for _, look := range []struct {
 		theme string
 		width int
@@ -219,10 +233,13 @@ func consoleShowsAll(t *testing.T, c *cluster.Cluster, b *browser) {
 			b.open(screen)
 			if dir := os.Getenv("SCREENS"); dir != "" {
 				b.still()
-				b.whole(filepath.Join(dir, fmt.Sprintf("%s-%d-%02d.png", look.theme, look.width, i)), look.width)
+				b.whole(filepath.Join(dir, fmt.Sprintf("%s-%s-%d-%02d.png", scene, look.theme, look.width, i)), look.width)
 			}
 			if wide, err := b.eval(`document.documentElement.scrollWidth`); err != nil || wide.(float64) > float64(look.width) {
 				t.Errorf("%q is %v pixels wide in a window of %d (%v)", screen, wide, look.width, err)
+			}
+			if look.theme == "light" {
+				b.namesControls(screen)
 			}
 			b.clean(fmt.Sprintf("%q, %s, %d pixels", screen, look.theme, look.width))
 		}
@@ -325,6 +342,7 @@ func consoleActs(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.click("Move")
 	becomes(t, c, "queues/%2F/orders?columns=node", c.Name(3), false)
 
+	becomes(t, c, "connections?columns=recv_oct_details,user_provided_name", `{"rate":0},"user_provided_name":"importer"`, false) // it is idle now
 	b.open("connections?name=")
 	b.click("worker-shipping")
 	b.sees("worker-shipping", "for ")

@@ -10,6 +10,7 @@ export function copy(role, { alone = false, title = words[role], size = 14 } = {
   return h('svg', { class: `copy ${role} ${alone ? 'alone' : ''}`, width: size, height: size, viewBox: '0 0 14 14', role: 'img', 'aria-label': title },
     h('title', {}, title),
     role === 'none' ? h('circle', { cx: 7, cy: 7, r: 1.2 }) : h('rect', { x: 1, y: 1, width: 12, height: 12, rx: 3 }),
+    role === 'master' && alone && h('path', { d: 'M7 3.5v4M7 10.4v.1' }),
     role === 'behind' && h('path', { d: 'M3 9.5 9.5 3M5 11.5 11.5 5' }));
 }
 

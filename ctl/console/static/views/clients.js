@@ -1,6 +1,7 @@
 // Connections and channels.
 
 import * as api from '../lib/api.js';
+import { chart, rates } from '../lib/chart.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, duration, plural, rate } from '../lib/format.js';
@@ -34,7 +35,9 @@ class Connections extends ListView {
 customElements.define('view-connections', Connections);
 
 class Connection extends View {
-  asks = ({ path: [, name] }) => ({ connection: api.path`connections/${name}`, channels: api.path`connections/${name}/channels` });
+  asks = ({ path: [, name] }) => ({
+    connection: api.path`connections/${name}` + api.query({ data_rates_age: 600, data_rates_incr: 5 }), channels: api.path`connections/${name}/channels`,
+  });
   read = (answers, { path: [, name] }) => ({ ...answers, at: api.path`connections/${name}` });
 
   show({ connection: c, channels, at }) {
@@ -45,6 +48,10 @@ class Connection extends View {
         actions: button('Close', () => close(c, at), 'danger'),
       }),
       c.state === 'blocked' && h('p', { class: 'notice warn' }, 'The node does not read from this client, so that it cannot publish: an alarm is on.'),
+      panel('Bytes a second', {}, inside(chart('Bytes a second', [
+        { name: 'From the client', points: rates(c.recv_oct_details), shape: 'area' },
+        { name: 'To the client', points: rates(c.send_oct_details), shape: 'line' },
+      ], { format: bytes }))),
       panel('Channels', { about: plural('channel', channels.length) }, channels.length > 0
         ? table(channelColumns().slice(0, -1), channels, { key: (ch) => ch.name, label: 'Channels' }) : empty('No channel is open', null)),
       panel('Client', {}, inside(facts([

@@ -1,8 +1,10 @@
 // Exchanges, and one exchange with its bindings.
 
 import * as api from '../lib/api.js';
+import { chart, rates } from '../lib/chart.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
+import { rate } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, facts, head, inside, link, panel } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
@@ -52,7 +54,7 @@ function declare(vhosts) {
 class Exchange extends View {
   asks({ path: [, vhost, name] }) {
     const at = api.path`exchanges/${vhost}/${name}`;
-    return { exchange: at, from: at + '/bindings/source', toIt: at + '/bindings/destination' };
+    return { exchange: at + api.query({ msg_rates_age: 600, msg_rates_incr: 5 }), from: at + '/bindings/source', toIt: at + '/bindings/destination' };
   }
 
   read = (answers, { path: [, vhost, name] }) => ({ ...answers, at: api.path`exchanges/${vhost}/${name}` });
@@ -66,6 +68,10 @@ class Exchange extends View {
         where: [link('#/exchanges', 'Exchanges'), ' in ', x.vhost === '/' ? 'the virtual host /' : x.vhost], about: `${x.type} exchange`,
         actions: [!x.internal && button('Publish', () => publish(data, changed)), own && button('Delete', () => remove(x, at, from.length), 'danger')],
       }),
+      panel('Messages a second', {}, inside(chart('Messages a second', [
+        { name: 'Published', points: rates(x.message_stats?.publish_in_details), shape: 'area' },
+        { name: 'Passed to queues', points: rates(x.message_stats?.publish_out_details), shape: 'line' },
+      ], { format: rate, nothing: 'Nobody has published to this exchange' }))),
       bindingsFrom(x, from, changed),
       x.name !== '' && toIt.length > 0 && bindingsTo('e', x, toIt, changed),
       panel('Settings', {}, inside(facts([

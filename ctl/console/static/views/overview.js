@@ -89,5 +89,5 @@ function troubles(overview, nodes, copies, growing) {
   if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
   if (all.length === 0) return notice('ok', nodes.length > 0 ? 'No alarms, all nodes run, and no queue grows without a consumer.' : 'No alarms, and no queue grows without a consumer.');
   return panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' }, all.map(([kind, what, more, where, query]) =>
-    h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' ', more)), link(to(where, query), 'Look')))));
+    h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' · ', more)), link(to(where, query), 'Look')))));
 }

@@ -33,7 +33,7 @@ func TestListOfManyQueues(t *testing.T) {
 }
 
 // TestHTTPWithManyQueues measures pages and scrapes of 10,000 mirrored queues while a client publishes, with all nodes up and with one
-// down. The limits are those that the documentation promises, so nothing else should run.
+// down. The limits are for a machine that does nothing else.
 func TestHTTPWithManyQueues(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)

@@ -85,6 +85,9 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 		if some := columns[i]["messages"]; some != nil { // Erlang's, which a client wants to see all the same
 			columns[i]["reductions"] = addColumn(nil, some, 1)
 		}
+		if some := columns[i]["publish"]; some != nil { // not measured: zeros at the same times
+			columns[i]["disk_reads"], columns[i]["disk_writes"] = addColumn(nil, some, 1), addColumn(nil, some, 1)
+		}
 		if out[i], err = plain(all[i]); err != nil {
 			return nil, err
 		}

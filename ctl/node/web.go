@@ -23,12 +23,14 @@ import (
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
+	"warren/dataplane/places"
 )
 
 // Limits of what is served over HTTP.
 const (
 	webConnections   = 1000 // at once, of each listener
 	webHeaderTimeout = 10 * time.Second
+	webReadTimeout   = 10 * time.Minute // for a request with its body
 	webIdleTimeout   = 2 * time.Minute
 	webHeaderBytes   = 64 << 10
 	webRetry         = 5 * time.Second // after an address could not be had
@@ -125,12 +127,13 @@ func (w *web) keepServing(l config.Listener, secure *tls.Config, handler http.Ha
 }
 
 func (w *web) serveOn(ln net.Listener, secure *tls.Config, handler http.Handler) error {
-	ln = &limitedListener{Listener: ln, places: make(chan struct{}, webConnections)}
+	ln = &limitedListener{Listener: ln, ctx: w.ctx, places: places.New(places.Afford(webConnections))}
 	if secure != nil {
 		ln = tls.NewListener(ln, secure)
 	}
 	server := &http.Server{
-		Handler: handler, ReadHeaderTimeout: webHeaderTimeout, IdleTimeout: webIdleTimeout, MaxHeaderBytes: webHeaderBytes,
+		Handler: keepingPlace(handler), ConnContext: withPlace,
+		ReadHeaderTimeout: webHeaderTimeout, ReadTimeout: webReadTimeout, IdleTimeout: webIdleTimeout, MaxHeaderBytes: webHeaderBytes,
 		ErrorLog: slog.NewLogLogger(w.cfg.Log.Handler(), slog.LevelDebug), BaseContext: func(net.Listener) context.Context { return w.ctx },
 	}
 	stop := context.AfterFunc(w.ctx, func() { _ = server.Close() })
@@ -151,34 +154,6 @@ func (w *web) setOpen(l info.Listener, open bool) {
 			return
 		}
 	}
-}
-
-// limitedListener accepts no further connection while there are as many as places has room for.
-type limitedListener struct {
-	net.Listener
-	places chan struct{}
-}
-
-// Accept implements net.Listener.
-func (l *limitedListener) Accept() (net.Conn, error) {
-	l.places <- struct{}{}
-	c, err := l.Listener.Accept()
-	if err != nil {
-		<-l.places
-		return nil, err
-	}
-	return &limitedConn{Conn: c, release: sync.OnceFunc(func() { <-l.places })}, nil
-}
-
-type limitedConn struct {
-	net.Conn
-	release func()
-}
-
-// Close implements net.Conn.
-func (c *limitedConn) Close() error {
-	defer c.release()
-	return c.Conn.Close()
 }
 
 // webNode is a node as the HTTP API sees it.

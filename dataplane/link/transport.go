@@ -9,9 +9,12 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/dataplane/places"
 )
 
 // maxHandshakes limits the accepted connections that have not finished their handshake.
@@ -27,7 +30,7 @@ type Transport struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
-	admit    chan struct{} // one token per connection in handshake
+	admit    *places.Set // of the connections in handshake
 	session  atomic.Uint64
 	gen      atomic.Uint64 // raised by Rehello
 	refused  logLimiter
@@ -64,7 +67,7 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg: cfg, ln: ln,
 		log:      cfg.Log.With("node", cfg.Node),
-		admit:    make(chan struct{}, maxHandshakes),
+		admit:    places.New(places.Afford(maxHandshakes)),
 		handlers: map[Proto]func(net.Conn){},
 		peers:    map[string]*peer{},
 		conns:    map[*trackedConn]struct{}{},
@@ -210,6 +213,10 @@ func (t *Transport) acceptLoop() {
 			continue
 		}
 		pause = 0
+		place, err := t.admit.Take(t.ctx, conn)
+		if err != nil {
+			return
+		}
 		if t.cfg.ServerTLS != nil {
 			conn = tls.Server(conn, t.cfg.ServerTLS)
 		}
@@ -217,28 +224,15 @@ func (t *Transport) acceptLoop() {
 		if err != nil {
 			return
 		}
-		select {
-		case t.admit <- struct{}{}:
-			t.wg.Add(1)
-			go t.serve(tc)
-		default:
-			t.logRefusal(tc.RemoteAddr(), fmt.Errorf("%w: %d connections in handshake", ErrBusy, maxHandshakes))
-			_ = tc.Close()
-		}
+		t.wg.Add(1)
+		go t.serve(tc, place)
 	}
 }
 
 // serve does the server's handshakes on an accepted connection and hands it to its protocol.
-func (t *Transport) serve(tc *trackedConn) {
+func (t *Transport) serve(tc *trackedConn, place *places.Place) {
 	defer t.wg.Done()
-	admitted := true
-	release := func() {
-		if admitted {
-			admitted = false
-			<-t.admit
-		}
-	}
-	defer release()
+	defer place.Leave()
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	conn, proto, err := t.auth.accept(tc)
 	if err != nil {
@@ -249,12 +243,13 @@ func (t *Transport) serve(tc *trackedConn) {
 		_ = tc.Close()
 		return
 	}
+	place.Keep() // it knows the cookie
 	if proto == ProtoPeer {
-		t.acceptPeer(tc, release)
+		t.acceptPeer(tc, place.Leave)
 		return
 	}
 	_ = tc.SetDeadline(time.Time{})
-	release()
+	place.Leave()
 	t.mu.RLock()
 	h := t.handlers[proto]
 	t.mu.RUnlock()
@@ -322,7 +317,7 @@ func (l *logLimiter) allow(remote net.Addr, err error, now time.Time) bool {
 	if splitErr != nil {
 		host = remote.String()
 	}
-	key := host + " " + err.Error()
+	key := host + " " + strings.ReplaceAll(err.Error(), remote.String(), "") // each connection has another port
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if at, ok := l.seen[key]; ok && now.Sub(at) < time.Minute {

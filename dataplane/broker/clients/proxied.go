@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/pires/go-proxyproto"
+
+	"warren/dataplane/places"
 )
 
-// maxHeaders bounds how many connections may owe their PROXY header at once. Further ones wait in the system's queue.
+// maxHeaders bounds how many connections may owe their PROXY header at once. Silent ones make room for further ones.
 const maxHeaders = 1024
 
 // proxiedListener takes connections from a load balancer, which says before anything else where the client is (the PROXY protocol,
@@ -24,7 +26,7 @@ type proxiedListener struct {
 
 	ready  chan net.Conn
 	failed chan error
-	places chan struct{}
+	places *places.Set
 	ctx    context.Context // until Close
 	close  context.CancelFunc
 	tasks  sync.WaitGroup
@@ -33,7 +35,7 @@ type proxiedListener struct {
 func newProxiedListener(ln net.Listener, timeout time.Duration, log *slog.Logger) *proxiedListener {
 	l := &proxiedListener{
 		Listener: ln, timeout: timeout, log: log,
-		ready: make(chan net.Conn), failed: make(chan error), places: make(chan struct{}, maxHeaders),
+		ready: make(chan net.Conn), failed: make(chan error), places: places.New(places.Afford(maxHeaders)),
 	}
 	l.ctx, l.close = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
@@ -42,14 +44,8 @@ func newProxiedListener(ln net.Listener, timeout time.Duration, log *slog.Logger
 
 func (l *proxiedListener) run() {
 	for {
-		select {
-		case l.places <- struct{}{}:
-		case <-l.ctx.Done():
-			return
-		}
 		nc, err := l.Listener.Accept()
 		if err != nil {
-			<-l.places
 			select {
 			case l.failed <- err:
 				if errors.Is(err, net.ErrClosed) {
@@ -60,15 +56,17 @@ func (l *proxiedListener) run() {
 				return
 			}
 		}
-		l.tasks.Go(func() {
-			defer func() { <-l.places }()
-			l.greet(nc)
-		})
+		place, err := l.places.Take(l.ctx, nc)
+		if err != nil {
+			return
+		}
+		l.tasks.Go(func() { l.greet(nc, place) })
 	}
 }
 
 // greet reads the header of a connection and passes it on.
-func (l *proxiedListener) greet(nc net.Conn) {
+func (l *proxiedListener) greet(nc net.Conn, place *places.Place) {
+	defer place.Leave()
 	stop := context.AfterFunc(l.ctx, func() { _ = nc.Close() }) // ends the wait for the header
 	defer stop()
 	c := proxyproto.NewConn(nc, proxyproto.WithPolicy(proxyproto.REQUIRE), proxyproto.SetReadHeaderTimeout(l.timeout))
@@ -81,6 +79,7 @@ func (l *proxiedListener) greet(nc net.Conn) {
 		_ = nc.Close() // nothing was said to it
 		return
 	}
+	place.Keep()
 	select {
 	case l.ready <- &proxiedConn{c, nc}:
 	case <-l.ctx.Done():

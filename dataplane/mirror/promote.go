@@ -48,6 +48,21 @@ func (r *Replica) obstacle() obstacle {
 	return none
 }
 
+// WaitsFor says, for operators, why a copy that was named master does not act yet; "" for any other copy.
+func (r *Replica) WaitsFor() string {
+	if r.role != Promoting {
+		return ""
+	}
+	return [...]string{
+		streamUnknown:  "its neighbour in the ring",
+		senderOpen:     "the last messages of a member that left",
+		masterActs:     "the end of the previous master",
+		leasesLeft:     "the word of all members that the previous master's leases have ended",
+		contentLacking: "another master, since it lacks messages",
+		uncommitted:    "a majority of the nodes",
+	}[r.obstacle()]
+}
+
 // tryAct makes a promoted copy the acting master as soon as nothing stands in the way, and does what it can about the rest.
 func (r *Replica) tryAct() error {
 	switch r.obstacle() {

@@ -61,7 +61,7 @@ type queueCopy struct {
 	actor *driver.Actor
 
 	master   atomic.Bool // the replica is acting master
-	busyRing atomic.Bool // it is, and waits for its ring: stall looks at it
+	busyRing atomic.Bool // it is, and waits for its ring, or it is about to be: stall looks at it
 	durable  atomic.Bool // an evDurable is in the mailbox
 	idle     atomic.Pointer[idleFigures]
 

@@ -13,17 +13,40 @@ import (
 
 // stall watches the ring of a copy that is master, and has the member dropped that holds it up.
 type stall struct {
-	c    *queueCopy
-	ring mastership.RingWatch
-	lag  mastership.Lag
+	c     *queueCopy
+	ring  mastership.RingWatch
+	lag   mastership.Lag
+	named time.Time // since when the copy has been seen named master without acting, or when that was last reported
 }
 
-// endBatch notes whether the ring has something under way: only then it is watched.
+// vacantFor is after how long, beyond a lease, a queue whose master does not act is reported, and again.
+const vacantFor = 30 * time.Second
+
+// watchVacancy reports a copy that the record names master and that does not act. It forces nothing: what the copy waits for keeps a queue
+// from having two masters, and a successor would wait for the same.
+func (s *stall) watchVacancy() {
+	c := s.c
+	switch {
+	case s.named.IsZero():
+		s.named = time.Now()
+	case time.Since(s.named) >= vacantFor+c.host.cfg.Lease:
+		s.named = time.Now()
+		c.log.Error("queue stands still: this node's copy was named master and cannot act; check the links between the queue's nodes",
+			"epoch", c.q.Epoch, "waits_for", c.replica.WaitsFor())
+	}
+}
+
+func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
+
+// endBatch notes whether the ring has something under way, or its master is yet to act: only then it is watched.
 func (s *stall) endBatch() {
 	p, ok := s.progress()
-	busy := ok && !p.Idle()
-	if s.c.busyRing.Load() != busy {
-		s.c.busyRing.Store(busy)
+	busy, vacant := ok && !p.Idle(), s.vacant()
+	if !vacant {
+		s.named = time.Time{}
+	}
+	if watch := busy || vacant; s.c.busyRing.Load() != watch {
+		s.c.busyRing.Store(watch)
 	}
 	if !busy {
 		s.ring.Rest()
@@ -43,6 +66,10 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 
 // look checks the ring for progress, and asks the members how far they are if there is none for ha-mirror-timeout.
 func (s *stall) look() error {
+	if s.vacant() {
+		s.watchVacancy()
+		return nil
+	}
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
 	if !ok {

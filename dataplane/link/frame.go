@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"sync"
 
 	"warren/dataplane/link/fair"
 )
@@ -21,8 +22,6 @@ const (
 
 	// maxStreams limits the frames that arrive in pieces at the same time.
 	maxStreams = 1 << 16
-	// pieceBuffer is the memory taken for a frame of which the first piece is here; it grows with what arrives.
-	pieceBuffer = 256 << 10
 )
 
 // frameReader cuts a byte stream into frames. Small bodies are carved from a chunk that is read into and never reused,
@@ -35,13 +34,7 @@ type frameReader struct {
 	start, end int
 	carved     bool // bodies in buf were handed out: it is not read into again
 	open       map[uint64]*openFrame
-}
-
-// openFrame is a frame whose last piece has not arrived.
-type openFrame struct {
-	kind FrameKind
-	size int
-	body []byte
+	makers     sync.WaitGroup // of buffers for open; the owner waits for them
 }
 
 // next returns the next frame that is complete. It fails with ErrFrame or ErrTooLarge on bytes that are none, with io.EOF
@@ -114,20 +107,18 @@ func (f *frameReader) piece(kind FrameKind, size int) (FrameKind, []byte, error)
 		n += used
 	}
 	size -= n
-	if o == nil || size > o.size-len(o.body) {
+	if o == nil || size > o.size-o.got {
 		return 0, nil, fmt.Errorf("%w: piece of %d bytes does not fit into frame %d", ErrFrame, size, stream)
 	}
 	f.start += frameHeader + n
-	at := len(o.body)
-	o.grow(size)
-	if err := f.read(o.body[at:]); err != nil {
+	if err := f.read(o.room(size, &f.makers)); err != nil {
 		return 0, nil, err
 	}
-	if len(o.body) < o.size {
+	if o.got < o.size {
 		return 0, nil, nil
 	}
 	delete(f.open, stream)
-	return o.kind, o.body, nil
+	return o.kind, o.whole(), nil
 }
 
 // begin reads what a first piece says of its frame.
@@ -145,17 +136,6 @@ func (f *frameReader) begin(head []byte) (o *openFrame, used int, err error) {
 		return nil, 0, fmt.Errorf("%w: piece of a piece", ErrFrame)
 	}
 	return &openFrame{kind: FrameKind(head[0]), size: int(size)}, 1 + n, nil
-}
-
-// grow makes room for n more bytes. Memory is taken for what has arrived, not for what was announced.
-func (o *openFrame) grow(n int) {
-	need := len(o.body) + n
-	if need > cap(o.body) {
-		grown := make([]byte, len(o.body), min(o.size, max(need, 2*cap(o.body), pieceBuffer)))
-		copy(grown, o.body)
-		o.body = grown
-	}
-	o.body = o.body[:need]
 }
 
 // fill makes n ≤ chunkSize/2 contiguous bytes available at start.

@@ -381,6 +381,7 @@ func TestIdleLinkLivesSilentOneDies(t *testing.T) {
 
 // A peer that does not read: flows are told that they are full, the link stays, and a second peer is not held up.
 func TestFullLinkSaysSoAndStays(t *testing.T) {
+	tooLarge := make([]byte, 641<<20) // before the link: clearing it may take longer than a link may be silent
 	b, other := start(t, "b@h", nil), start(t, "a0@h", nil)
 	b.SetPeers([]Peer{{Node: "a@h", Addr: "127.0.0.1:1"}, other.peer()})
 	other.SetPeers([]Peer{b.peer()})
@@ -404,7 +405,7 @@ func TestFullLinkSaysSoAndStays(t *testing.T) {
 		t.Error(err)
 	}
 	other.rec.wait(t, "the frame", func() bool { return len(other.rec.events) == 2 })
-	if err := b.Send("a0@h", testKind, make([]byte, 641<<20)); !errors.Is(err, ErrTooLarge) {
+	if err := b.Send("a0@h", testKind, tooLarge); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a frame over the limit: %v", err)
 	}
 	// Now it reads, and the flow learns of it.

@@ -135,6 +135,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 
 func (s *session) readLoop() error {
 	r := frameReader{r: deadlineReader{s}, max: s.maxFrame, pieces: s.info.Protocol >= protocolPieces}
+	defer r.makers.Wait()
 	for {
 		kind, body, err := r.next()
 		if err != nil {

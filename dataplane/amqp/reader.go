@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"warren/dataplane/large"
 	"warren/dataplane/message"
 )
 
@@ -368,9 +369,9 @@ func (a *assembly) allocate(n int) {
 func (a *assembly) grow(n int) {
 	m := &a.cmd.msg
 	p := len(m.Properties)
-	buf := make([]byte, p+len(m.Body), p+int(a.room(n)))
+	buf := make([]byte, p, p+int(a.room(n)))
 	copy(buf, m.Properties)
-	copy(buf[p:], m.Body)
+	buf = large.Append(buf, m.Body)
 	m.Properties, m.Body = buf[:p:p], buf[p:]
 }
 

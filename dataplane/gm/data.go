@@ -2,6 +2,8 @@ package gm
 
 import (
 	"fmt"
+
+	"warren/dataplane/large"
 )
 
 // Broadcast sends payload to every member of the group, this one included, and returns the message's number (R1). Numbers of
@@ -220,9 +222,8 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 		return nil, "fragments do not fit together"
 	}
 	if need := len(f.body) + len(p.body); need > cap(f.body) {
-		grown := make([]byte, len(f.body), min(f.total, uint64(max(need, 2*cap(f.body), partialBuffer))))
-		copy(grown, f.body)
-		f.body = grown
+		grown := make([]byte, 0, min(f.total, uint64(max(need, 2*cap(f.body), partialBuffer))))
+		f.body = large.Append(grown, f.body)
 	}
 	f.body = append(f.body, p.body...)
 	if uint64(len(f.body)) < f.total {

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/large"
 )
 
 // syncRun is a synchronisation as the master sees it: one walk for all mirrors that take part.
@@ -361,7 +362,7 @@ func (p pieces) of(buffer []byte) []byte {
 	}
 	var out []byte
 	for _, s := range p {
-		out = append(out, buffer[s.from:s.to]...)
+		out = large.Append(out, buffer[s.from:s.to])
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/large"
 	"warren/dataplane/vfs"
 )
 
@@ -196,7 +197,7 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	pos := Pos{File: c.file.ID, Off: uint32(off), Size: uint32(size)}
 	c.buf = c.file.frames.AppendFrame(c.buf, off, length, sum)
 	c.buf = append(c.buf, head...)
-	c.buf = append(c.buf, body...)
+	c.buf = large.Append(c.buf, body)
 	c.file.size.Add(int64(size))
 	if entry {
 		c.file.live.Add(1)

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/large"
 )
 
 // Versions of the format. This build reads both.
@@ -143,7 +144,7 @@ func (f Frames) AppendFrame(b []byte, off int64, length int, sum uint32) []byte 
 // Append appends a whole record.
 func (f Frames) Append(b []byte, off int64, head, body []byte) []byte {
 	b = f.AppendFrame(b, off, len(head)+len(body), Checksum(head, body))
-	return append(append(b, head...), body...)
+	return large.Append(large.Append(b, head), body)
 }
 
 // AppendMark appends a mark that stands at off: everything before it is on disk.
@@ -167,7 +168,15 @@ func (f Frames) check(lengthAndSum []byte, off int64) uint32 {
 
 // Checksum is the CRC-32C of a payload made of head and body.
 func Checksum(head, body []byte) uint32 {
-	return crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, body)
+	return addToSum(addToSum(0, head), body)
+}
+
+// addToSum goes piece by piece: a sum can no more be interrupted than a copy.
+func addToSum(sum uint32, b []byte) uint32 {
+	for ; len(b) > large.Piece; b = b[large.Piece:] {
+		sum = crc32.Update(sum, castagnoli, b[:large.Piece])
+	}
+	return crc32.Update(sum, castagnoli, b)
 }
 
 // Payload checks one whole record, as read from off, and returns its payload. ErrDamaged if it is not what was written there.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/large"
 )
 
 // sparseBelow is how many messages of a chunk are few.
@@ -48,6 +49,6 @@ func detached(e *backingqueue.Entry) *backingqueue.Entry {
 	c := *e
 	m := &c.Message
 	m.Exchange, m.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
-	m.Properties, m.Body = bytes.Clone(m.Properties), bytes.Clone(m.Body)
+	m.Properties, m.Body = bytes.Clone(m.Properties), large.Append(nil, m.Body)
 	return &c
 }

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
+	"warren/dataplane/large"
 )
 
 // mover copies what is still wanted of one file, of the journal or of a segment, to the segments of its queues: first it
@@ -147,7 +148,7 @@ func marked(payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	rec.Entry.Delivered = true
-	return append(entryHead(rec.Queue, &rec.Entry), rec.Entry.Message.Body...), nil
+	return large.Append(entryHead(rec.Queue, &rec.Entry), rec.Entry.Message.Body), nil
 }
 
 // entryHead is the payload of an entry for a segment, without the body.

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/info"
+	"warren/dataplane/large"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -72,7 +73,7 @@ func (s *syncing) receive(from protocol.NodeID, part []byte, more bool) error {
 			delete(s.parts, from)
 			return fmt.Errorf("a message of a synchronisation from %s is larger than %d bytes", from.Name, maxSyncMessage)
 		}
-		whole = append(whole, part...)
+		whole = large.Append(whole, part)
 	} else {
 		whole = part
 	}

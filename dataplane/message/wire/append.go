@@ -3,6 +3,8 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+
+	"warren/dataplane/large"
 )
 
 // AppendUint adds v in its shortest form.
@@ -73,7 +75,7 @@ func AppendString(b []byte, s string) []byte {
 
 // AppendBytes adds p, which must be shorter than 4 GiB.
 func AppendBytes(b, p []byte) []byte {
-	return append(AppendBytesHeader(b, len(p)), p...)
+	return large.Append(AppendBytesHeader(b, len(p)), p)
 }
 
 // AppendBytesHeader adds the header of a byte string of n bytes, for a caller that sends the bytes themselves apart.

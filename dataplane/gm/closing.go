@@ -1,6 +1,9 @@
 package gm
 
-import "warren/dataplane/gm/internal/mutation"
+import (
+	"warren/dataplane/gm/internal/mutation"
+	"warren/dataplane/message/wire"
+)
 
 // startTokens begins a round for every sender that is not closed, at the oldest member of a view (R8).
 func (g *Group) startTokens() {
@@ -40,12 +43,12 @@ func (g *Group) sendTokens(which func(*sender) bool) {
 	var b []byte
 	for _, s := range g.senders {
 		if s.token && (s.state == stateClosing || s.state == stateRemembered) && which(s) {
-			b = appendUint(appendUint(appendMember(b, s.id), s.tokMin), s.tokMax)
+			b = wire.AppendUint(wire.AppendUint(appendMember(b, s.id), s.tokMin), s.tokMax)
 			n++
 		}
 	}
 	if n > 0 {
-		f := appendArray(appendHead(make([]byte, 0, 16+len(b)), frameClosing, g.view.Version), 3*n)
+		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameClosing, g.view.Version), 3*n)
 		g.addMark(mark{pos: g.log.pos, frame: append(f, b...), token: true})
 	}
 }
@@ -93,8 +96,8 @@ func (g *Group) tokenBack(s *sender, lo, hi uint64) {
 
 // deliverClosed applies SenderClosed, message num of closer (R8). A second one for the same sender is ignored.
 func (g *Group) deliverClosed(closer *sender, num uint64, payload []byte) {
-	r := reader{b: payload}
-	target, last := r.member(), r.uint()
+	r := newReader(payload)
+	target, last := r.member(), r.Uint()
 	s := g.findRef(target)
 	if s == nil || s.state == stateRemembered {
 		return

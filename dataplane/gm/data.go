@@ -182,11 +182,11 @@ func (g *Group) onBatch(from Member, p *parsed) string {
 		return g.unreadable(from, p)
 	}
 	m := message{view: p.view, frame: p.raw, of: uint16(p.count)}
-	r := reader{b: p.body}
+	r := newReader(p.body)
 	for i := range p.count {
 		num := p.num + uint64(i)
-		c := Class(r.uint())
-		m.at, m.payload = uint16(i), r.bin()
+		c := Class(r.Uint())
+		m.at, m.payload = uint16(i), r.Bytes()
 		g.arrived += uint64(len(m.payload))
 		m.credit = creditOf(c, uint64(len(m.payload)))
 		switch g.judge(from, s, num, m.credit, true) {

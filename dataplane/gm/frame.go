@@ -1,6 +1,6 @@
 package gm
 
-import "encoding/binary"
+import "warren/dataplane/message/wire"
 
 // Wire format, version 1: see the package documentation. Everything here appends; nothing allocates but the caller's
 // buffer.
@@ -36,73 +36,21 @@ const (
 	inPlace = 1 << 10 // bytes of a body from which on it is not copied into a frame of its first hop
 )
 
-func appendUint(b []byte, v uint64) []byte {
-	switch {
-	case v < 0x80:
-		return append(b, byte(v))
-	case v <= 0xff:
-		return append(b, 0xcc, byte(v))
-	case v <= 0xffff:
-		return append(b, 0xcd, byte(v>>8), byte(v))
-	case v <= 0xffffffff:
-		return binary.BigEndian.AppendUint32(append(b, 0xce), uint32(v))
-	}
-	return binary.BigEndian.AppendUint64(append(b, 0xcf), v)
-}
-
-func appendBool(b []byte, v bool) []byte {
-	if v {
-		return append(b, 0xc3)
-	}
-	return append(b, 0xc2)
-}
-
-func appendArray(b []byte, n int) []byte {
-	switch {
-	case n < 16:
-		return append(b, 0x90|byte(n))
-	case n <= 0xffff:
-		return append(b, 0xdc, byte(n>>8), byte(n))
-	}
-	return binary.BigEndian.AppendUint32(append(b, 0xdd), uint32(n))
-}
-
-func appendStr(b []byte, s string) []byte {
-	if len(s) < 32 {
-		b = append(b, 0xa0|byte(len(s)))
-	} else {
-		b = append(b, 0xd9, byte(len(s)))
-	}
-	return append(b, s...)
-}
-
-// appendBinHead writes n bytes' head and leaves the bytes to the caller: the long form from 64 KiB on and the short ones below, as
-// msgpack encoders do.
-func appendBinHead(b []byte, n int) []byte {
-	switch {
-	case n <= 0xff:
-		return append(b, 0xc4, byte(n))
-	case n <= 0xffff:
-		return append(b, 0xc5, byte(n>>8), byte(n))
-	}
-	return binary.BigEndian.AppendUint32(append(b, 0xc6), uint32(n))
-}
-
 func appendHead(b []byte, t frameType, view uint64) []byte {
-	return appendUint(append(b, wireVersion, byte(t)), view)
+	return wire.AppendUint(append(b, wireVersion, byte(t)), view)
 }
 
 func appendMember(b []byte, m Member) []byte {
-	b = appendArray(b, 3)
-	b = appendStr(b, m.Node)
-	b = appendUint(b, m.Incarnation)
-	return appendUint(b, m.JoinIndex)
+	b = wire.AppendArray(b, 3)
+	b = wire.AppendString(b, m.Node)
+	b = wire.AppendUint(b, m.Incarnation)
+	return wire.AppendUint(b, m.JoinIndex)
 }
 
 // appendRef names a sender: by its place in the view if it is in it, else in full.
 func appendRef(b []byte, s *sender) []byte {
 	if s.index >= 0 {
-		return appendUint(b, uint64(s.index))
+		return wire.AppendUint(b, uint64(s.index))
 	}
 	return appendMember(b, s.id)
 }
@@ -124,9 +72,9 @@ func encodeData(view uint64, s *sender, num uint64, c Class, body []byte) (frame
 func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(s)+room), frameData, view)
 	b = appendRef(b, s)
-	b = appendUint(b, num)
-	b = appendUint(b, uint64(c))
-	return appendBinHead(b, size)
+	b = wire.AppendUint(b, num)
+	b = wire.AppendUint(b, uint64(c))
+	return wire.AppendBytesHeader(b, size)
 }
 
 // encodeBatch puts n messages of one sender, from e on along the log, into one frame: frame and then rest, which has bodies that are
@@ -143,14 +91,14 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	}
 	b := appendHead(make([]byte, 0, size), frameBatch, view)
 	b = appendRef(b, e.s)
-	b = appendUint(b, e.num)
-	b = appendArray(b, 2*n)
+	b = wire.AppendUint(b, e.num)
+	b = wire.AppendArray(b, 2*n)
 	var parts [][]byte
 	if large > 0 {
 		parts = make([][]byte, 0, 2*large+1)
 	}
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
-		b = appendBinHead(append(b, byte(x.class)), len(x.payload))
+		b = wire.AppendBytesHeader(append(b, byte(x.class)), len(x.payload))
 		if len(x.payload) < inPlace {
 			b = append(b, x.payload...)
 		} else {
@@ -171,14 +119,14 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 func fragmentHead(view uint64, e *entry, offset, size int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(e.s)), frameFragment, view)
 	b = appendRef(b, e.s)
-	b = appendUint(b, e.num)
-	b = appendUint(b, uint64(e.class))
-	b = appendUint(b, uint64(len(e.payload)))
-	b = appendUint(b, uint64(offset))
-	return appendBinHead(b, size)
+	b = wire.AppendUint(b, e.num)
+	b = wire.AppendUint(b, uint64(e.class))
+	b = wire.AppendUint(b, uint64(len(e.payload)))
+	b = wire.AppendUint(b, uint64(offset))
+	return wire.AppendBytesHeader(b, size)
 }
 
 // encodeClosed is the payload of SenderClosed.
 func encodeClosed(m Member, last uint64) []byte {
-	return appendUint(appendMember(make([]byte, 0, 32+len(m.Node)), m), last)
+	return wire.AppendUint(appendMember(make([]byte, 0, 32+len(m.Node)), m), last)
 }

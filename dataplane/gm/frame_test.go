@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/dataplane/message/wire"
 )
 
 var update = flag.Bool("update", false, "write the golden frames of the present version")
@@ -24,16 +26,16 @@ func goldens() map[string]struct {
 	far, _ := encodeData(1<<40, out, 1<<33, Barrier, []byte("far"))
 	closed, _ := encodeData(300, in, 8, classClosed, encodeClosed(out.id, 129))
 	frag := append(fragmentHead(300, &entry{s: in, num: 9, class: Control, payload: make([]byte, 1000)}, 600, 400), bytes.Repeat([]byte{7}, 400)...)
-	progress := appendUint(appendUint(appendRef(appendArray(head(frameProgress), 3), in), 255), 128)
-	stable := appendUint(appendRef(appendArray(head(frameStable), 4), in), 65535)
-	stable = appendUint(appendRef(stable, out), 65536)
-	credit := appendUint(appendUint(head(frameCredit), 4), 1<<20)
-	resume := appendUint(appendBool(appendUint(head(frameResume), 5), true), 4<<20)
-	resume = appendUint(appendMember(appendArray(resume, 2), in.id), 12)
-	start := appendArray(appendBool(appendUint(head(frameStart), 5), false), 4)
-	start = appendUint(appendMember(appendUint(appendMember(start, in.id), 12), out.id), 129)
-	again := appendUint(appendMember(appendArray(appendBool(appendUint(head(frameStart), 0), true), 2), in.id), 13)
-	closing := appendUint(appendUint(appendMember(appendArray(head(frameClosing), 3), out.id), 5), 9)
+	progress := wire.AppendUint(wire.AppendUint(appendRef(wire.AppendArray(head(frameProgress), 3), in), 255), 128)
+	stable := wire.AppendUint(appendRef(wire.AppendArray(head(frameStable), 4), in), 65535)
+	stable = wire.AppendUint(appendRef(stable, out), 65536)
+	credit := wire.AppendUint(wire.AppendUint(head(frameCredit), 4), 1<<20)
+	resume := wire.AppendUint(wire.AppendBool(wire.AppendUint(head(frameResume), 5), true), 4<<20)
+	resume = wire.AppendUint(appendMember(wire.AppendArray(resume, 2), in.id), 12)
+	start := wire.AppendArray(wire.AppendBool(wire.AppendUint(head(frameStart), 5), false), 4)
+	start = wire.AppendUint(appendMember(wire.AppendUint(appendMember(start, in.id), 12), out.id), 129)
+	again := wire.AppendUint(appendMember(wire.AppendArray(wire.AppendBool(wire.AppendUint(head(frameStart), 0), true), 2), in.id), 13)
+	closing := wire.AppendUint(wire.AppendUint(appendMember(wire.AppendArray(head(frameClosing), 3), out.id), 5), 9)
 	second := &entry{s: in, num: 128, class: Control, payload: bytes.Repeat([]byte{8}, 256)}
 	batch, _ := encodeBatch(300, &entry{s: in, num: 127, payload: []byte("body"), next: second}, 2)
 	return map[string]struct {

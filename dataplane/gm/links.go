@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"warren/dataplane/gm/internal/mutation"
+	"warren/dataplane/message/wire"
 )
 
 // inLink is the link from the predecessor.
@@ -180,12 +181,12 @@ func (g *Group) sendResume() {
 	free := int64(g.cfg.Window) - g.held
 	g.in.returned, g.in.announced = min(0, free), 0 // what is above the window must be settled before any credit
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameResume, g.view.Version)
-	b = appendUint(b, g.in.session)
-	b = appendBool(b, g.fresh)
-	b = appendUint(b, uint64(max(0, free)))
-	b = appendArray(b, 2*len(g.senders))
+	b = wire.AppendUint(b, g.in.session)
+	b = wire.AppendBool(b, g.fresh)
+	b = wire.AppendUint(b, uint64(max(0, free)))
+	b = wire.AppendArray(b, 2*len(g.senders))
 	for _, s := range g.senders {
-		b = appendUint(appendMember(b, s.id), s.recv)
+		b = wire.AppendUint(appendMember(b, s.id), s.recv)
 	}
 	g.send(g.pred, b)
 }
@@ -251,11 +252,11 @@ func (g *Group) unorder() {
 
 func (g *Group) encodeStart(session uint64, again bool) []byte {
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameStart, g.view.Version)
-	b = appendUint(b, session)
-	b = appendBool(b, again)
-	b = appendArray(b, 2*len(g.senders))
+	b = wire.AppendUint(b, session)
+	b = wire.AppendBool(b, again)
+	b = wire.AppendArray(b, 2*len(g.senders))
 	for _, s := range g.senders {
-		b = appendUint(appendMember(b, s.id), s.stable)
+		b = wire.AppendUint(appendMember(b, s.id), s.stable)
 	}
 	return b
 }

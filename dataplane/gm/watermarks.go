@@ -1,6 +1,9 @@
 package gm
 
-import "warren/dataplane/gm/internal/mutation"
+import (
+	"warren/dataplane/gm/internal/mutation"
+	"warren/dataplane/message/wire"
+)
 
 // Persisted tells that this member has made durable every Bulk and Barrier message of sender up to number upTo. Control
 // messages need no call: the group keeps the contiguous watermark itself. A number that is passed already does nothing; one
@@ -95,12 +98,12 @@ func (g *Group) flushProgress() {
 			continue
 		}
 		s.told, s.toldRecv, s.toldPers = true, recv, pers
-		b = appendUint(appendUint(appendRef(b, s), recv), pers)
+		b = wire.AppendUint(wire.AppendUint(appendRef(b, s), recv), pers)
 		n++
 	}
 	g.scratch = b
 	if n > 0 {
-		f := appendArray(appendHead(make([]byte, 0, 16+len(b)), frameProgress, g.view.Version), 3*n)
+		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameProgress, g.view.Version), 3*n)
 		g.send(g.succ, append(f, b...))
 	}
 }
@@ -176,12 +179,12 @@ func (g *Group) flushStable() {
 			continue
 		}
 		s.stableSent = to
-		b = appendUint(appendRef(b, s), to)
+		b = wire.AppendUint(appendRef(b, s), to)
 		n++
 	}
 	g.scratch = b
 	if n > 0 {
-		f := appendArray(appendHead(make([]byte, 0, 16+len(b)), frameStable, g.view.Version), 2*n)
+		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameStable, g.view.Version), 2*n)
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: append(f, b...), Lazy: true})
 	}
 }
@@ -238,8 +241,8 @@ func (g *Group) flushCredit() {
 	}
 	g.in.announced = g.in.returned
 	b := appendHead(make([]byte, 0, 24), frameCredit, g.view.Version)
-	b = appendUint(b, g.in.session)
-	g.send(g.pred, appendUint(b, uint64(g.in.returned)))
+	b = wire.AppendUint(b, g.in.session)
+	g.send(g.pred, wire.AppendUint(b, uint64(g.in.returned)))
 }
 
 // onCredit is R10 at the sending end. Credit of an earlier session says nothing.

@@ -32,7 +32,13 @@ func (r *Reader) Len() int { return len(r.b) - r.off }
 // Offset is how many bytes were read.
 func (r *Reader) Offset() int { return r.off }
 
-func (r *Reader) fail(what string) {
+// AtArray says whether the next value is an array.
+func (r *Reader) AtArray() bool {
+	return r.Len() > 0 && (r.b[r.off]&0xf0 == 0x90 || r.b[r.off] == 0xdc || r.b[r.off] == 0xdd)
+}
+
+// Fail notes what is wrong with the input here, unless there is an error already.
+func (r *Reader) Fail(what string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s at byte %d of %d", ErrMalformed, what, r.off, len(r.b))
 	}
@@ -44,7 +50,7 @@ func (r *Reader) take(n uint64, what string) []byte {
 		return nil
 	}
 	if n > uint64(r.Len()) {
-		r.fail("too short for " + what)
+		r.Fail("too short for " + what)
 		return nil
 	}
 	p := r.b[r.off : r.off+int(n) : r.off+int(n)]
@@ -53,11 +59,12 @@ func (r *Reader) take(n uint64, what string) []byte {
 }
 
 func (r *Reader) lead(what string) (byte, bool) {
-	p := r.take(1, what)
-	if p == nil {
+	if r.err != nil || r.off >= len(r.b) {
+		r.Fail("too short for " + what)
 		return 0, false
 	}
-	return p[0], true
+	r.off++
+	return r.b[r.off-1], true
 }
 
 // number reads a big-endian number of n bytes.
@@ -78,24 +85,26 @@ func (r *Reader) number(n uint64, what string) uint64 {
 
 // Uint reads an integer that is not negative.
 func (r *Reader) Uint() uint64 {
+	if r.err == nil && r.off < len(r.b) && r.b[r.off] <= 0x7f { // most are this small
+		r.off++
+		return uint64(r.b[r.off-1])
+	}
 	c, ok := r.lead("an integer")
 	switch {
 	case !ok:
 		return 0
-	case c <= 0x7f:
-		return uint64(c)
 	case c >= 0xcc && c <= 0xcf:
 		return r.number(1<<(c-0xcc), "an integer")
 	}
 	r.off--
-	r.fail("not an unsigned integer")
+	r.Fail("not an unsigned integer")
 	return 0
 }
 
 // Int reads an integer.
 func (r *Reader) Int() int64 {
 	if r.err != nil || r.Len() == 0 {
-		r.fail("too short for an integer")
+		r.Fail("too short for an integer")
 		return 0
 	}
 	switch c := r.b[r.off]; {
@@ -117,7 +126,7 @@ func (r *Reader) Int() int64 {
 	}
 	v := r.Uint()
 	if v > 1<<63-1 {
-		r.fail("integer too large")
+		r.Fail("integer too large")
 		return 0
 	}
 	return int64(v)
@@ -128,7 +137,7 @@ func (r *Reader) Bool() bool {
 	c, ok := r.lead("a boolean")
 	if ok && c != 0xc2 && c != 0xc3 {
 		r.off--
-		r.fail("not a boolean")
+		r.Fail("not a boolean")
 	}
 	return c == 0xc3
 }
@@ -146,11 +155,11 @@ func (r *Reader) Array() int {
 		n = r.number(2<<(c-0xdc), "an array")
 	default:
 		r.off--
-		r.fail("not an array")
+		r.Fail("not an array")
 		return 0
 	}
 	if n > uint64(r.Len()) {
-		r.fail("array longer than its input")
+		r.Fail("array longer than its input")
 		return 0
 	}
 	return int(n)
@@ -164,7 +173,7 @@ func (r *Reader) Bytes() []byte {
 	}
 	if c < 0xc4 || c > 0xc6 {
 		r.off--
-		r.fail("not a byte string")
+		r.Fail("not a byte string")
 		return nil
 	}
 	return r.take(r.number(1<<(c-0xc4), "a byte string"), "a byte string")
@@ -184,7 +193,7 @@ func (r *Reader) String() string {
 		n = r.number(1<<(c-0xd9), "a string")
 	default:
 		r.off--
-		r.fail("not a string")
+		r.Fail("not a string")
 		return ""
 	}
 	p := r.take(n, "a string")
@@ -201,7 +210,7 @@ func (r *Reader) SkipN(n int) {
 // skip skips one value of any type.
 func (r *Reader) skip(depth int) {
 	if depth > maxDepth {
-		r.fail("nested too deeply")
+		r.Fail("nested too deeply")
 		return
 	}
 	c, ok := r.lead("a value")
@@ -236,7 +245,7 @@ func (r *Reader) skip(depth int) {
 		r.skipMany(2*r.number(2<<(c-0xde), "a map"), depth)
 	default:
 		r.off--
-		r.fail("not a value")
+		r.Fail("not a value")
 	}
 }
 

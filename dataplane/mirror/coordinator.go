@@ -41,6 +41,7 @@ func (r *Replica) sendPosition() error {
 	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
 	}
+	r.returns.retell()
 	for _, m := range to {
 		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: st.Messages == 0 && !r.meta.lost.wantsBelow(r.next)}
 	}
@@ -104,6 +105,9 @@ func (r *Replica) HandOver(to gm.Member) error {
 	}
 	if to == r.self || !r.recorded(to) {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
+	}
+	if err := r.tellReturns(); err != nil {
+		return err
 	}
 	r.role, r.run = Ending, nil
 	r.stream.ended = true

@@ -76,7 +76,7 @@
 //	 4   Publish       Bulk     seq, ref, number, message (package message)
 //	 5   Refused       Bulk     ref, number
 //	 6   Remove        Barrier  reason, how many messages the master dropped, ranges (Control if nothing of it is to be durable)
-//	 7   Delivered     Control  ranges
+//	 7   Delivered     Control  ranges; optional: positions, how often each was given back
 //	 8   OriginOpened  Control  ref, lowest number still kept - 1, identity
 //	 9   OriginClosed  Control  ref
 //	10   Origins       Control  true in the first chunk, [[ref, number, identity, loss, refused ranges]…]

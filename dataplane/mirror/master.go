@@ -361,6 +361,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	t := &r.term
 	t.ops++
 	op := t.ops
+	r.returns.forget(rs)
 	for len(rs) > 0 {
 		part := rs[:min(len(rs), maxRanges)]
 		rs = rs[len(part):]

@@ -47,6 +47,8 @@ type op struct {
 	ranges []backingqueue.Range  // Remove, Delivered
 	msg    message.Message       // Publish
 
+	returns []returnCount // Delivered
+
 	oldest  uint64      // Position
 	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
 	epochs  []epochStart
@@ -103,6 +105,33 @@ func encodeRemove(rs []backingqueue.Range, reason uint8, count int) []byte {
 
 func encodeDelivered(rs []backingqueue.Range) []byte {
 	return appendRanges(head(start(16+10*len(rs)), 1, opDelivered), rs)
+}
+
+// encodeReturns is a Delivered without ranges, so that versions which keep no counts skip them.
+func encodeReturns(counts []returnCount) []byte {
+	b := appendRanges(head(start(16+10*len(counts)), 3, opDelivered), nil)
+	b = wire.AppendArray(b, len(counts))
+	for _, c := range counts {
+		b = wire.AppendUint(b, c.seq)
+	}
+	b = wire.AppendArray(b, len(counts))
+	for _, c := range counts {
+		b = wire.AppendUint(b, uint64(c.count))
+	}
+	return b
+}
+
+func readReturns(r *wire.Reader) (counts []returnCount) {
+	for n := r.Array(); n > 0 && r.Err() == nil; n-- {
+		counts = append(counts, returnCount{seq: r.Uint()})
+	}
+	if r.Array() != len(counts) {
+		r.Fail("not one count for each position")
+	}
+	for i := range counts {
+		counts[i].count = int(r.Uint())
+	}
+	return counts
 }
 
 func encodeOriginOpened(ref, number uint64, id backingqueue.OriginID) []byte {
@@ -265,8 +294,11 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		o.count, o.ranges = int(r.Uint()), readRanges(r)
 		return 3, nil
 	case opDelivered:
-		o.ranges = readRanges(r)
-		return 1, nil
+		if o.ranges = readRanges(r); n < 3 {
+			return 1, nil
+		}
+		o.returns = readReturns(r)
+		return 3, nil
 	case opOriginOpened:
 		o.ref, o.number, o.id = r.Uint(), r.Uint(), readOriginID(r)
 		return 6, nil

@@ -27,6 +27,7 @@ func sampleOps() map[string][]byte {
 		"refused":      encodeRefused(2, 5),
 		"remove":       encodeRemove(rs, 1, 69702),
 		"delivered":    encodeDelivered(rs),
+		"returns":      encodeReturns([]returnCount{{1, 4}, {300, 2}}),
 		"originopened": encodeOriginOpened(2, 3, id),
 		"originclosed": encodeOriginClosed(2),
 		"origins":      encodeOrigins(true, []originLine{{origin: backingqueue.Origin{Ref: 2, ID: id, Number: 8}, loss: 6, refused: rs}}),

@@ -114,6 +114,7 @@ func (r *Replica) act() error {
 		r.markLoss()
 		flags |= flagLossy
 	}
+	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next)
 	if err := r.forsake(lost); err != nil {

@@ -15,12 +15,13 @@ import (
 // Replica is one queue's copy on one node. See the package comment for who calls what; no method may be called from two
 // goroutines at once.
 type Replica struct {
-	cfg    Config
-	env    Env
-	q      backingqueue.Queue
-	meta   meta
-	origin originTable
-	next   uint64 // the position after the highest
+	cfg     Config
+	env     Env
+	q       backingqueue.Queue
+	meta    meta
+	origin  originTable
+	returns returns
+	next    uint64 // the position after the highest
 
 	role     Role
 	self     gm.Member
@@ -377,6 +378,9 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 // Flush ends a batch: it asks the disk for a sync if something waits for it, tells the ring what is durable, and, if this
 // is a master that holds its leases, gives the events that are due.
 func (r *Replica) Flush() error {
+	if err := r.tellReturns(); err != nil {
+		return err
+	}
 	if r.role == Expelled {
 		return r.err
 	}

@@ -66,6 +66,9 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opRemove:
 		return r.applyRemove(p)
 	case opDelivered:
+		for _, c := range p.returns {
+			r.returns.set(c.seq, c.count)
+		}
 		if _, err := r.q.SetDelivered(p.ranges); err != nil {
 			return needNothing, r.failed("mark as delivered", err)
 		}
@@ -134,6 +137,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 		return needNothing, err
 	}
 	r.entomb(p.ranges)
+	r.returns.forget(p.ranges)
 	r.missing = max(0, r.missing-max(0, p.count-n))
 	return needFor(persistent > 0, needSoon), nil
 }
@@ -185,7 +189,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return r.failed("set the position", err)
 	}
 	r.next, r.missing, r.unknown = p.seq, max(0, p.count-kept), false
-	r.incoming, r.from, r.verified = nil, 0, 0
+	r.incoming, r.from, r.verified, r.returns = nil, 0, 0, returns{}
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
 	r.meta.lost.raise(p.lost)
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true

@@ -238,7 +238,6 @@ func (p *Process) remove(rs []backingqueue.Range, reason Reason) {
 	if len(rs) == 0 || !p.active() {
 		return
 	}
-	p.forgetReturns(rs)
 	op, err := p.b.Remove(rs, reason)
 	if err != nil {
 		p.fail("remove messages", err)

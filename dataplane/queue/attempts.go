@@ -6,8 +6,8 @@ import (
 )
 
 // Queues that were declared as quorum queues count how often a message was given back: clients see it in x-delivery-count, and a message
-// that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. The counts are this master's; after a
-// failover a message that was delivered before begins at 1.
+// that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. The Backing keeps the counts. If it has
+// lost them, a message that was delivered before shows 1.
 
 // Attempts marks messages.
 type Attempts interface {
@@ -17,7 +17,7 @@ type Attempts interface {
 
 // attempts is how often a message was given back.
 func (p *Process) attempts(e *backingqueue.Entry) int {
-	n := p.returns[e.Seq]
+	n := p.b.Returns(e.Seq)
 	if n == 0 && e.Delivered {
 		n = 1
 	}
@@ -37,35 +37,15 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.opt.Attempts == nil {
 		return false
 	}
-	p.returns[seq]++
-	if limit := p.set.DeliveryLimit; !limit.Set || int64(p.returns[seq]) <= limit.Value {
+	n := p.b.Returns(seq) + 1
+	p.b.SetReturns(seq, n)
+	if limit := p.set.DeliveryLimit; !limit.Set || int64(n) <= limit.Value {
 		return false
 	}
-	delete(p.returns, seq)
 	if p.set.DeadLetter {
 		p.addDeadLetter(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
 	} else {
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
 	}
 	return true
-}
-
-// forgetReturns forgets messages that are removed.
-func (p *Process) forgetReturns(rs []backingqueue.Range) {
-	for _, r := range rs {
-		if len(p.returns) == 0 {
-			return
-		}
-		if r.Last-r.First < uint64(len(p.returns)) {
-			for seq := r.First; seq <= r.Last; seq++ {
-				delete(p.returns, seq)
-			}
-			continue
-		}
-		for seq := range p.returns {
-			if seq >= r.First && seq <= r.Last {
-				delete(p.returns, seq)
-			}
-		}
-	}
 }

@@ -41,6 +41,9 @@ type Backing interface {
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
 	// Delivered marks messages as delivered, lazily.
 	Delivered(rs []backingqueue.Range) error
+	// Returns is how often a message was given back. SetReturns changes it, lazily; Remove forgets it.
+	Returns(seq uint64) int
+	SetReturns(seq uint64, count int)
 	// Find looks a message up by origin and number (an acknowledgement whose position the new master does not know).
 	Find(origin backingqueue.OriginID, number uint64) (seq uint64, ok bool)
 	Get(seq uint64) (e backingqueue.Entry, ok bool, err error)

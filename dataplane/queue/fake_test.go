@@ -32,6 +32,7 @@ type fake struct {
 	publishes int                              // unpersisted
 	closed    int
 	read      func() // called by Get; nil: nothing
+	returns   map[uint64]int
 }
 
 type fakeKey struct {
@@ -248,6 +249,15 @@ func (f *fake) CloseOrigin(id backingqueue.OriginID) error {
 
 func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, error) {
 	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
+}
+
+func (f *fake) Returns(seq uint64) int { return f.returns[seq] }
+
+func (f *fake) SetReturns(seq uint64, count int) {
+	if f.returns == nil {
+		f.returns = map[uint64]int{}
+	}
+	f.returns[seq] = count
 }
 
 func (f *fake) Delivered(rs []backingqueue.Range) error {

@@ -137,7 +137,6 @@ type Process struct {
 	ready        ready
 	later        laterHeap
 	unacked      map[uint64]unacked
-	returns      map[uint64]int // see attempts.go
 	unackedBytes int64
 
 	deadLetters     map[uint64]*pendingLetter
@@ -240,7 +239,7 @@ func (p *Process) reset() {
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
 	}
-	p.unacked, p.unackedBytes, p.returns = map[uint64]unacked{}, 0, map[uint64]int{}
+	p.unacked, p.unackedBytes = map[uint64]unacked{}, 0
 	p.deadLetters, p.deadLetterBytes = map[uint64]*pendingLetter{}, 0
 	p.behindBarrier, p.barrier = 0, 0
 	p.unsentLetters, p.lettersOut, p.letterBytes = deque.Deque[uint64]{}, 0, 0

@@ -20,6 +20,7 @@ type store struct {
 	durable uint64 // the lowest that is not
 	op      queue.Op
 	numbers map[backingqueue.OriginID]uint64 // the newest of each
+	returns map[uint64]int
 }
 
 func newStore(e queue.Events, epoch uint64) *store {
@@ -85,6 +86,15 @@ func (s *store) Remove(rs []backingqueue.Range, _ queue.Reason) (queue.Op, error
 	op := s.op
 	s.changes = append(s.changes, func() { s.events.OpStable(op) })
 	return op, nil
+}
+
+func (s *store) Returns(seq uint64) int { return s.returns[seq] }
+
+func (s *store) SetReturns(seq uint64, count int) {
+	if s.returns == nil {
+		s.returns = map[uint64]int{}
+	}
+	s.returns[seq] = count
 }
 
 func (s *store) Delivered(rs []backingqueue.Range) error {

@@ -1,0 +1,55 @@
+package mirror
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/gm"
+	"warren/dataplane/queue"
+)
+
+// A mirror that is promoted knows how often the messages that it holds came back. It tells a mirror that joins, and changes wait for
+// room on the ring.
+func TestReturnsOutliveTheMaster(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.hear(mA, encodeReturns([]returnCount{{1, 4}, {2, 1}, {3, 2}, {9, 1}}))
+	g.hear(mA, encodeRemove([]backingqueue.Range{{First: 2, Last: 2}}, uint8(queue.ReasonAcked), 1))
+	if got := g.rep.returns.counts; len(got) != 3 {
+		t.Errorf("the mirror keeps the count of a message that is gone: %v", got)
+	}
+	g.assign(5, 2, mB, 1, mB)
+	g.closed(mA)
+	g.role(Master)
+	if got := g.rep.returns.counts; !maps.Equal(got, map[uint64]int{1: 4, 3: 2}) {
+		t.Fatalf("the new master counts %v", got)
+	}
+	told := func(want ...returnCount) {
+		t.Helper()
+		g.flush()
+		if got := g.lastOf(opDelivered).returns; !slices.Equal(got, want) {
+			t.Fatalf("told %v, want %v", got, want)
+		}
+	}
+	g.assign(6, 2, mB, 1, mB, mC)
+	told(returnCount{1, 4}, returnCount{3, 2})
+
+	b := g.rep.Backing()
+	g.full = true
+	for n := range 2 * maxOutbox {
+		b.SetReturns(1, n+1)
+		g.flush()
+	}
+	g.full = false
+	g.must(g.rep.Output(gm.Output{Kind: gm.WindowOpen}))
+	told(returnCount{1, 2 * maxOutbox})
+
+	b.SetReturns(3, 3)
+	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged)
+	g.must(err)
+	if left := g.rep.returns; len(left.counts)+len(left.untold) > 0 {
+		t.Errorf("after a purge: %v", left)
+	}
+}

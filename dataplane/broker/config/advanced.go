@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,14 +17,14 @@ func termLines(f File) []line {
 	for _, application := range all.list {
 		name, value, ok := pair(application)
 		switch {
-		case !ok:
+		case !ok || value.kind != listTerm:
 			c.fail(application.line, fmt.Errorf("expected {APPLICATION, [SETTINGS]}"))
 		case name == "rabbit":
 			for _, setting := range value.list {
 				c.rabbit(setting)
 			}
 		case name == "rabbitmq_management", name == "rabbitmq_prometheus":
-			c.flatten(strings.TrimPrefix(name, "rabbitmq_"), value)
+			c.web(strings.TrimPrefix(name, "rabbitmq_"), value)
 		default:
 			c.ignore(application.line, name)
 		}
@@ -71,6 +72,11 @@ func (c *termConverter) rabbit(t term) {
 		c.fail(t.line, fmt.Errorf("expected {SETTING, VALUE}"))
 		return
 	}
+	lists := []string{"tcp_listeners", "ssl_listeners", "auth_backends", "loopback_users", "default_user_tags", "default_permissions"}
+	if slices.Contains(lists, name) && value.kind != listTerm {
+		c.fail(t.line, fmt.Errorf("%s: expected a list in [ ]", name))
+		return
+	}
 	switch name {
 	case "tcp_listeners", "ssl_listeners":
 		c.listeners("listeners."+strings.TrimSuffix(name, "_listeners"), value)
@@ -86,7 +92,11 @@ func (c *termConverter) rabbit(t term) {
 				c.add(key, part, part.text)
 			}
 		}
-	case "loopback_users", "default_user_tags":
+	case "loopback_users":
+		c.add(name, value, "none")
+		c.names(name, value)
+	case "default_user_tags":
+		c.add(name+".administrator", value, "false")
 		c.names(name, value)
 	case "default_permissions":
 		for i, part := range value.list {
@@ -105,13 +115,24 @@ func (c *termConverter) rabbit(t term) {
 	}
 }
 
+// web converts the settings of the HTTP API or the metrics. Their listeners, tcp and ssl, are called tcp_config and ssl_config here.
+func (c *termConverter) web(group string, t term) {
+	for _, setting := range t.list {
+		if name, value, ok := pair(setting); ok {
+			c.flatten(group+"."+escape(strings.TrimSuffix(name, "_config")), value)
+		} else {
+			c.fail(setting.line, fmt.Errorf("expected {SETTING, VALUE}"))
+		}
+	}
+}
+
 // flatten makes keys with dots of settings within settings, and numbers those of a list.
 func (c *termConverter) flatten(key string, t term) {
 	if t.kind == scalarTerm {
 		c.add(key, t, t.text)
 		return
 	}
-	if t.kind == tupleTerm {
+	if t.kind != listTerm {
 		c.ignore(t.line, key)
 		return
 	}
@@ -125,7 +146,7 @@ func (c *termConverter) flatten(key string, t term) {
 }
 
 func (c *termConverter) listeners(key string, t term) {
-	if t.kind == listTerm && len(t.list) == 0 {
+	if len(t.list) == 0 {
 		c.add(key, t, "none")
 	}
 	for i, l := range t.list {
@@ -140,7 +161,7 @@ func (c *termConverter) listeners(key string, t term) {
 func (c *termConverter) limit(key string, t term) {
 	kind, value, ok := pair(t)
 	switch {
-	case !ok && strings.Contains(t.text, "."):
+	case !ok && (key == "vm_memory_high_watermark" || strings.Contains(t.text, ".")):
 		c.add(key+".relative", t, t.text)
 	case !ok:
 		c.add(key+".absolute", t, t.text)
@@ -151,9 +172,6 @@ func (c *termConverter) limit(key string, t term) {
 
 // names converts a set of names.
 func (c *termConverter) names(key string, t term) {
-	if len(t.list) == 0 && key == "loopback_users" {
-		c.add(key, t, "none")
-	}
 	for _, name := range t.list {
 		c.add(key+"."+escape(name.text), name, "true")
 	}

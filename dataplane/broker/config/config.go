@@ -36,7 +36,7 @@ type Config struct {
 	ProxyProtocol   bool
 	ConnectionMax   int           // clients' connections to this node, 0: no limit
 	MaxMessageSize  int64         // bytes of a body
-	ConsumerTimeout time.Duration // after which a delivery that is not acknowledged closes its channel
+	ConsumerTimeout time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	TCP             TCP
 
 	// What a new cluster begins with. With Definitions it begins with nothing else.

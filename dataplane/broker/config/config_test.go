@@ -179,7 +179,7 @@ func TestParseRefuses(t *testing.T) {
 		{"auth_oauth2.algorithms.1 = none", `f:1: auth_oauth2.algorithms.1: "none" is none of RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, HS256, HS384, HS512`},
 		{"max_message_size = 0", `f:1: max_message_size: "0" is not a number between 1 and 536870912`},
 		{"max_message_size = 1073741824", `f:1: max_message_size: "1073741824" is not a number between 1 and 536870912`},
-		{"consumer_timeout = 0", `f:1: consumer_timeout: "0" is not a number of milliseconds between 1 and 86400000`},
+		{"consumer_timeout = 0", `f:1: consumer_timeout: "0" is not a number of milliseconds between 1 and 3153600000000`},
 		{"connection_max = 0", `f:1: connection_max: 0 would refuse all connections; "infinity" sets no limit`},
 		{"definitions.import_backend = https", `f:1: definitions.import_backend: "https" is not supported; definitions come from a file or a directory: local_filesystem`},
 		{"warren.internode.tls.certfile = c", `f: warren.internode.tls.cacertfile, .certfile and .keyfile must be set together`},

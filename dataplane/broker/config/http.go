@@ -150,6 +150,7 @@ func (p *parser) finishHTTP() {
 		if !p.httpSet[h] {
 			h.TCP = Listener{}
 		}
+		p.checkVerify(group+".ssl", &h.TLS)
 		if h.TLS.CertFile == "" || h.TLS.KeyFile == "" {
 			p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile", group, group, group))
 		}

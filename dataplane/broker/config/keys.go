@@ -30,7 +30,7 @@ func clientKeys() []key {
 		value("max_message_size", func(c *Config) *int64 { return &c.MaxMessageSize }, number[int64](1, 512<<20)),
 		value("product.name", func(c *Config) *string { return &c.Product.Name }, optional(text())),
 		value("product.version", func(c *Config) *string { return &c.Product.Version }, optional(text())),
-		value("consumer_timeout", func(c *Config) *time.Duration { return &c.ConsumerTimeout }, whole(time.Millisecond, time.Millisecond, day)),
+		value("consumer_timeout", func(c *Config) *time.Duration { return &c.ConsumerTimeout }, consumerTimeout()),
 		none("tcp_listen_options", "", func(*parser) {}, never),
 		value("tcp_listen_options.nodelay", func(c *Config) *bool { return &c.TCP.NoDelay }, flag()),
 		value("tcp_listen_options.keepalive", func(c *Config) *bool { return &c.TCP.KeepAlive }, flag()),
@@ -143,6 +143,22 @@ func frameMax() form[uint32] {
 		return n, err
 	}
 	return f
+}
+
+// consumerTimeout is switched off by "undefined", or in effect by a number of years: RabbitMQ's users do both.
+func consumerTimeout() form[time.Duration] {
+	f := whole(time.Millisecond, time.Millisecond, 100*365*day)
+	return form[time.Duration]{func(s string) (time.Duration, error) {
+		if s == "undefined" {
+			return 0, nil
+		}
+		return f.read(s)
+	}, func(d time.Duration) (string, bool) {
+		if d == 0 {
+			return "undefined", true
+		}
+		return f.write(d)
+	}}
 }
 
 func connectionMax() form[int] {

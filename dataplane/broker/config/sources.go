@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -114,6 +115,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 }
 
 func parseLines(f File) (lines []line) {
+	f.Content = bytes.TrimPrefix(f.Content, []byte("\ufeff")) // editors on Windows write it
 	if isTerms(f.Content) {
 		return termLines(f)
 	}

@@ -172,13 +172,10 @@ func (p *parser) finishSSL() {
 			p.c.AuthMechanisms = append(p.c.AuthMechanisms, e.value)
 		}
 	}
+	p.checkVerify("ssl_options", t)
 	switch {
 	case len(p.c.SSLListeners) > 0 && (t.CertFile == "" || t.KeyFile == ""):
 		p.fail(errors.New("listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"))
-	case t.VerifyPeer && t.CACertFile == "":
-		p.fail(errors.New("ssl_options.verify = verify_peer needs ssl_options.cacertfile"))
-	case t.FailIfNoPeerCert && !t.VerifyPeer:
-		p.fail(errors.New("ssl_options.fail_if_no_peer_cert = true needs ssl_options.verify = verify_peer"))
 	case slices.Contains(p.c.AuthMechanisms, "EXTERNAL") && !t.VerifyPeer:
 		p.fail(errors.New("auth_mechanisms: EXTERNAL believes certificates, and needs ssl_options.verify = verify_peer"))
 	}
@@ -206,5 +203,15 @@ func (p *parser) finishOffer(group string, t *ClientTLS) {
 		if v.version > t.MinVersion && v.version < t.MaxVersion && !slices.Contains(named, v.version) {
 			p.fail(fmt.Errorf("%s.versions: %s is missing between those that are named", group, v.name))
 		}
+	}
+}
+
+// checkVerify refuses a listener that is meant to check clients' certificates and would not.
+func (p *parser) checkVerify(group string, t *ClientTLS) {
+	switch {
+	case t.VerifyPeer && t.CACertFile == "":
+		p.fail(fmt.Errorf("%[1]s.verify = verify_peer needs %[1]s.cacertfile", group))
+	case t.FailIfNoPeerCert && !t.VerifyPeer:
+		p.fail(fmt.Errorf("%[1]s.fail_if_no_peer_cert = true needs %[1]s.verify = verify_peer", group))
 	}
 }

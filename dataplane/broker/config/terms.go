@@ -22,6 +22,7 @@ const (
 	scalarTerm termKind = iota + 1
 	listTerm
 	tupleTerm
+	mapTerm // no setting here takes one
 )
 
 // maxDepth is how deep lists and tuples may be within each other.
@@ -40,10 +41,15 @@ func readTerms(content []byte) (t term, line int, err error) {
 		return t, 1, errors.New("not UTF-8 text")
 	}
 	r := termReader{text: string(content), line: 1}
-	if t, err = r.term(0); err == nil {
-		if r.space(); !strings.HasPrefix(r.text, ".") {
-			err = fmt.Errorf("expected a full stop at the end, found %q", clip(r.text))
-		}
+	if t, err = r.term(0); err != nil {
+		return t, r.line, err
+	}
+	if r.space(); !strings.HasPrefix(r.text, ".") {
+		return t, r.line, fmt.Errorf("expected a full stop at the end, found %q", clip(r.text))
+	}
+	r.skip(1)
+	if r.space(); r.text != "" {
+		err = fmt.Errorf("found %q after the full stop; put all settings into one list", clip(r.text))
 	}
 	return t, r.line, err
 }
@@ -90,10 +96,14 @@ func (r *termReader) term(depth int) (term, error) {
 		return t, errors.New("the file ends within a term")
 	case r.text[0] == '[':
 		t.kind = listTerm
-		t.list, err = r.parts(']', depth)
+		t.list, err = r.parts(']', depth, r.term)
 	case r.text[0] == '{':
 		t.kind = tupleTerm
-		t.list, err = r.parts('}', depth)
+		t.list, err = r.parts('}', depth, r.term)
+	case strings.HasPrefix(r.text, "#{"):
+		r.skip(1)
+		t.kind = mapTerm
+		_, err = r.parts('}', depth, r.association)
 	case r.text[0] == '"', r.text[0] == '\'':
 		t.text, err = r.quoted(r.text[0])
 	case strings.HasPrefix(r.text, "<<"):
@@ -105,6 +115,7 @@ func (r *termReader) term(depth int) (term, error) {
 			if t.text, err = r.quoted('"'); err != nil {
 				return t, err
 			}
+			r.text = strings.TrimPrefix(r.text, "/utf8")
 		}
 		if r.space(); !strings.HasPrefix(r.text, ">>") {
 			return t, fmt.Errorf("expected \">>\", found %q", clip(r.text))
@@ -128,8 +139,20 @@ func alphanumeric(c rune) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// parts reads the elements of a list or tuple, with its brackets.
-func (r *termReader) parts(closing byte, depth int) (all []term, err error) {
+// association reads KEY => VALUE, and returns the value.
+func (r *termReader) association(depth int) (term, error) {
+	if key, err := r.term(depth); err != nil {
+		return key, err
+	}
+	if r.space(); !strings.HasPrefix(r.text, "=>") {
+		return term{}, fmt.Errorf("expected \"=>\", found %q", clip(r.text))
+	}
+	r.skip(2)
+	return r.term(depth)
+}
+
+// parts reads the elements of a list, tuple or map, with its brackets.
+func (r *termReader) parts(closing byte, depth int, part func(depth int) (term, error)) (all []term, err error) {
 	r.skip(1)
 	for first := true; ; first = false {
 		r.space()
@@ -145,7 +168,7 @@ func (r *termReader) parts(closing byte, depth int) (all []term, err error) {
 		default:
 			r.skip(1)
 		}
-		t, err := r.term(depth + 1)
+		t, err := part(depth + 1)
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"bytes"
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -102,12 +103,15 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-// directoryServer answers simple binds: one name and password are right.
-func directoryServer(t *testing.T, dn, password string) uint16 {
+// directoryServer answers simple binds, over TLS unless secure is nil: one name and password are right.
+func directoryServer(t *testing.T, secure *tls.Config, dn, password string) uint16 {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if secure != nil {
+		ln = tls.NewListener(ln, secure)
 	}
 	var tasks sync.WaitGroup
 	t.Cleanup(func() { ln.Close(); tasks.Wait() })
@@ -148,7 +152,7 @@ func directoryServer(t *testing.T, dn, password string) uint16 {
 
 // A user logs in with the password of the directory. A name cannot change which entry is meant.
 func TestLDAP(t *testing.T) {
-	port := directoryServer(t, "cn=a,dc=example", "right")
+	port := directoryServer(t, nil, "cn=a,dc=example", "right")
 	c, log := newChecker(t, config.Auth{Backends: backends("ldap/internal"), LDAP: config.LDAP{
 		Servers: []string{"127.0.0.1"}, Port: port, DNPattern: "cn=${username},dc=example", Timeout: 5 * time.Second,
 	}}, "a", "a,dc=example")

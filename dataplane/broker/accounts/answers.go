@@ -31,9 +31,3 @@ func (a *answers) add(q amqp.Question, until time.Time) {
 	}
 	a.all[q] = until
 }
-
-func (a *answers) forget() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.all = nil
-}

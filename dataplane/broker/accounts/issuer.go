@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -29,40 +29,38 @@ func (i *issuer) logIn(ctx context.Context, _, password string) (*Account, error
 	if err != nil {
 		return nil, err
 	}
-	h := &holder{verifier: i.verifier, token: token}
+	h := &holder{verifier: i.verifier}
+	h.token.Store(&heldToken{Token: token})
 	return &Account{Name: token.User, Tags: token.Tags, Rights: h, Pass: h}, nil
 }
 
 // holder is who has logged in with a token.
 type holder struct {
 	verifier *tokens.Verifier
-	answers  answers
-
-	mu    sync.Mutex
-	token *tokens.Token
+	token    atomic.Pointer[heldToken]
 }
 
-func (h *holder) current() *tokens.Token {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.token
+// heldToken keeps answers with the token that gave them, so that none outlives a renewal.
+type heldToken struct {
+	*tokens.Token
+	answers answers
 }
 
 // Allows implements amqp.Rights.
 func (h *holder) Allows(q amqp.Question) bool {
-	if h.answers.has(q) {
+	token := h.token.Load()
+	if token.answers.has(q) {
 		return true
 	}
-	token := h.current()
 	if !time.Now().Before(token.Expires) || !token.Allows(q) {
 		return false
 	}
-	h.answers.add(q, token.Expires)
+	token.answers.add(q, token.Expires)
 	return true
 }
 
 // Expires implements amqp.Pass.
-func (h *holder) Expires() time.Time { return h.current().Expires }
+func (h *holder) Expires() time.Time { return h.token.Load().Expires }
 
 // Renew implements amqp.Pass.
 func (h *holder) Renew(ctx context.Context, secret string) error {
@@ -75,12 +73,9 @@ func (h *holder) Renew(ctx context.Context, secret string) error {
 	if err != nil {
 		return err
 	}
-	if old := h.current().User; token.User != old {
+	if old := h.token.Load().User; token.User != old {
 		return fmt.Errorf("the new token is that of another user, %s, not of %s", token.User, old)
 	}
-	h.mu.Lock()
-	h.token = token
-	h.mu.Unlock()
-	h.answers.forget()
+	h.token.Store(&heldToken{Token: token})
 	return nil
 }

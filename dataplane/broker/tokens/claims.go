@@ -81,7 +81,8 @@ func userOf(preferred []string, claims map[string]any) string {
 func scopesOf(cfg *config.OAuth2, claims map[string]any) []string {
 	all := words(claims["scope"])
 	for _, path := range append(strings.Fields(cfg.AdditionalScopes), grants) {
-		for _, v := range at(claims, strings.Split(path, ".")) {
+		// Issuers name claims of their own by URLs, whose dots are no path.
+		for _, v := range append(at(claims, strings.Split(path, ".")), claims[path]) {
 			if ofServers, ok := v.(map[string]any); ok {
 				for _, s := range words(ofServers[cfg.ResourceServer]) {
 					all = append(all, cfg.ResourceServer+"."+s)

@@ -1,0 +1,149 @@
+package accounts
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/config"
+)
+
+// answering is an HTTP service without a network, for tests in virtual time.
+type answering func(*http.Request) string
+
+func (a answering) RoundTrip(r *http.Request) (*http.Response, error) {
+	text := a(r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(text))}, nil
+}
+
+// withService is a checker that knows the user admin, and asks a service about others.
+func withService(t *testing.T, ttl time.Duration, answer answering) *Checker {
+	t.Helper()
+	c, _ := newChecker(t, config.Auth{Backends: backends("internal/internal", "http/http"), CacheTTL: ttl, HTTP: config.AuthHTTP{
+		UserPath: "http://s/user", VHostPath: "http://s/vhost", ResourcePath: "http://s/resource", TopicPath: "http://s/topic",
+	}}, "admin")
+	c.services[config.BackendHTTP].service.(*web).client.Transport = answer
+	return c
+}
+
+func TestOnlyAllowAllows(t *testing.T) {
+	for text, want := range map[string]bool{
+		"allow": true, " Allow\r\n": true, "": false, "allowed": false, "deny allow": false, `{"allow":false}`: false, "<html> allow": false,
+	} {
+		answer := "allow"
+		c := withService(t, 0, func(*http.Request) string { return answer })
+		a := c.LogIn(t.Context(), "a", "p")
+		answer = text
+		if in, may := c.LogIn(t.Context(), "a", "p") != nil, a.Rights.Allows(reading("q")); in != want || may != want {
+			t.Errorf("%q: logs in %v, may read %v", text, in, may)
+		}
+	}
+}
+
+// What a service takes back ends within auth_cache.cache_ttl of its answer, however often and by whom the answer was used.
+func TestRevocation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answer := "allow"
+		c := withService(t, time.Minute, func(*http.Request) string { return answer })
+		first, second := c.LogIn(t.Context(), "a", "one"), c.LogIn(t.Context(), "a", "two")
+		holds := func(want bool) {
+			t.Helper()
+			got := []bool{first.Rights.Allows(reading("q")), second.Rights.Allows(reading("q")), c.LogIn(t.Context(), "a", "one") != nil}
+			if slices.Contains(got, !want) {
+				t.Errorf("first connection, second connection, login: %v, want %v", got, want)
+			}
+		}
+		first.Rights.Allows(reading("q"))
+		answer = "deny"
+		time.Sleep(59 * time.Second)
+		holds(true)
+		time.Sleep(time.Second)
+		holds(false)
+		answer = "allow"
+		holds(true)
+	})
+}
+
+// An answer is remembered for its own question only.
+func TestAnswersAreNotMixedUp(t *testing.T) {
+	answer := "allow"
+	c := withService(t, time.Hour, func(*http.Request) string { return answer })
+	a, other := c.LogIn(t.Context(), "ab", "c"), c.LogIn(t.Context(), "other", "c")
+	a.Rights.Allows(reading("q"))
+	answer = "deny"
+	if c.LogIn(t.Context(), "a", "bc") != nil || c.LogIn(t.Context(), "ab", "d") != nil || other.Rights.Allows(reading("q")) {
+		t.Error("an answer counts for another user or password")
+	}
+	for i := range reflect.TypeFor[amqp.Question]().NumField() {
+		q := reading("q")
+		reflect.ValueOf(&q).Elem().Field(i).SetString("other")
+		if a.Rights.Allows(q) {
+			t.Errorf("an answer counts for %+v", q)
+		}
+	}
+}
+
+// A service that hangs gets a limited number of questions. Its users are refused in time, and the cluster's own do not wait.
+func TestServiceHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var waiting atomic.Int32
+		c := withService(t, 0, func(r *http.Request) string {
+			if r.FormValue("password") != "fast" {
+				waiting.Add(1)
+				<-r.Context().Done()
+			}
+			return "allow"
+		})
+		a, began := c.LogIn(t.Context(), "a", "fast"), time.Now()
+		var clients sync.WaitGroup
+		for i := range 4 * maxAsking {
+			clients.Go(func() {
+				if i%2 == 0 && a.Rights.Allows(reading("q")) || i%2 == 1 && c.LogIn(t.Context(), "a", "slow") != nil {
+					t.Error("allowed without an answer")
+				}
+			})
+		}
+		synctest.Wait()
+		if c.LogIn(t.Context(), "admin", "own") == nil || time.Since(began) > 0 || waiting.Load() != maxAsking {
+			t.Errorf("after %v, %d questions wait", time.Since(began), waiting.Load())
+		}
+		clients.Wait()
+		if c.LogIn(t.Context(), "a", "fast") == nil || time.Since(began) > maxWait {
+			t.Errorf("not back in service after %v", time.Since(began))
+		}
+	})
+}
+
+// Clients choose names and routing keys, so what is remembered has a limit. What has expired goes first.
+func TestMemoryIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := newMemory(time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var own answers
+		for i := range 2*maxRemembered - 1 {
+			own.add(reading(fmt.Sprint(i)), m.put(m.key(fmt.Sprint(i)), &Account{}))
+			if len(m.all) > maxRemembered || len(own.all) > maxAnswers {
+				t.Fatalf("%d answers for the node, %d for one login", len(m.all), len(own.all))
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		m.put(m.key("the last that fits"), &Account{})
+		if m.put(m.key("one more"), &Account{}); len(m.all) != 2 {
+			t.Errorf("%d answers are left", len(m.all))
+		}
+	})
+}

@@ -17,8 +17,11 @@ func (m *Members) Waiting() string {
 	return m.waiting
 }
 
-// CaughtUp ends what LostMajority found.
-func (m *Members) CaughtUp() { m.setWaiting("") }
+// CaughtUp says that this node has all of the metadata. It ends what LostMajority found.
+func (m *Members) CaughtUp() {
+	m.caughtUp.Store(true)
+	m.setWaiting("")
+}
 
 func (m *Members) setWaiting(what string) (changed bool) {
 	m.mu.Lock()

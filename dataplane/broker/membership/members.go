@@ -9,7 +9,10 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
@@ -69,6 +72,7 @@ type Members struct {
 	shunned  []string // nodes that the cluster was recovered without
 
 	addresses addressBook
+	caughtUp  atomic.Bool
 
 	mu      sync.Mutex
 	leaving map[string]uint64 // incarnations that are stopping
@@ -137,18 +141,21 @@ func (m *Members) Disowned(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, disownedTimeout)
 	defer cancel()
+	all, ctx := errgroup.WithContext(ctx) // at once, so that one that hangs does not use up the time of the others
 	for _, p := range m.Peers() {
-		a, err := ask(ctx, m.cfg.Links, p.Addr, question{Kind: askKnows, Node: m.cfg.Self})
-		if err == nil && a.Shunned {
-			return m.shunnedBy(p.Node)
-		}
-		if err != nil || a.Known || own.Cluster != "" && a.Cluster != own.Cluster {
-			continue
-		}
-		return &UnwelcomeError{fmt.Sprintf("Node %s thinks it's clustered with node %s, but %s disagrees: it was forgotten there, or reset. "+
-			"To let it join anew, move its data directory %s away and start it", m.cfg.Self, p.Node, p.Node, m.cfg.DataDir)}
+		all.Go(func() error {
+			a, err := ask(ctx, m.cfg.Links, p.Addr, question{Kind: askKnows, Node: m.cfg.Self})
+			if err == nil && a.Shunned {
+				return m.shunnedBy(p.Node)
+			}
+			if err != nil || a.Known || own.Cluster != "" && a.Cluster != own.Cluster {
+				return nil
+			}
+			return &UnwelcomeError{fmt.Sprintf("Node %s thinks it's clustered with node %s, but %s disagrees: it was forgotten there, or reset. "+
+				"To let it join anew, move its data directory %s away and start it", m.cfg.Self, p.Node, p.Node, m.cfg.DataDir)}
+		})
 	}
-	return nil
+	return all.Wait()
 }
 
 // shuns says whether this node's cluster was recovered without another node, which has not been let in anew since. If that node

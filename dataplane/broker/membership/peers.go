@@ -103,6 +103,7 @@ func (m *Members) remember() {
 	if err != nil || len(members) == 0 {
 		return
 	}
+	behind := !m.caughtUp.Load()
 	stored := make([]datadir.Member, len(members))
 	m.metadata.View(func(s *state.State) {
 		for i, member := range members {
@@ -112,6 +113,11 @@ func (m *Members) remember() {
 			}
 		}
 	})
+	if behind { // until a leader is found, the metadata may know less than this node did before its start
+		for i := range stored {
+			stored[i].Incarnation = m.newestOf(stored[i].Node)
+		}
+	}
 	if slices.Equal(stored, m.remembered) {
 		return
 	}

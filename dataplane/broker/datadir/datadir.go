@@ -168,8 +168,12 @@ func (d *Dir) Before() uint64 { return d.before.Load() }
 // incarnation has begun.
 func (d *Dir) Crashed() bool { return d.crashed.Load() }
 
-// SetClosed remembers that the message store was closed; the node does nothing any more.
+// SetClosed remembers that the message store was closed; the node does nothing any more. A crash stays remembered if the
+// node has not been up since: nobody has dealt with it.
 func (d *Dir) SetClosed() error {
+	if id := d.Identity(); d.Crashed() && id.Up != id.Incarnation {
+		return nil
+	}
 	_, err := d.update(func(id *Identity) { id.Closed = true })
 	return err
 }

@@ -144,8 +144,8 @@ func (c *conn) serverProperties() Table {
 		"platform":    "Warren " + cfg.Version + ", Go " + strings.TrimPrefix(runtime.Version(), "go"),
 		"information": "Warren speaks AMQP 0-9-1 as RabbitMQ does", "copyright": "The authors of Warren; Apache License 2.0",
 		"capabilities": caps}
-	if name := c.srv.cfg.ClusterName; name != "" {
-		p["cluster_name"] = name
+	if cfg.ClusterName != nil {
+		p["cluster_name"] = cfg.ClusterName()
 	}
 	return p
 }

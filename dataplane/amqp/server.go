@@ -34,7 +34,7 @@ type Config struct {
 	Mechanisms       []string      // in the order in which clients are told; PLAIN and AMQPLAIN
 	Version          string        // of Warren; server-properties: platform
 	Product          Product       // server-properties: product and version
-	ClusterName      string        // server-properties: cluster_name
+	ClusterName      func() string // server-properties: cluster_name; may be nil
 	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
 	Logger           *slog.Logger  // slog.Default()
 	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.

@@ -174,6 +174,10 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server := clients.AMQPConfig(n.cfg.Config)
 	server.Version, server.Logger, server.UnfinishedBytes = n.cfg.Version, inc.log, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
+	server.ClusterName = func() (name string) {
+		n.meta.View(func(s *state.State) { name = s.ClusterName() })
+		return name
+	}
 	server.WindowMessages, server.WindowBytes = int(consumerWindow.Count), consumerWindow.Bytes
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},

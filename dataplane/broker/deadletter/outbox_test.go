@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/exchange"
@@ -170,4 +171,26 @@ func TestLettersThatGoNowhere(t *testing.T) {
 		}
 	}
 	f.expect(t, "publish 5/2.30 to 5")
+}
+
+// A delayed message that is due is no dead letter: it goes on through the exchange that held it, as it was published, and waits no more.
+func TestDueMessage(t *testing.T) {
+	properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-delay": int32(500)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o, f := newOutbox()
+	send := func(through string, properties []byte) bool {
+		m := message.Message{Exchange: "first", RoutingKey: "k", Properties: properties}
+		to := declare.DeadLetters{On: true, Exchange: through, Due: true}
+		return o.Send(source, to, &queue.Letter{Position: at, Reason: queue.ReasonExpired, Message: m}, time.Unix(1, 0))
+	}
+	if send("deleted", properties) || send("x", properties[:5]) || !send("x", properties) {
+		t.Fatal("only a whole message to an exchange that exists is waited for")
+	}
+	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
+	m := f.sent[0]
+	if headers, err := amqp.HeadersOf(m.Properties); m.Exchange != "first" || m.RoutingKey != "k" || fmt.Sprint(headers) != "map[x-delay:-500]" {
+		t.Errorf("published %+v with %v, %v", m, headers, err)
+	}
 }

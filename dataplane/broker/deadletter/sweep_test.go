@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
@@ -84,5 +86,22 @@ func TestSweepAsksInParts(t *testing.T) {
 	s.round(t.Context())
 	if want := []string{fmt.Sprintf("5 about %d", MaxPositions)}; !slices.Equal(f.asked, want) {
 		t.Errorf("asked %v, want %v", f.asked, want)
+	}
+}
+
+// The sweeper works by itself, and leaves a letter alone for one round.
+func TestSweeperRuns(t *testing.T) {
+	for rounds, left := range map[time.Duration]int{1: 1, 2: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fakeQueues{
+				remembers: []backingqueue.OriginID{from(5, 1, 1)}, forgotten: map[backingqueue.ID][]protocol.Position{5: {{Epoch: 1, Seq: 1}}},
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), rounds*sweepPause+time.Second)
+			defer cancel()
+			NewSweeper(f, slog.New(slog.DiscardHandler)).Run(ctx)
+			if len(f.remembers) != left {
+				t.Errorf("after %d rounds it remembers %v", rounds, f.remembers)
+			}
+		})
 	}
 }

@@ -121,3 +121,25 @@ func TestDrainAndRevive(t *testing.T) {
 		}
 	})
 }
+
+// What the metadata do not take has no effect on clients, and can be asked for again.
+func TestWithoutALeader(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newCluster(t)
+		c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
+		noLeader := errors.New("no leader")
+		c.Fail(func(state.Command) error { return noLeader })
+		for i, err := range []error{m.Drain(t.Context()), m.Revive(t.Context()), m.Forget(t.Context(), "b")} {
+			if !errors.Is(err, noLeader) || len(c.steps) > 0 {
+				t.Errorf("request %d: %v, after %v", i, err, c.steps)
+			}
+		}
+		c.Fail(nil)
+		if err := m.Forget(t.Context(), "b"); err != nil {
+			t.Errorf("a node that has left the group and is still in the metadata: %v", err)
+		}
+		if err := m.Forget(t.Context(), "b"); !errors.Is(err, ErrNotMember) {
+			t.Errorf("afterwards: %v", err)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package offline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/vfs"
 	"warren/metadata/raftstore"
+	"warren/metadata/state"
 )
 
 // cluster is a cluster of one node, which answers what other nodes ask about membership.
@@ -235,5 +237,59 @@ func TestRecover(t *testing.T) {
 	members, err := raftstore.StoredMembers(cfg.DataDir+"/raft", "a", "a:1")
 	if err != nil || len(members) != 1 || members[0].Name != "a" || !members[0].Voter {
 		t.Errorf("members are %v, %v", members, err)
+	}
+}
+
+// recover names the queues that have no copy left, and no others.
+func TestQueuesThatAreGivenUp(t *testing.T) {
+	m := brokertest.NewMetadata(t, "b", "c")
+	m.SetPolicy("^all", `{"ha-mode":"all"}`)
+	m.SetPolicy("^pair", `{"ha-mode":"nodes","ha-params":["b","c"]}`)
+	m.Declare("all", "b", "c", brokertest.Self)
+	m.Declare("pair", "b", "c")
+	m.Declare("single", "c")
+	m.Declare("here", brokertest.Self)
+	m.Must(&state.DeclareQueue{Vhost: "/", Name: "exclusive", Exclusive: true, Node: "b", Owner: state.Owner{Node: "b", Incarnation: 1, Connection: 1}})
+	var names []string
+	m.View(func(s *state.State) {
+		for _, q := range onlyOn(s, []string{"b", "c"}) {
+			names = append(names, q.Name)
+		}
+	})
+	if !slices.Equal(names, []string{"pair", "single"}) {
+		t.Errorf("given up: %v", names)
+	}
+}
+
+// A node keeps its messages until one member, any one, has let it go.
+func TestNothingIsWipedBeforeLeaving(t *testing.T) {
+	files, b := vfs.NewMem(), newCluster(t, "b")
+	a := run(t, configOf(files, "/data"))
+	away := datadir.Member{Node: "away", Address: "127.0.0.1:1"}
+	if err := errors.Join(files.MkdirAll("/data/queues"), a.data.SetMembers([]datadir.Member{away})); err != nil {
+		t.Fatal(err)
+	}
+	kept := func() bool { _, err := files.ReadDir("/data/queues"); return err == nil }
+	for _, err := range []error{a.Join(t.Context(), b.peer), a.Reset(t.Context(), false)} {
+		if !strings.Contains(fmt.Sprint(err), "node away cannot be asked") || !kept() {
+			t.Errorf("%v; messages are kept: %v", err, kept())
+		}
+	}
+	if err := a.data.SetMembers([]datadir.Member{away, {Node: "b", Address: b.peer.Addr}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Reset(t.Context(), false); err != nil || kept() {
+		t.Errorf("with a second member: %v; messages are kept: %v", err, kept())
+	}
+}
+
+// A member that refuses the cookie is alive. Taking it for lost would make two clusters of one.
+func TestRecoverWithTheWrongCookie(t *testing.T) {
+	cfg := configOf(vfs.OS{}, t.TempDir())
+	cfg.Links.Cookie = []byte("the cookie of somebody else")
+	cfg.Peers = []config.Peer{{Node: "a", Address: "a:1"}, {Node: "b", Address: newCluster(t, "b").peer.Addr}}
+	var refused *RefusedError
+	if _, err := Recover(t.Context(), cfg, []string{"b"}); !errors.As(err, &refused) || !strings.Contains(err.Error(), "--cookie-file") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -256,3 +256,24 @@ func TestExchanges(t *testing.T) {
 		}
 	})
 }
+
+// An x-delayed-message exchange and the queue in which its messages wait come and go together.
+func TestDelayedExchangeHasItsQueue(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		c := r.client()
+		holds := func() (ok bool) {
+			r.meta.View(func(s *state.State) { _, ok = s.Queue("/", state.HoldingQueue("x")) })
+			return ok
+		}
+		for range 2 {
+			err := c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "direct"}})
+			if err != nil || !holds() {
+				t.Fatalf("declared: %v; it has a queue: %v", err, holds())
+			}
+		}
+		if err := c.ExchangeDelete(t.Context(), amqp.ExchangeDelete{Name: "x"}); err != nil || holds() {
+			t.Errorf("deleted: %v; it has a queue: %v", err, holds())
+		}
+	})
+}

@@ -124,3 +124,27 @@ func TestErrors(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// However long a disk was broken, it is found to work within half a minute. Operators are told the first cause all the while.
+func TestLongFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := open(t, vfs.NewMem()), time.Now()
+		defer s.Close()
+		s.Note(errors.New("the cause"))
+		s.Recover(t.Context(), errors.New("a consequence"), func() int64 { return 1 << 20 }, func() error {
+			if why := s.Unfit(0); why != "its disk failed: the cause" || s.Stalled() != time.Since(began) {
+				t.Errorf("%q, for %v", why, s.Stalled())
+			}
+			if time.Since(began) < 5*time.Minute {
+				return errors.New("still broken")
+			}
+			return nil
+		})
+		if took := time.Since(began); took > 5*time.Minute+pauseMax {
+			t.Errorf("recovered after %v", took)
+		}
+		if _, err := s.Usage(); err != nil {
+			t.Errorf("the alarms ask the old store: %v", err)
+		}
+	})
+}

@@ -1,0 +1,69 @@
+package declare
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+func TestDelayedExchange(t *testing.T) {
+	for _, tc := range []struct {
+		args amqp.Table
+		want string
+	}{
+		{amqp.Table{"x-delayed-type": "topic"}, "<nil>"},
+		{nil, "must be an existing exchange type"},
+		{amqp.Table{"x-delayed-type": int32(1)}, "must be an existing exchange type"},
+		{amqp.Table{"x-delayed-type": exchange.Delayed}, "must be an existing exchange type"},
+		{amqp.Table{"x-delayed-type": "other"}, "unknown exchange type 'other'"},
+		{amqp.Table{"x-delayed-type": exchange.ConsistentHash, "hash-property": "type"}, "Unsupported property"},
+	} {
+		_, err := Exchange("/", amqp.ExchangeDeclare{Name: "x", Type: exchange.Delayed, Arguments: tc.args}, false)
+		if !strings.Contains(fmt.Sprint(err), tc.want) {
+			t.Errorf("%v: %v, want %s", tc.args, err, tc.want)
+		}
+	}
+}
+
+// Delayed messages wait as long as their header says and go on through their exchange. No policy drops or diverts them.
+func TestHoldingQueue(t *testing.T) {
+	cmd, err := HoldingQueue("/", "x", Node{Name: "a"}, 1)
+	if err != nil || !cmd.Durable {
+		t.Fatalf("%+v, %v", cmd, err)
+	}
+	q := &state.Queue{Compared: cmd.Compared, Effective: policy.Definition{
+		{Key: "dead-letter-exchange", Value: `"other"`}, {Key: "expires", Value: "1"}, {Key: "max-length", Value: "1"},
+	}}
+	want := Settings{queue.Settings{DeadLetter: true}, DeadLetters{On: true, Exchange: "x", Due: true}}
+	if got := SettingsOf(q, nil); got != want {
+		t.Errorf("settings %+v", got)
+	}
+	properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-delay": int16(500)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for length, want := range map[int]int64{len(properties): 500, len(properties) - 1: 0} {
+		if got := OptionsOf(q, nil).Delays.Of(&message.Message{Properties: properties[:length]}); got != want {
+			t.Errorf("waits %d ms, want %d", got, want)
+		}
+	}
+}
+
+// A holding queue publishes without anybody's permission, so a client cannot make one by giving its argument.
+func TestClientsMakeNoHoldingQueue(t *testing.T) {
+	args := amqp.Table{state.ArgHolding: "x"}
+	cmd, err := Queue("/", amqp.QueueDeclare{Name: "q", Arguments: args}, state.Owner{}, Node{}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if q := (&state.Queue{Compared: cmd.Compared}); SettingsOf(q, args).DeadLetter || OptionsOf(q, args).Delays != nil {
+		t.Error("its messages go on to the exchange")
+	}
+}

@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/federation"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+func shovelOf(more string) state.Command {
+	return &state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+		Value: `{"src-uri":"amqp://","src-queue":"ha.from","dest-uri":"amqp://","dest-queue":"ha.to"` + more + `}`}
+}
+
+func (m *member) shovels() bool {
+	jobs := m.Jobs()
+	return jobs != nil && len(jobs.Statuses(parameter.ComponentShovel)) > 0
+}
+
+// One node runs a shovel. When it is cut off it ends the shovel, and another goes on.
+func TestShovelFollowsTheMajority(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.from", nil).declare("ha.to", nil)
+		n[0].do(shovelOf(""))
+		c.publish("ha.from", "1")
+		c.empties("ha.to", "1")
+		time.Sleep(time.Second)
+		i := slices.IndexFunc(n, (*member).shovels)
+		if slices.ContainsFunc(n[i+1:], (*member).shovels) {
+			t.Error("two nodes run it")
+		}
+		n[i].cutOff()
+		until(t, "the node has ended it", func() bool { return !n[i].shovels() })
+		c = n[(i+1)%3].client()
+		c.publish("ha.from", "2")
+		c.empties("ha.to", "2")
+	})
+}
+
+// A shovel that has done its work takes itself out of the metadata, but never a successor of its name.
+func TestShovelRemovesItself(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		record := func() (p *state.Parameter) {
+			n[0].View(func(s *state.State) { p, _ = s.Parameter("/", parameter.ComponentShovel, "s") })
+			return p
+		}
+		c := n[0].client().declare("ha.from", nil).declare("ha.to", nil)
+		n[0].do(shovelOf(`,"src-delete-after":2`))
+		first := record()
+		c.publish("ha.from", "1", "2", "3")
+		until(t, "it is gone", func() bool { return record() == nil && !n[0].shovels() })
+		c.empties("ha.to", "1", "2")
+		n[0].do(shovelOf(""))
+		check(t, n[0].current.Load().removeParameter(t.Context(), first))
+		if c.empties("ha.to", "3"); record() == nil {
+			t.Error("the successor was removed")
+		}
+	})
+}
+
+// A queue that a policy federates gets its link when it is declared, and loses it when it is deleted.
+func TestLinksFollowQueues(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("upstream", nil)
+		n[0].do(&state.SetParameter{Vhost: "/", Component: "federation-upstream", Name: "u", Value: `{"uri":"amqp://","queue":"upstream"}`})
+		n[0].policy("^federated", `{"federation-upstream":"u"}`)
+		time.Sleep(time.Second)
+		c.publish("upstream", "1")
+		check(t, next(t, c.declare("federated", nil).consume("federated")).Ack(false))
+		_, err := c.QueueDelete("federated", false, false, false)
+		check(t, err)
+		until(t, "the link is gone", func() bool { return len(n[0].Jobs().Statuses(federation.QueueLink)) == 0 })
+	})
+}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -97,7 +98,7 @@ func (c *computer) format() {
 	c.disk, c.metadata = vfs.NewMem(), metadataDisk{raft.NewInmemStore(), raft.NewInmemSnapshotStore()}
 }
 
-func (c *computer) Files() vfs.FS               { return c.disk }
+func (c *computer) Files() vfs.FS               { return sparse{c.disk} }
 func (c *computer) BootTime() time.Duration     { return time.Since(time.Unix(0, 0)) }
 func (c *computer) MemoryUsed() (uint64, error) { return c.memory.Load(), nil }
 func (c *computer) ReturnMemory()               {}
@@ -143,3 +144,15 @@ func (c *computer) Dial(ctx context.Context, _, address string) (net.Conn, error
 		return nil, ctx.Err()
 	}
 }
+
+// sparse is a disk that reserves no room ahead, which would take most of the tests' time and memory.
+type sparse struct{ *vfs.Mem }
+
+type sparseFile struct{ vfs.File }
+
+func (s sparse) Create(path string) (vfs.File, error) {
+	f, err := s.Mem.Create(path)
+	return sparseFile{f}, err
+}
+
+func (sparseFile) Allocate(int64) error { return errors.ErrUnsupported }

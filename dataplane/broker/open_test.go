@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -192,6 +193,9 @@ func TestTiming(t *testing.T) {
 	inCluster(t, 3, "warren.unreachable_after = 20s\nwarren.lease = 5s", func(t *testing.T, n []*member) {
 		if timing := n[0].cfg.detectorTiming(); timing.Lease >= timing.Grant || timing.Grant != 5*time.Second {
 			t.Errorf("%+v", timing)
+		}
+		if n[2].meta.IsLeader() { // a new leader has a limit of its own
+			slices.Reverse(n)
 		}
 		began := time.Now()
 		n[2].cutOff()

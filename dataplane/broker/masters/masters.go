@@ -151,14 +151,13 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 		view, joining := viewOf(q)
 		if begun != view {
 			verb = queuehost.SyncBegin
-			if begun != "" {
-				m.metadata.AwaitEverywhere(ctx) // the master must know the view, too
-			}
+			m.metadata.AwaitEverywhere(ctx) // the master must know the view, too
 		}
 		a, err := m.askSync(ctx, q, verb)
 		if err == nil {
 			begun = view
 			if a.Waiting == 0 && !joining {
+				m.awaitRecorded(ctx, q.ID)
 				m.metadata.AwaitEverywhere(ctx)
 				return nil
 			}
@@ -173,6 +172,21 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 			return nil
 		}
 		q = now
+	}
+}
+
+// awaitRecorded waits until this node's metadata, which may be behind the master's, show a queue's mirrors as synchronised. It gives up
+// after a second: the synchronisation may have been cancelled.
+func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	behind := func(m state.Member) bool { return m.State == state.MemberUp && !m.Synchronised }
+	for q, ok := m.record(id); ok && slices.ContainsFunc(q.Members, behind); q, ok = m.record(id) {
+		select {
+		case <-time.After(syncPoll):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

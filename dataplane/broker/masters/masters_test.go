@@ -194,7 +194,7 @@ func TestSynchronise(t *testing.T) {
 		if err := m.Synchronise(t.Context(), q); err != nil {
 			t.Error(err)
 		}
-		c.expect("sync 1 on b", "sync 0 on b", "sync 0 on b", "await")
+		c.expect("await", "sync 1 on b", "sync 0 on b", "sync 0 on b", "await")
 		c.syncs = []queuehost.SyncAnswer{{Waiting: 2}}
 		time.AfterFunc(syncPoll+1, func() {
 			c.Must(&state.TransferMaster{Queue: q.ID, Epoch: 1, To: "c"})
@@ -205,7 +205,7 @@ func TestSynchronise(t *testing.T) {
 		if err := m.Synchronise(t.Context(), q); err != nil {
 			t.Error(err)
 		}
-		c.expect("sync 1 on b", "sync 0 on b", "await", "sync 1 on c", "sync 0 on c", "await")
+		c.expect("await", "sync 1 on b", "sync 0 on b", "await", "sync 1 on c", "sync 0 on c", "await")
 		// A mirror that the policy has just added is waited for.
 		q = c.Declare("n1", "b")
 		c.SetPolicy("^n", `{"ha-mode":"all"}`)
@@ -218,7 +218,7 @@ func TestSynchronise(t *testing.T) {
 		if err := m.Synchronise(t.Context(), q); err != nil {
 			t.Error(err)
 		}
-		c.expect("sync 1 on b", "sync 0 on b", "await", "sync 1 on b", "sync 0 on b", "await")
+		c.expect("await", "sync 1 on b", "sync 0 on b", "await", "sync 1 on b", "sync 0 on b", "await")
 		if err := m.Synchronise(t.Context(), c.Declare("x", "b")); !errors.Is(err, ErrNotMirrored) {
 			t.Errorf("a queue without mirrors: %v", err)
 		}
@@ -291,6 +291,22 @@ func TestFigures(t *testing.T) {
 		marks := m.Watermarks(t.Context(), c.Declare("m4", "b", "c"))
 		if _, silent := marks["b"]; silent || marks["c"].Received != 1 {
 			t.Errorf("watermarks %v", marks)
+		}
+	})
+}
+
+// Who lists the queue right after sync_queue finds it synchronised, also through a node that hears of it after the master.
+func TestSynchroniseWaitsForThisNode(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newMasters(t)
+		id := c.Declare("n1", "b").ID
+		c.SetPolicy("^n", `{"ha-mode":"nodes","ha-params":["b","c"]}`)
+		c.Must(&state.MirrorReady{Queue: id, Node: "c", Incarnation: 1})
+		c.syncs = []queuehost.SyncAnswer{{}}
+		time.AfterFunc(time.Millisecond, func() { c.Mirror(id, "c") })
+		err := m.Synchronise(t.Context(), c.Queue(id))
+		if _, synchronised := c.Queue(id).Mirrors(); err != nil || len(synchronised) != 1 {
+			t.Errorf("%v are synchronised: %v", synchronised, err)
 		}
 	})
 }

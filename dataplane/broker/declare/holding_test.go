@@ -34,7 +34,7 @@ func TestDelayedExchange(t *testing.T) {
 
 // Delayed messages wait as long as their header says and go on through their exchange. No policy drops or diverts them.
 func TestHoldingQueue(t *testing.T) {
-	cmd, err := HoldingQueue("/", "x", Node{Name: "a"}, 1)
+	cmd, err := HoldingQueue(&state.DeclareExchange{Vhost: "/", Name: "x", Type: exchange.Delayed}, Node{Name: "a"}, 1)
 	if err != nil || !cmd.Durable {
 		t.Fatalf("%+v, %v", cmd, err)
 	}

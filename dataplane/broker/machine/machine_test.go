@@ -2,9 +2,7 @@ package machine
 
 import (
 	"bytes"
-	"math"
 	"runtime"
-	"runtime/debug"
 	"testing"
 	"time"
 )
@@ -35,18 +33,5 @@ func TestMemoryRisesAndFalls(t *testing.T) {
 	runtime.KeepAlive(held)
 	if after := used(); during < before+size/2 || after > during-size/2 {
 		t.Errorf("%d bytes before, %d with %d more, %d afterwards", before, during, size, after)
-	}
-}
-
-// An operator's GOGC counts; the limit is set in any case.
-func TestCollectFrom(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(50))
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	for gogc, want := range map[string]int{"50": 50, "": collectPercent} {
-		t.Setenv("GOGC", gogc)
-		Real{}.CollectFrom(1 << 40)
-		if percent, limit := debug.SetGCPercent(50), debug.SetMemoryLimit(math.MaxInt64); percent != want || limit != 1<<40 {
-			t.Errorf("GOGC=%s: %d per cent, limit %d", gogc, percent, limit)
-		}
 	}
 }

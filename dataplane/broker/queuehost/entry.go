@@ -36,7 +36,7 @@ func (e *entry) start() {
 	}
 	ctx, cancel := context.WithCancel(c.host.ctx)
 	e.cancel = cancel
-	c.host.tasks.Go(func() { c.offer(ctx, master.Node) })
+	c.host.tasks.Go(func() { e.offer(ctx, master.Node) })
 }
 
 // stop ends what an older record began.
@@ -48,7 +48,8 @@ func (e *entry) stop() {
 }
 
 // offer tells the master's node that this copy is open, until the record changes.
-func (c *queueCopy) offer(ctx context.Context, master string) {
+func (e *entry) offer(ctx context.Context, master string) {
+	c := e.c
 	body := binary.AppendUvarint(nil, uint64(c.id))
 	for pause := offerMin; ctx.Err() == nil; pause = min(2*pause, offerMax) {
 		call, cancel := context.WithTimeout(ctx, callTimeout)
@@ -78,7 +79,7 @@ func (e *entry) recover() {
 	}
 	ctx, cancel := context.WithCancel(c.host.ctx)
 	e.cancel = cancel
-	c.host.tasks.Go(func() { c.proposeRecovery(ctx, wait, cmd) })
+	c.host.tasks.Go(func() { e.proposeRecovery(ctx, wait, cmd) })
 }
 
 // recovery decides what the copy on node self, which has a place in q, proposes about q, which is down, and after what wait; nil: nothing.
@@ -101,7 +102,8 @@ func recovery(q *state.Queue, self string, whole bool, recoveryWait time.Duratio
 	return &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: m.Node, Incarnation: m.Incarnation}, wait
 }
 
-func (c *queueCopy) proposeRecovery(ctx context.Context, wait time.Duration, cmd state.Command) {
+func (e *entry) proposeRecovery(ctx context.Context, wait time.Duration, cmd state.Command) {
+	c := e.c
 	for pause := wait; ; pause = time.Second {
 		select {
 		case <-time.After(pause):

@@ -15,6 +15,9 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 	if err != nil {
 		return message.Message{}, fmt.Errorf("let a delayed message go on: %w", err)
 	}
+	if p.Headers == nil {
+		p.Headers = Table{}
+	}
 	if delay <= math.MaxInt32 {
 		p.Headers["x-delay"] = int32(-delay)
 	} else {

@@ -166,6 +166,9 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 		cancel()
 		if err == nil {
 			n.members.CaughtUp()
+			if err := n.members.CheckMember(ctx); err != nil {
+				return err
+			}
 			return n.members.CheckDisk(inc.self.Incarnation)
 		}
 		if ctx.Err() != nil {

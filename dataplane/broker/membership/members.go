@@ -158,6 +158,21 @@ func (m *Members) Disowned(ctx context.Context) error {
 	return all.Wait()
 }
 
+// CheckMember is Disowned for a node that has caught up. Raft's leader goes on speaking to a node that it has just removed, so catching up
+// does not prove that it belongs.
+func (m *Members) CheckMember(ctx context.Context) error {
+	members, err := m.metadata.Members()
+	if err != nil {
+		return fmt.Errorf("look for this node among the members: %w", err)
+	}
+	for _, member := range members {
+		if member.Name == m.cfg.Self {
+			return nil
+		}
+	}
+	return m.Disowned(ctx)
+}
+
 // shuns says whether this node's cluster was recovered without another node, which has not been let in anew since. If that node
 // came back on its old disk, with the others that were given up it might make a majority of the cluster that was.
 func (m *Members) shuns(name string) bool {

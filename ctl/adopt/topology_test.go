@@ -35,7 +35,7 @@ func TestOnlyRemovedBindingsAreStale(t *testing.T) {
 }
 
 func TestBadAddressesShowNoPassword(t *testing.T) {
-	for _, uri := range []string{"amqp://u:secret@old/shop", "http://u:secret@old", "amqp://u:secret@", "amqp://u:secret@old:port"} {
+	for _, uri := range []string{"amqp://u:secret@old/shop", "http://u:secret@old", "amqp://u:secret@", "amqp://u:secret@old:port", "amqp://u:secret?@old"} {
 		if _, err := managementOf([]string{uri}, nil); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", uri, err)
 		}

@@ -72,7 +72,10 @@ func Redact(text string) string {
 	} else {
 		scheme += "://"
 	}
-	rest, _, _ = strings.Cut(rest, "?")
+	rest, query, _ := strings.Cut(rest, "?")
+	if strings.Contains(query, "@") { // the question mark may be part of the password
+		return scheme + "…"
+	}
 	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
 		rest = rest[i+1:]
 	}

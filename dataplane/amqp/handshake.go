@@ -247,8 +247,10 @@ func (c *conn) openVHost() error {
 	}
 	c.info.VHost = open.VirtualHost
 	err := c.takeTicket()
-	switch {
+	switch _, again := c.info.ClientProperties[ViaProperty]; {
 	case err != nil:
+	case again && c.ticket.Adopted: // a client would go round in a circle, and a mover would move each queue into itself
+		err = Errorf(NotAllowed, "the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", c.info.VHost)
 	case len(c.ticket.Elsewhere) > 0:
 		err = c.openFar()
 	default:

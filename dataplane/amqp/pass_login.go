@@ -22,12 +22,9 @@ type far struct {
 
 // openFar logs in at the other broker as the client did here. The error is an *Error.
 func (c *conn) openFar() (err error) {
-	_, again := c.info.ClientProperties[ViaProperty]
 	switch vhost := c.info.VHost; {
 	case c.local != nil:
 		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
-	case again:
-		return Errorf(NotAllowed, "the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
 	case c.info.Mechanism == external:
 		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}

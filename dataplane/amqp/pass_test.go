@@ -55,15 +55,25 @@ func TestTickets(t *testing.T) {
 func TestPassingInACircleIsRefused(t *testing.T) {
 	own := make(chan string, 2)
 	_, address := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (ticket Ticket, _ error) {
-		ticket.Elsewhere = append(ticket.Elsewhere, dialerOf(new(<-own)))
+		ticket.Adopted, ticket.Elsewhere = true, append(ticket.Elsewhere, dialerOf(new(<-own)))
 		return ticket, nil
 	}})
 	own <- address
 	own <- address
+	expectCircle(t, address, nil)
+}
+
+func TestAMoverThatReachesItsOwnClusterIsRefused(t *testing.T) {
+	_, address := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (Ticket, error) { return Ticket{Adopted: true}, nil }})
+	expectCircle(t, address, Table{ViaProperty: ViaMover})
+}
+
+func expectCircle(t *testing.T, address string, properties Table) {
+	t.Helper()
 	r := rawDial(t, address)
 	r.write([]byte(protocolHeader))
 	expect[*connectionStart](r)
-	r.send(0, &connectionStartOk{Mechanism: plain, Response: "\x00guest\x00guest"})
+	r.send(0, &connectionStartOk{ClientProperties: properties, Mechanism: plain, Response: "\x00guest\x00guest"})
 	expect[*connectionTune](r)
 	r.send(0, new(usualTune), &connectionOpen{VirtualHost: "/"})
 	if m := expect[*connectionClose](r); !strings.Contains(m.ReplyText, "leads back to Warren") {

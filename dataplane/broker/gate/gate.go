@@ -119,7 +119,7 @@ func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
 	g.follow(name, v)
 	v.tickets++
 	valid := v.valid
-	return amqp.Ticket{Withheld: v.record.Withheld, Revoked: valid, Return: func() {
+	return amqp.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: valid, Return: func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if valid != v.valid {

@@ -41,6 +41,10 @@ func TestGateThroughAMove(t *testing.T) {
 		if g.Follow(); len(served.Elsewhere) > 0 || served.Revoked.Err() != nil {
 			t.Fatal("a client is not served here beyond the end of the adoption")
 		}
+		later, _ := g.Admit(t.Context(), "/")
+		if later.Return(); !passed.Adopted || !served.Adopted || later.Adopted {
+			t.Error("tickets do not say whether the virtual host is being adopted")
+		}
 		if served.Return(); len(g.vhosts) > 0 {
 			t.Error("the gate remembers a virtual host without clients")
 		}

@@ -199,9 +199,12 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return cmp.Or(err, fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed))
 	}
 	_, other := s.sides(r)
-	all, err := other.queues(ctx, false)
+	all, err := other.queues(ctx, true)
 	if err != nil {
 		return err
+	}
+	if left := names(all, queue.holdsByQuorum); len(left) > 0 {
+		return fmt.Errorf("messages are left in the cluster that is given up, in the quorum queues %s", some(left))
 	}
 	conn, err := other.dial(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,6 +138,11 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	t, err := s.old(r).topology(ctx)
 	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
 	report.Notes = append(report.Notes, notes(vhost, theirs, t, settings)...)
+	if !r.Here {
+		s.View(func(st *state.State) {
+			report.Notes = append(report.Notes, surplus(vhost, settings, st.Permissions(vhost), st.Policies(vhost, false), st.Policies(vhost, true))...)
+		})
+	}
 	return r, err
 }
 
@@ -169,10 +175,38 @@ func notes(vhost string, theirs stock, t topology, settings []entry) (out []stri
 	note("consumers of long queues wait while these are copied", ahead)
 	note("limits of length or time apply while consumers wait; let these queues get short first",
 		names(theirs.queues, func(q queue) bool { return q.limited() && slices.Contains(ahead, q.Name) }))
+	note("each failed attempt to move a message counts towards its delivery limit; raise the limit first",
+		names(theirs.queues, func(q queue) bool { return q.has("delivery-limit") }))
 	note("delayed messages come over when they are due; finish after the longest delay", byType[state.DelayedExchange])
 	note("the history of exchanges begins anew", byType[state.HistoryExchange])
 	note("logins by certificate cannot be passed through; stop these clients for the switch", certified)
 	note("shovels and federation begin in Warren at the switch; clear them in the old cluster before it", jobs)
+	return out
+}
+
+// surplus notes the permissions and policies that only Warren has. An import removes nothing, so what was withdrawn in the old cluster would apply
+// again after the switch. They may as well be meant for Warren: the operator decides.
+func surplus(vhost string, settings []entry, permissions []*state.Permission, policies, operators []*state.Policy) (out []string) {
+	theirs := map[object]bool{}
+	for _, e := range settings {
+		if e.VHost == vhost {
+			theirs[object{cmp.Or(e.Component, e.definition.Section), cmp.Or(e.User, e.Name)}] = true
+		}
+	}
+	note := func(kind, text, name string) {
+		if !theirs[object{kind, name}] {
+			out = append(out, fmt.Sprintf("vhost '%s': only Warren has %s '%s'; clear what is not to apply after the switch", vhost, text, name))
+		}
+	}
+	for _, p := range permissions {
+		note(admin.SectionPermissions, "permissions of user", p.User)
+	}
+	for _, p := range policies {
+		note(admin.SectionPolicies, "policy", p.Name)
+	}
+	for _, p := range operators {
+		note(check.ComponentOperator, "operator policy", p.Name)
+	}
 	return out
 }
 

@@ -33,14 +33,21 @@ func (q queue) moves() bool {
 
 // limited says whether the queue drops or refuses messages when nobody consumes them.
 func (q queue) limited() bool {
+	return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
+}
+
+// has says whether an argument or a policy sets one of keys.
+func (q queue) has(keys ...string) bool {
 	for _, a := range slices.Concat(q.Arguments, q.Policy) {
-		switch strings.TrimPrefix(a.Name, "x-") {
-		case "max-length", "max-length-bytes", "message-ttl", "expires":
+		if slices.Contains(keys, strings.TrimPrefix(a.Name, "x-")) {
 			return true
 		}
 	}
 	return false
 }
+
+// holdsByQuorum says whether it is a quorum queue that is listed with messages. Over AMQP, RabbitMQ calls one empty whose leader is slow or away.
+func (q queue) holdsByQuorum() bool { return q.Type == "quorum" && q.Messages > 0 }
 
 // names are those of the queues for which f holds, sorted.
 func names(all []queue, f func(queue) bool) (out []string) {

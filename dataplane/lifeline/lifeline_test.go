@@ -157,9 +157,9 @@ func TestGoodbyeProvesNothing(t *testing.T) {
 	l := b.hasLine(t, "a@h", anyLine)
 	a.Close()
 	for ended := false; !ended; {
-		b.mu.Lock()
+		b.Keeper.mu.Lock()
 		ended = b.lines["a@h"] != l
-		b.mu.Unlock()
+		b.Keeper.mu.Unlock()
 	}
 	b.toldNothing(t)
 }

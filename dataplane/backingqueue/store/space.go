@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -35,7 +34,7 @@ func reserveOf(total uint64) int64 {
 
 // space is what the store knows of the disk.
 type space struct {
-	total  int64
+	total  atomic.Int64 // a disk may be enlarged while it is used
 	floor  int64        // messages are refused while less is free
 	left   atomic.Int64 // what they may take until the disk is measured again
 	free   atomic.Int64 // at the last measurement, less what waits to be written
@@ -44,9 +43,9 @@ type space struct {
 	told   atomic.Bool  // OnLow was called since free was last above that
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
 
-	mu       sync.Mutex  // one measurement at a time
-	reserved bool        // the file of reserved space is there
-	tight    atomic.Bool // what can be given back is wanted
+	mu       vfs.DiskLock // one measurement at a time
+	reserved bool         // the file of reserved space is there
+	tight    atomic.Bool  // what can be given back is wanted
 }
 
 // fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
@@ -76,7 +75,7 @@ func (s *Store) openSpace() error {
 	if err != nil {
 		return err
 	}
-	s.space.total, s.space.floor = int64(sp.Total), reserveOf(sp.Total)
+	s.space.floor = reserveOf(sp.Total)
 	if s.o.JournalFileSize == 0 {
 		s.o.JournalFileSize = fileSize(sp.Total)
 	}
@@ -100,6 +99,7 @@ func (s *Store) measure() error {
 	if err != nil {
 		return fmt.Errorf("measure the disk: %w", err)
 	}
+	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
 	free := int64(sp.Free)
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
 	if !d.reserved && free > 4*d.floor {
@@ -164,8 +164,8 @@ func (s *Store) MakeRoom() bool {
 // admit takes room on the disk for n bytes of a message, or refuses it. Up to fromFloor bytes of the floor may be used.
 func (s *Store) admit(n, fromFloor int64) error {
 	d := &s.space
-	if n > d.total-4*d.floor && d.total > 0 {
-		return fmt.Errorf("message of %d bytes, the disk has %d: %w", n, d.total, backingqueue.ErrTooLarge)
+	if total := d.total.Load(); n > total-4*d.floor && total > 0 {
+		return fmt.Errorf("message of %d bytes, the disk has %d: %w", n, total, backingqueue.ErrTooLarge)
 	}
 	left := d.left.Add(-n)
 	if left < d.alarm()-d.floor && !d.told.Load() && !d.told.Swap(true) && s.o.OnLow != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"warren/dataplane/backingqueue/record"
@@ -29,7 +28,7 @@ const (
 
 // digest is the one that is being written.
 type digest struct {
-	mu     sync.Mutex
+	mu     vfs.DiskLock
 	of     uint32     // 0: none
 	copies []vfs.File // that are still written
 	frames record.Frames

@@ -101,6 +101,9 @@ func (f Frames) next(content []byte, off int64) int64 {
 		off += int64(size) - 1 // the frame is sound: nothing of the payload is looked at
 	}
 	for off++; off < end; off++ {
+		for off+8 <= end && binary.LittleEndian.Uint64(content[off:]) == 0 {
+			off += 5 // no record has the length 0, and a journal that was not closed ends in a long run of zeroes
+		}
 		if _, ok := f.whole(content, off); ok {
 			return off
 		}

@@ -83,6 +83,8 @@ type Queue interface {
 	// the position is one of Lost.
 	Get(seq uint64) (e Entry, ok bool, err error)
 	Has(seq uint64) bool
+	// Delivered says whether seq is held and marked (SetDelivered). It reads nothing from the disk.
+	Delivered(seq uint64) bool
 	// Next is the lowest held seq ≥ from.
 	Next(from uint64) (seq uint64, ok bool)
 	// Find is the lowest position from from on that holds the publish of that number of the origin with that Ref. It reads nothing.

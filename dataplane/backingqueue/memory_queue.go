@@ -91,6 +91,12 @@ func (h *memHandle) Has(seq uint64) bool {
 	return ok && !h.closed
 }
 
+func (h *memHandle) Delivered(seq uint64) bool {
+	h.q.store.mu.Lock()
+	defer h.q.store.mu.Unlock()
+	return h.q.cur.entries[seq].Delivered && !h.closed
+}
+
 func (h *memHandle) Next(from uint64) (uint64, bool) {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()

@@ -69,6 +69,9 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		for _, c := range p.returns {
 			r.returns.set(c.seq, c.count)
 		}
+		if r.incoming != nil {
+			r.noteBelow(r.incoming.delivered, p.ranges)
+		}
 		if _, err := r.q.SetDelivered(p.ranges); err != nil {
 			return needNothing, r.failed("mark as delivered", err)
 		}
@@ -136,8 +139,10 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	if err != nil {
 		return needNothing, err
 	}
-	r.entomb(p.ranges)
 	r.returns.forget(p.ranges)
+	if r.incoming != nil {
+		r.noteBelow(r.incoming.removed, p.ranges)
+	}
 	r.missing = max(0, r.missing-max(0, p.count-n))
 	return needFor(persistent > 0, needSoon), nil
 }

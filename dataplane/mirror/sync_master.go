@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -312,6 +313,11 @@ func (r *Replica) window(open []gm.Member, limit uint64) (more bool, err error) 
 	if err := w.fill(); err != nil {
 		return false, err
 	}
+	for marks := range slices.Chunk(w.delivered, maxRanges) {
+		if err := r.tell(encodeDelivered(marks)); err != nil {
+			return false, err
+		}
+	}
 	n.cursor = max(w.to, w.from)
 	s.b = w.buffer
 	for i, m := range open {
@@ -343,6 +349,8 @@ type window struct {
 	batches  []syncMessage // one for each target
 	pieces   []pieces      // of buffer, one for each target
 	buffer   []byte        // encoded entries; nil: there are none
+	// delivered are the marked messages that a mirror holds already. It may have been away when they were marked.
+	delivered []backingqueue.Range
 }
 
 // pieces are which parts of a buffer a mirror is sent.
@@ -380,9 +388,10 @@ func (w *window) fill() error {
 			w.to = seq
 			break
 		}
-		start := len(w.buffer)
+		start, kept := len(w.buffer), false
 		for i, t := range w.targets {
 			if !t.lacks(seq) {
+				kept = true
 				continue
 			}
 			if len(w.buffer) == start {
@@ -403,6 +412,9 @@ func (w *window) fill() error {
 			}
 			w.pieces[i].add(start, len(w.buffer))
 			w.batches[i].count++
+		}
+		if kept && r.q.Delivered(seq) {
+			w.delivered = extend(w.delivered, seq)
 		}
 		r.run.progress.Done++
 	}
@@ -433,12 +445,17 @@ func (w *window) gone(m gm.Member, t *target, b *syncMessage) {
 			continue
 		}
 		w.r.run.progress.Discarded++
-		if n := len(b.gone); n > 0 && b.gone[n-1].Last+1 == seq {
-			b.gone[n-1].Last = seq
-		} else {
-			b.gone = append(b.gone, backingqueue.Range{First: seq, Last: seq})
-		}
+		b.gone = extend(b.gone, seq)
 	}
+}
+
+// extend adds a position that is above all in rs.
+func extend(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
+	if n := len(rs); n > 0 && rs[n-1].Last+1 == seq {
+		rs[n-1].Last = seq
+		return rs
+	}
+	return append(rs, backingqueue.Range{First: seq, Last: seq})
 }
 
 // SyncQueue asks that all mirrors be synchronised, whatever the policy says of copying. It reports how many are not.

@@ -27,6 +27,8 @@ type incoming struct {
 	// removed are the positions below the baseline that the stream removed since SyncStart: a batch under way may bring
 	// back what this copy had and removed (mirroring.md, synchronisation).
 	removed *roaring64.Bitmap
+	// delivered are those that it marked: a batch under way may bring them without the mark.
+	delivered *roaring64.Bitmap
 }
 
 // storing is a batch that is not known to be on disk, and the change that ends it.
@@ -49,7 +51,8 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 		return
 	}
 	r.incoming = &incoming{
-		master: sender, epoch: r.stream.epoch, id: p.number, offered: min(r.from, r.meta.baseline), removed: roaring64.New(),
+		master: sender, epoch: r.stream.epoch, id: p.number, offered: min(r.from, r.meta.baseline),
+		removed: roaring64.New(), delivered: roaring64.New(),
 	}
 }
 
@@ -127,6 +130,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	if r.incoming.removed.Contains(e.Seq) {
 		return nil
 	}
+	e.Delivered = e.Delivered || r.incoming.delivered.Contains(e.Seq)
 	if _, err := r.q.Insert(*e); errors.Is(err, backingqueue.ErrExists) {
 		return nil
 	} else if errors.Is(err, backingqueue.ErrFull) {
@@ -176,14 +180,11 @@ func (r *Replica) ackBatches() {
 	r.env.SendSync(in.master, m.encode(), nil)
 }
 
-// entomb remembers what the stream removes while a synchronisation is under way.
-func (r *Replica) entomb(rs []backingqueue.Range) {
-	if r.incoming == nil {
-		return
-	}
+// noteBelow adds to a set of the synchronisation under way those of the positions that are below the baseline.
+func (r *Replica) noteBelow(set *roaring64.Bitmap, rs []backingqueue.Range) {
 	for _, g := range rs {
 		if g.First < r.meta.baseline {
-			r.incoming.removed.AddRange(g.First, min(g.Last+1, r.meta.baseline))
+			set.AddRange(g.First, min(g.Last+1, r.meta.baseline))
 		}
 	}
 }

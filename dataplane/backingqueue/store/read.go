@@ -137,6 +137,14 @@ func (h *handle) Has(seq uint64) bool {
 	return ok && !h.closed
 }
 
+// Delivered implements backingqueue.Queue.
+func (h *handle) Delivered(seq uint64) bool {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	it, ok := h.q.idx.get(seq)
+	return ok && it.delivered && !h.closed
+}
+
 // Next implements backingqueue.Queue.
 func (h *handle) Next(from uint64) (uint64, bool) {
 	h.q.mu.Lock()

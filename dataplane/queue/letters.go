@@ -69,6 +69,9 @@ func (p *Process) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason
 		return addRange(rs, e.Seq)
 	}
 	p.addDeadLetter(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
+	if reason == ReasonDropped && !e.Delivered {
+		p.marks = addRange(p.marks, e.Seq) // the next master may have room for it, and deliver it besides its letter
+	}
 	p.discarded++
 	return rs
 }

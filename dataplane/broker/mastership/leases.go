@@ -21,7 +21,7 @@ var (
 type Leases struct {
 	self     string
 	view     []protocol.NodeID
-	admitted map[protocol.NodeID]bool
+	admitted map[protocol.NodeID]bool // false: its proposal got no answer
 }
 
 // NewLeases returns the leases that a master on node self needs by the queue's record.
@@ -90,6 +90,13 @@ func (l *Leases) Admit(q *state.Queue, c Candidate) (propose bool, err error) {
 // Dismiss says that an admitted mirror will not enter: its MirrorReady was refused, or the node is down. A proposal without an answer
 // may still be committed; that is no reason to call Dismiss.
 func (l *Leases) Dismiss(n protocol.NodeID) { delete(l.admitted, n) }
+
+// Unanswered says that nobody knows what became of a mirror's MirrorReady. Its lease stays needed, and its next offer is proposed again.
+func (l *Leases) Unanswered(n protocol.NodeID) {
+	if l.admitted[n] {
+		l.admitted[n] = false
+	}
+}
 
 func idOf(m state.Member) protocol.NodeID {
 	return protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}

@@ -116,12 +116,16 @@ func (l *leases) admit(from protocol.NodeID) error {
 	cmd := &state.MirrorReady{Queue: uint64(c.id), Node: from.Name, Incarnation: from.Incarnation}
 	c.background("take a mirror into the view", func(ctx context.Context) error {
 		err := c.host.propose(ctx, cmd)
+		if err == nil {
+			return nil
+		}
 		var refused *state.Error
-		if !errors.As(err, &refused) {
-			return err // it may still be committed: the lease stays needed until the node is up no more
+		note := l.need.Unanswered
+		if errors.As(err, &refused) {
+			note = l.need.Dismiss
 		}
 		c.do(func() error {
-			l.need.Dismiss(from)
+			note(from)
 			return nil
 		})
 		return unlessStale(err)

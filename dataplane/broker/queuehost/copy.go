@@ -55,30 +55,32 @@ type (
 // queueCopy is this node's copy of one queue: the replica, and the queue process, which works while this copy is master. Fields
 // below actor are owned by the actor's goroutine, but for the atomic ones.
 type queueCopy struct {
-	host  *Host
-	id    backingqueue.ID
-	log   *slog.Logger
-	actor *driver.Actor
+	host   *Host
+	id     backingqueue.ID
+	log    *slog.Logger
+	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
+	actor  *driver.Actor
 
 	master   atomic.Bool // the replica is acting master
 	busyRing atomic.Bool // it is, and waits for its ring, or it is about to be: stall looks at it
 	durable  atomic.Bool // an evDurable is in the mailbox
 	idle     atomic.Pointer[idleFigures]
 
-	q          *state.Queue
-	args       amqp.Table // q's
-	replica    *mirror.Replica
-	store      backingqueue.Queue // the replica's
-	found      bool               // the store had something of this queue when it was opened
-	ring       *driver.Member     // of the replica, once it has joined
-	process    *queue.Process
-	timed      bool   // the process has been told the time in this batch
-	strayIn    uint64 // the newest epoch that followed a master whose last deliveries may be unknown: see followsStray, recoversAfterCrash, hearing
-	departed   departures
-	wakeAt     int64 // when it is to be woken
-	flushAgain bool  // something was done after the last Flush
-	failed     bool
-	asked      bool // for its figures
+	q           *state.Queue
+	args        amqp.Table // q's
+	replica     *mirror.Replica
+	store       backingqueue.Queue // the replica's
+	found       bool               // the store had something of this queue when it was opened
+	ring        *driver.Member     // of the replica, once it has joined
+	process     *queue.Process
+	timed       bool          // the process has been told the time in this batch
+	strayIn     uint64        // the newest epoch that followed a master whose last deliveries may be unknown: see followsStray, recoversAfterCrash, hearing
+	brokenUntil time.Duration // by the clock of the leases: see followsStray
+	departed    departures
+	wakeAt      int64 // when it is to be woken
+	flushAgain  bool  // something was done after the last Flush
+	failed      bool
+	asked       bool // for its figures
 
 	failure failure
 	leases  leases

@@ -24,15 +24,11 @@ const maxDepartures = 16
 
 // note remembers who left the view with the master.
 func (d *departures) note(was, now *state.Queue) {
-	stays := func(m state.Member) bool {
-		n, ok := now.Member(m.Node)
-		return ok && n.State == state.MemberUp && n.Incarnation == m.Incarnation
-	}
-	if master, ok := was.Member(was.Master); !ok || now.Epoch == was.Epoch || stays(master) {
+	if master, ok := was.Member(was.Master); !ok || now.Epoch == was.Epoch || inView(now, master) {
 		return
 	}
 	for _, m := range was.Members {
-		if m.State == state.MemberUp && !stays(m) {
+		if m.State == state.MemberUp && !inView(now, m) {
 			*d = append(*d, departure{state.Place{Node: m.Node, Incarnation: m.Incarnation}, now.Epoch})
 		}
 	}

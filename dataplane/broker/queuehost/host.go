@@ -203,16 +203,22 @@ func (h *Host) takesMasters(node string) bool {
 
 // QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.
 func (h *Host) QueueChanged(q *state.Queue) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.assign(q)
+}
+
+// assign is QueueChanged with mu held.
+func (h *Host) assign(q *state.Queue) {
 	if c := h.copyFor(q); c != nil {
+		c.newest = q
 		c.post(evAssign{q})
 	}
 }
 
-// copyFor finds this node's copy of a queue, or makes it; nil if there is to be none.
+// copyFor finds this node's copy of a queue, or makes it; nil if there is to be none. mu is held.
 func (h *Host) copyFor(q *state.Queue) *queueCopy {
 	id := backingqueue.ID(q.ID)
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	if c := h.copies[id]; c != nil {
 		return c
 	}
@@ -228,17 +234,23 @@ func (h *Host) copyFor(q *state.Queue) *queueCopy {
 
 // QueueDeleted deletes this node's copy of a queue.
 func (h *Host) QueueDeleted(id backingqueue.ID) {
-	if c := h.copy(id); c != nil {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if c := h.copies[id]; c != nil {
+		c.newest = nil
 		c.post(evDeleted{})
 	}
 }
 
-// forget drops a copy that was deleted.
+// forget drops a copy that was deleted. A record that it has not seen yet may have a place for this node again: a new copy takes that.
 func (h *Host) forget(c *queueCopy) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.copies[c.id] == c {
 		delete(h.copies, c.id)
+		if c.newest != nil {
+			h.assign(c.newest)
+		}
 	}
 }
 

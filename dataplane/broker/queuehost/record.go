@@ -78,18 +78,36 @@ func (c *queueCopy) recoversAfterCrash(q *state.Queue) bool {
 	return c.host.cfg.Crashed && q.Master == c.host.cfg.Self.Name && q.Status == state.QueueRunning && len(q.LastSynchronised) > 0
 }
 
-// followsStray says whether a record names another master after one whose end is not proved. That one may have gone on for as long as its
-// leases lasted, and what it delivered then was told to nobody.
-func (c *queueCopy) followsStray(was, now *state.Queue) (stray bool) {
+// followsStray says whether a record names another master after one whose last deliveries may have been told to nobody. That is so if
+// its end is not proved: it may have gone on for as long as its leases lasted. It is also so if it left before the ring could get over
+// the loss of a member whose end is not proved: that one may have been cut off, and have passed nothing on.
+func (c *queueCopy) followsStray(was, now *state.Queue) bool {
+	cfg := &c.host.cfg
+	for _, m := range was.Members {
+		if m.State == state.MemberUp && m.Node != was.Master && !inView(now, m) && c.unproved(m) {
+			c.brokenUntil = cfg.Leases.Now() + cfg.Lease
+		}
+	}
 	before, ok := was.Member(was.Master)
-	if !ok || now.Master == was.Master || was.Master == c.host.cfg.Self.Name {
+	if !ok || now.Master == was.Master || was.Master == cfg.Self.Name {
 		return false
 	}
+	return c.unproved(before) || !inView(now, before) && cfg.Leases.Now() < c.brokenUntil
+}
+
+// unproved says whether a member's node was given up without a proof that its process has ended.
+func (c *queueCopy) unproved(m state.Member) (unproved bool) {
 	c.host.cfg.Metadata.View(func(s *state.State) {
-		n, known := s.Node(before.Node)
-		stray = known && (n.Replaced == before.Incarnation || n.Incarnation == before.Incarnation && !n.Status.Up() && !n.Fenced)
+		n, known := s.Node(m.Node)
+		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
 	})
-	return stray
+	return unproved
+}
+
+// inView says whether the view of q holds a member of an earlier record.
+func inView(q *state.Queue, m state.Member) bool {
+	n, ok := q.Member(m.Node)
+	return ok && n.State == state.MemberUp && n.Incarnation == m.Incarnation
 }
 
 // assignment is what the replica needs of the queue's record.

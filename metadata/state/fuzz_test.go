@@ -25,3 +25,30 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// FuzzApply: no command that can be read ends a node, and a node that starts from a snapshot gets the same state by it as one that ran on.
+func FuzzApply(f *testing.F) {
+	log, m := history(f, 1, 60)
+	for _, data := range log {
+		f.Add(data)
+	}
+	snapshot := m.snapshot()
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if _, _, _, err := Decode(data); err != nil {
+			return
+		}
+		loaded, err := Load(snapshot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ran, restarted := &machine{t: t, s: New()}, &machine{t: t, s: loaded}
+		for i, entry := range log {
+			ran.s.Apply(uint64(i+1), entry)
+		}
+		ran.s.Apply(m.index+1, data)
+		restarted.s.Apply(m.index+1, data)
+		if !bytes.Equal(ran.snapshot(), restarted.snapshot()) {
+			t.Error("the states differ")
+		}
+	})
+}

@@ -16,7 +16,7 @@ type machine struct {
 	index uint64
 }
 
-func newMachine(t *testing.T, nodes ...string) *machine {
+func newMachine(t testing.TB, nodes ...string) *machine {
 	m := &machine{t: t, s: New()}
 	m.ok(&InitCluster{ID: "id", Name: "test", User: "guest", PasswordHash: HashPassword([4]byte{1, 2, 3, 4}, "guest")})
 	for _, n := range nodes {

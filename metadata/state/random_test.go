@@ -13,7 +13,7 @@ import (
 )
 
 // history makes a random but plausible log of n commands, checking the invariants after each.
-func history(t *testing.T, seed uint64, n int) (log [][]byte, m *machine) {
+func history(t testing.TB, seed uint64, n int) (log [][]byte, m *machine) {
 	m = newMachine(t)
 	m.s, m.index = New(), 0
 	r := rand.New(rand.NewPCG(seed, 1))

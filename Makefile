@@ -12,7 +12,7 @@ TAGS = soak,compare,upgrade,browser
 
 export CGO_ENABLED = 0
 
-.PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate upgrade-test bench bench-growth bench-full bench-parts \
+.PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate simulate-days upgrade-test bench bench-growth bench-full bench-parts \
 	compare compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management console-test
 
 build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
@@ -60,11 +60,18 @@ soak: ## run the tests that take longer than `make test` may (hours)
 		$(GO) test -tags soak -timeout 12h -count=1 -v -run "^($$tests)$$" $$dir || failed="$$failed $$dir"; \
 	done; if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi
 
-# SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has.
+# SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
+# large the cluster is (three and five in turn).
 HISTORIES ?= 100
-FAULTS    ?= 5
+FAULTS    ?= 8
 simulate: ## play random histories of a whole cluster in one process, with faults of network, disks and power
-	SEED=$(or $(SEED),1) SEEDS=$(HISTORIES) FAULTS=$(FAULTS) $(GO) test -timeout 12h -count=1 -v -run 'TestHistories$$' ./integration/simulation
+	GOGC=400 SEED=$(or $(SEED),1) SEEDS=$(HISTORIES) FAULTS=$(FAULTS) $(GO) test -cpu 1 -timeout 0 -count=1 -v -run 'TestHistories$$' ./integration/simulation
+
+# Each takes one core, so use -j. DAYS= is how many seeds.
+DAYS ?= 1000
+simulate-days: $(foreach seed,$(shell seq $(DAYS)),day-$(seed)) ## play a virtual day of three and of five nodes for each of 1,000 seeds (weeks of one core)
+day-%:
+	for nodes in 3 5; do $(MAKE) simulate SEED=$* HISTORIES=1 NODES=$$nodes FAULTS=300 MINUTES=1440 || exit; done
 
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 type place struct {
@@ -70,11 +72,13 @@ type judge struct {
 	held      map[place]int    // by which session
 	seen      map[place]bool
 	newest    map[lineage]int
+	ranked    map[int][]Event // deliveries from queues with priorities, by session
 }
 
 type lineage struct {
 	session   int
 	publisher string
+	priority  uint8
 }
 
 // Judge lists what must not happen at any time: messages that nobody published there, deliveries without a cause or the mark of a repeated
@@ -83,7 +87,7 @@ type lineage struct {
 func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
-		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{},
+		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
@@ -156,11 +160,43 @@ func (j *judge) delivered(e *Event, at place) {
 	}
 	j.expiry(e, published)
 	if direct && !e.Redelivered {
-		s := lineage{e.Session, e.Message.Publisher}
-		if last, ok := j.newest[s]; ok && last > e.Message.Number {
+		j.order(e)
+	}
+	if j.t.queue(e.Queue).Ranked {
+		j.rank(e)
+	}
+}
+
+// order checks a first delivery: only a message of a higher priority may have overtaken it.
+func (j *judge) order(e *Event) {
+	own := lineage{session: e.Session, publisher: e.Message.Publisher}
+	if j.t.queue(e.Queue).Ranked {
+		own.priority = e.Message.priority()
+	}
+	for p := range own.priority + 1 {
+		if last := j.newest[lineage{own.session, own.publisher, p}]; last > e.Message.Number {
 			j.complain(e, fmt.Sprintf("delivered for the first time after number %d", last))
 		}
-		j.newest[s] = e.Message.Number
+	}
+	j.newest[own] = e.Message.Number
+}
+
+// rank checks that, once a message was confirmed, only those of a lower priority came before it that were under way already.
+func (j *judge) rank(e *Event) {
+	before := j.ranked[e.Session]
+	j.ranked[e.Session] = append(before, *e)
+	confirmed, sure := j.confirmed[e.Message]
+	if !sure || e.Redelivered {
+		return
+	}
+	lower := 0
+	for i := len(before) - 1; i >= 0 && before[i].At > confirmed; i-- {
+		if before[i].Message.priority() < e.Message.priority() {
+			lower++
+		}
+	}
+	if lower > e.Limit {
+		j.complain(e, fmt.Sprintf("it waited for %d messages of a lower priority", lower))
 	}
 }
 
@@ -187,17 +223,29 @@ func (j *judge) letter(e *Event) bool {
 	return false
 }
 
-// Serving says whether that many publishers have had a confirm of something that they published after a time.
-func Serving(events []Event, after time.Duration, publishers int) bool {
-	late, served := map[Message]bool{}, map[string]bool{}
+// Unserved are those of the publishers that have no confirm of something that they published within the events.
+func Unserved(events []Event, publishers []string) []string {
+	published, served := map[Message]bool{}, map[string]bool{}
 	for _, e := range events {
 		switch {
-		case e.Kind == Published && e.At >= after:
-			late[e.Message] = true
-		case e.Kind == Confirmed && late[e.Message]:
+		case e.Kind == Published:
+			published[e.Message] = true
+		case e.Kind == Confirmed && published[e.Message]:
 			name, _, _ := strings.Cut(e.Message.Publisher, ".")
 			served[name] = true
 		}
 	}
-	return len(served) >= publishers
+	return slices.DeleteFunc(slices.Clone(publishers), func(p string) bool { return served[p] })
+}
+
+// Confessions are the lines of a log in which nodes admit a defect or a loss. Where disks rot, a node may lose what another still has.
+func Confessions(log string, rot bool) (lines []string) {
+	for line := range strings.Lines(log) {
+		has := func(text string) bool { return strings.Contains(line, text) }
+		ended := has("has ended by itself") && !has(unix.EIO.Error()) && !has(unix.ENOSPC.Error()) // no node starts on a disk that takes nothing
+		if ended || has("protocol invariant violated") || has("are damaged") || !rot && has("messages_lost=") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }

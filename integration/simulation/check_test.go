@@ -103,7 +103,56 @@ func TestChecks(t *testing.T) {
 			t.Errorf("%s: the checks say %q", name, got)
 		}
 	}
-	if !Serving(sound, 0, 5) || Serving(sound, time.Second, 1) {
-		t.Error("who is served is told wrongly")
+}
+
+func TestChecksOfPriorities(t *testing.T) {
+	for _, c := range []struct {
+		order []int // the priority of each is its number modulo 3
+		want  string
+	}{
+		{[]int{0, 2, 1, 3}, ""},
+		{[]int{0, 1, 2, 3}, "waited for 2 messages of a lower priority"},
+		{[]int{3, 2, 1, 0}, "for the first time after number 3"},
+	} {
+		var sent, came []Event
+		for i, n := range c.order {
+			sent = append(sent, Event{Kind: Published, Message: Message{"p7.1", i}}, Event{Kind: Confirmed, Message: Message{"p7.1", i}})
+			came = append(came, at(time.Second, on(Delivered, Message{"p7.1", n}, "ranked", 1)))
+		}
+		if got := strings.Join(topology.Judge(append(sent, came...)), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%v: the checks say %q", c.order, got)
+		}
+	}
+}
+
+func TestChecksBesideDeliveries(t *testing.T) {
+	f := forge()
+	if got := Unserved(f.sound[2:], []string{"p0", "p1", "p6"}); !slices.Equal(got, []string{"p0", "p6"}) {
+		t.Errorf("not served: %v", got)
+	}
+	const log = "node is up\nprotocol invariant violated\nmessages_lost=3\n"
+	if len(Confessions(log, false)) != 2 || len(Confessions(log, true)) != 1 {
+		t.Error("the log is read wrongly")
+	}
+	if parseMessage(f.one.body()) != f.one || parseMessage(append(f.one.body(), 0)) == f.one {
+		t.Error("bodies are read wrongly")
+	}
+}
+
+func TestChecksOfChanges(t *testing.T) {
+	set, cleared := Change{Set: true, From: 1, To: 2, Outcome: Done}, Change{From: 5, To: 6, Outcome: Done}
+	absent, unanswered := Change{From: 3, To: 4, Outcome: Absent}, Change{Set: true, From: 1, To: 2}
+	for name, c := range map[string]struct {
+		changes []Change
+		wrong   int
+	}{
+		"one after the other": {[]Change{set, cleared}, 0},
+		"a late effect":       {[]Change{unanswered, absent, cleared}, 0},
+		"a lost change":       {[]Change{set, absent}, 1},
+		"cleared twice":       {[]Change{set, cleared, cleared}, 1},
+	} {
+		if got := Unordered(c.changes); len(got) != c.wrong {
+			t.Errorf("%s: the check says %q", name, got)
+		}
 	}
 }

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
-
-	"warren/ctl/admin"
 )
 
 // clients publish and consume until they are told to stop, whatever happens to their connections.
@@ -20,18 +18,19 @@ type clients struct {
 	h       *History
 	ctx     context.Context // ends the publishers
 	done    context.Context // ends the consumers
+	pace    pace
 	senders sync.WaitGroup
 	all     sync.WaitGroup
 }
 
 // start starts every client; each has randomness of its own.
-func (s *clients) start(fork func() *rand.Rand) {
+func (s *clients) start(seeds *rand.Rand) {
 	for i, r := range s.t.Routes {
-		rng := fork()
+		rng := fork(seeds)
 		s.senders.Go(func() { s.publish(fmt.Sprint("p", i), r, rng) })
 	}
 	for _, q := range s.t.Queues {
-		rng := fork()
+		rng := fork(seeds)
 		s.all.Go(func() {
 			if q.polled() {
 				s.poll(&q, rng)
@@ -40,8 +39,10 @@ func (s *clients) start(fork func() *rand.Rand) {
 			}
 		})
 	}
-	rng := fork()
-	s.senders.Go(func() { s.private(rng) })
+	for _, client := range []func(*rand.Rand){s.private, s.contend, s.contend} {
+		rng := fork(seeds)
+		s.senders.Go(func() { client(rng) })
+	}
 }
 
 // retry runs one connection after the other, each to another node, until ctx ends.
@@ -87,7 +88,7 @@ func (s *clients) publish(publisher string, r Route, rng *rand.Rand) {
 		}
 		for err == nil && ctx.Err() == nil {
 			if err = send(ctx, rng); err == nil {
-				err = sleep(ctx, time.Duration(rng.IntN(200))*time.Millisecond)
+				err = s.pace.rest(ctx, rng)
 			}
 		}
 	})
@@ -107,14 +108,14 @@ func (b *batch) send(ctx context.Context) (Message, *rabbit.DeferredConfirmation
 	*b.number++
 	b.s.h.add(Event{Kind: Published, Message: m})
 	d, err := b.ch.PublishWithDeferredConfirmWithContext(ctx, b.r.Exchange, b.r.Key, false, false,
-		rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(m.String())})
+		rabbit.Publishing{DeliveryMode: rabbit.Persistent, Priority: m.priority(), Body: m.body()})
 	return m, d, err
 }
 
 func (b *batch) confirmed(ctx context.Context, rng *rand.Rand) error {
 	var waiting []*rabbit.DeferredConfirmation
 	var messages []Message
-	for range 1 + rng.IntN(8) {
+	for range 1 + rng.IntN(5) {
 		m, d, err := b.send(ctx)
 		if err != nil {
 			return err
@@ -190,30 +191,28 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 		if err != nil {
 			return
 		}
+		slowness := oneOf(rng, 10*time.Millisecond, time.Second, 8*time.Second)
 		for open := true; open; {
 			var ds []rabbit.Delivery
 			ds, open = gather(ctx, in, prefetch)
 			for i := range ds {
 				s.delivered(q, session, &ds[i], i+1, prefetch)
 			}
+			// A consumer that keeps up hides losses: it has the message before the fault comes.
+			if s.ctx.Err() == nil && rng.IntN(3) == 0 {
+				_ = sleep(ctx, upTo(rng, slowness))
+			}
 			for i := range ds {
 				if s.settle(q, session, &ds[i], rng) != nil {
 					return
 				}
-			}
-			if rng.IntN(4) == 0 {
-				_ = sleep(ctx, time.Duration(rng.IntN(20))*time.Millisecond)
 			}
 		}
 	})
 }
 
 func (s *clients) event(kind Kind, q *Queue, session int, d *rabbit.Delivery) Event {
-	m, err := parseMessage(d.Body)
-	if err != nil {
-		m = Message{Publisher: "unreadable: " + string(d.Body)}
-	}
-	return Event{Kind: kind, Message: m, Queue: q.Name, Session: session, Redelivered: d.Redelivered}
+	return Event{Kind: kind, Message: parseMessage(d.Body), Queue: q.Name, Session: session, Redelivered: d.Redelivered}
 }
 
 func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, limit int) {
@@ -253,7 +252,7 @@ func (s *clients) poll(q *Queue, rng *rand.Rand) {
 				return
 			}
 			s.h.add(Event{Kind: Counted, Queue: q.Name, Count: state.Messages})
-			for range rng.IntN(10) {
+			for left := rng.IntN(3); left > 0 || s.ctx.Err() != nil; left-- { // all in the end
 				d, ok, err := ch.Get(q.Name, false)
 				if err != nil {
 					return
@@ -266,7 +265,7 @@ func (s *clients) poll(q *Queue, rng *rand.Rand) {
 					return
 				}
 			}
-			err = sleep(ctx, time.Duration(rng.IntN(2500))*time.Millisecond)
+			err = s.pace.rest(ctx, rng)
 		}
 	})
 }
@@ -300,7 +299,8 @@ func (s *clients) private(rng *rand.Rand) {
 			case <-ctx.Done():
 			}
 		}
-		_ = sleep(ctx, time.Duration(rng.IntN(3000))*time.Millisecond)
+		_ = sleep(ctx, upTo(rng, 5*time.Second))
+		_ = s.pace.rest(ctx, rng)
 	})
 }
 
@@ -322,24 +322,4 @@ func (s *clients) intrude(owner *rabbit.Connection, queue string, rng *rand.Rand
 			s.h.complain("the exclusive queue %s can be used by others: %v", queue, err)
 		}
 	}
-}
-
-// operate changes the policy or moves a master, as operators do; it does not matter whether that succeeds.
-func (s *clients) operate(rng *rand.Rand) {
-	via, to, q := s.c.Nodes[rng.IntN(len(s.c.Nodes))], s.c.Nodes[rng.IntN(len(s.c.Nodes))], s.t.Queues[rng.IntN(len(s.t.Queues))]
-	if via.run == nil {
-		return
-	}
-	var err error
-	switch rng.IntN(4) {
-	case 0:
-		err = setPolicy(via, fewer)
-	case 1:
-		err = setPolicy(via, mirrored)
-	default:
-		err = via.Ask(func(ctx context.Context, n admin.Node) error {
-			return admin.TransferQueue.Do(ctx, n, admin.QueueOnNode{VHost: "/", Name: q.Name, Node: to.Name()})
-		})
-	}
-	s.c.Note(fmt.Sprint("an operator changed something: ", err))
 }

@@ -3,12 +3,14 @@ package simulation
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime/pprof"
 	"sync"
 	"testing"
 	"time"
@@ -25,8 +27,9 @@ import (
 )
 
 const (
-	dataDir = "/data"
-	cookie  = "simulation"
+	dataDir     = "/data"
+	cookie      = "simulation"
+	memoryLimit = 1 << 30
 )
 
 // Options of a Cluster.
@@ -35,6 +38,8 @@ type Options struct {
 	Nodes int
 	Path  Path  // between machines
 	Disk  Speed // of each machine
+	// DiskSize is in bytes; 0: no limit.
+	DiskSize int64
 	// Configure changes a node's configuration. May be nil.
 	Configure func(*config.Config)
 }
@@ -78,11 +83,12 @@ func New(t testing.TB, o Options) *Cluster {
 	}
 	for i := range o.Nodes {
 		conf := config.Default()
-		conf.MemoryLimit, conf.Peers, conf.LoopbackUsers = config.Limit{Absolute: 1 << 30}, peers, nil
+		conf.MemoryLimit, conf.Peers, conf.LoopbackUsers = config.Limit{Absolute: memoryLimit}, peers, nil
 		if o.Configure != nil {
 			o.Configure(conf)
 		}
-		c.Nodes = append(c.Nodes, &Node{Machine: c.net.machine(fmt.Sprintf("n%d", i+1), newDisk(rng, o.Disk)), c: c, conf: conf})
+		c.Nodes = append(c.Nodes, &Node{Machine: c.net.machine(fmt.Sprintf("n%d", i+1), newDisk(fork(rng), o.Disk)), c: c, conf: conf})
+		c.Nodes[i].disk.mem.Limit(o.DiskSize)
 	}
 	t.Cleanup(c.close)
 	return c
@@ -122,6 +128,9 @@ func (n *Node) Start() {
 	n.c.all.Go(func() {
 		defer close(r.done)
 		r.err = node.Run(ctx, cfg)
+		if r.err != nil && ctx.Err() == nil {
+			n.c.Note(fmt.Sprintf("%s has ended by itself: %v", n.Name(), r.err))
+		}
 		r.p.kill(true) // its connections end with it
 	})
 }
@@ -164,7 +173,11 @@ func (n *Node) Dial() (*rabbit.Connection, error) {
 		Dial: func(network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
-			return n.c.client.Dial(ctx, network, addr)
+			conn, err := n.c.client.Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return conn, conn.SetDeadline(time.Now().Add(10 * time.Second)) // for the handshake, as the client's own dialer does
 		},
 	})
 }
@@ -196,9 +209,25 @@ func (n *Node) Ask(do func(context.Context, admin.Node) error) error {
 // Eventually waits until ok, at most for the time given.
 func (c *Cluster) Eventually(limit time.Duration, what string, ok func() bool) {
 	c.t.Helper()
-	for began := time.Now(); !ok(); time.Sleep(50 * time.Millisecond) {
+	c.await(limit, what, func() error {
+		if !ok() {
+			return errors.New("it does not hold")
+		}
+		return nil
+	})
+}
+
+// await is Eventually for a condition that says what it lacks. It looks less often as time goes by.
+func (c *Cluster) await(limit time.Duration, what string, lacks func() error) {
+	c.t.Helper()
+	for began := time.Now(); ; time.Sleep(min(50*time.Millisecond+time.Since(began)/4, time.Second)) {
+		err := lacks()
+		if err == nil {
+			return
+		}
 		if time.Since(began) > limit {
-			c.t.Fatalf("not within %s: %s", limit, what)
+			_ = pprof.Lookup("goroutine").WriteTo(c.log.live, 1)
+			c.t.Fatalf("not within %s: %s: %v", limit, what, err)
 		}
 	}
 }
@@ -219,7 +248,8 @@ func (v voice) Write(b []byte) (int, error) {
 
 // journal keeps the end of what all nodes log.
 type journal struct {
-	live io.Writer // gets it as it comes; for histories that never end
+	live    io.Writer     // gets it as it comes; for histories that never end
+	written chan struct{} // wakes whoever waits for the next line
 
 	mu       sync.Mutex
 	old, new bytes.Buffer
@@ -228,7 +258,7 @@ type journal struct {
 const journalBytes = 8 << 20
 
 func newJournal(t testing.TB) *journal {
-	j := &journal{live: io.Discard}
+	j := &journal{live: io.Discard, written: make(chan struct{}, 1)}
 	if path := os.Getenv("LOG"); path != "" {
 		f, err := os.Create(path)
 		if err != nil {
@@ -247,6 +277,7 @@ func (j *journal) Write(b []byte) (int, error) {
 	if j.new.Len() > journalBytes {
 		j.old, j.new = j.new, bytes.Buffer{}
 	}
+	wake(j.written)
 	_, _ = j.live.Write(b)
 	return j.new.Write(b)
 }

@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -36,36 +37,61 @@ func (n *Node) view() (text string, queues []info.Queue, err error) {
 	return text, queues, err
 }
 
-// settled waits until all nodes know the same, only the queues of the topology are left, and all mirrors are synchronised.
+// mending is how soon all copies must be back. A mirror that was dropped several times is kept out for longer each time.
+const mending = 2 * time.Minute
+
+// agreed returns the queues if all nodes serve and know the same.
+func (c *Cluster) agreed() (queues []info.Queue, err error) {
+	first := ""
+	for i, n := range c.Nodes {
+		var text string
+		if text, queues, err = n.view(); err != nil {
+			return nil, fmt.Errorf("ask %s: %w", n.Name(), err)
+		}
+		if i > 0 && text != first {
+			return nil, fmt.Errorf("%s knows\n%s\n%s knows\n%s", c.Nodes[0].Name(), first, n.Name(), text)
+		}
+		first = text
+	}
+	return queues, nil
+}
+
+func lacking(q *info.Queue) error {
+	return fmt.Errorf("queue %s is %s, %v of %v are synchronised", q.Name, q.State, q.InSync, q.Mirrors)
+}
+
+// whole waits until the cluster can do without any one node: for a few seconds, so that what earlier faults set off has happened.
+func (c *Cluster) whole(t *Topology) {
+	c.t.Helper()
+	look := func() error {
+		queues, err := c.agreed()
+		for _, q := range queues {
+			if t.queue(q.Name).Name != "" && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors)) {
+				return lacking(&q)
+			}
+		}
+		return err
+	}
+	c.await(mending, "all nodes know the same, and all mirrors are synchronised", func() error {
+		if err := look(); err != nil {
+			return err
+		}
+		time.Sleep(4 * time.Second)
+		return look()
+	})
+}
+
+// settled waits until all nodes know the same, only the queues of the topology are left, and all nodes have synchronised copies.
 func (c *Cluster) settled(t *Topology) {
 	c.t.Helper()
-	why := ""
-	defer func() {
-		if why != "" {
-			c.t.Log(why)
-		}
-	}()
-	c.Eventually(2*time.Minute, "all nodes know the same, no other queue is left, and all mirrors are synchronised", func() bool {
-		first := ""
-		for i, n := range c.Nodes {
-			text, queues, err := n.view()
-			if why = fmt.Sprint(n.Name(), ": ", err); err != nil {
-				return false
-			}
-			if i > 0 && text != first {
-				why = fmt.Sprintf("%s knows\n%s\n%s knows\n%s", c.Nodes[0].Name(), first, n.Name(), text)
-				return false
-			}
-			first = text
-			for _, q := range queues {
-				whole := q.Name == "alone" || len(q.InSync) == len(c.Nodes)-1
-				if why = fmt.Sprintf("queue %s: %s, %v of %v are synchronised", q.Name, q.State, q.InSync, q.Mirrors); t.queue(q.Name).Name == "" || !whole {
-					return false
-				}
+	c.await(mending, "all nodes know the same, no other queue is left, and all mirrors are synchronised", func() error {
+		queues, err := c.agreed()
+		for _, q := range queues {
+			if t.queue(q.Name).Name == "" || q.Name != "alone" && len(q.InSync) != len(c.Nodes)-1 {
+				return lacking(&q)
 			}
 		}
-		why = ""
-		return true
+		return err
 	})
 }
 
@@ -76,13 +102,13 @@ func (t *Topology) fill(c *Cluster) {
 	if err == nil {
 		err = ch.Confirm(false)
 	}
-	for i := range 50 {
+	for i := range 5 {
 		for _, q := range t.Queues {
 			var d *rabbit.DeferredConfirmation
 			if err == nil {
 				d, err = ch.PublishWithDeferredConfirm("", q.Name, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Append(nil, q.Name, i)})
 			}
-			if err == nil && i == 49 && !d.Wait() {
+			if err == nil && i == 4 && !d.Wait() {
 				err = fmt.Errorf("%s refuses messages", q.Name)
 			}
 		}
@@ -111,7 +137,7 @@ func (n *Node) stored() (map[backingqueue.ID][]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			content[id] = append(content[id], fmt.Sprintf("%d: %s", seq, e.Message.Body))
+			content[id] = append(content[id], fmt.Sprintf("%d: %.20s %x", seq, e.Message.Body, crc32.ChecksumIEEE(e.Message.Body)))
 		}
 	}
 	return content, nil
@@ -120,6 +146,7 @@ func (n *Node) stored() (map[backingqueue.ID][]string, error) {
 // equalCopies kills all nodes and compares what their disks hold.
 func (c *Cluster) equalCopies() {
 	c.t.Helper()
+	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	var stored []map[backingqueue.ID][]string
 	for _, n := range c.Nodes {
 		n.Kill()

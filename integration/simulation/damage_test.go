@@ -37,21 +37,6 @@ type damaged struct {
 	ended bool     // one of them was harmed
 }
 
-// below are the files of a node's message store.
-func below(files vfs.FS, dir string) (all []string) {
-	names, _ := files.ReadDir(dir)
-	for _, name := range names {
-		p := dir + "/" + name
-		if f, err := files.Open(p); err == nil {
-			_ = f.Close()
-			all = append(all, p)
-		} else {
-			all = append(all, below(files, p)...)
-		}
-	}
-	return all
-}
-
 // stored are the files that hold messages, or say what there should be.
 func (d *damaged) stored(n int) []string {
 	return slices.DeleteFunc(below(d.c.Nodes[n].disk.mem, dataDir+"/queues"), func(p string) bool {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/vfs"
@@ -18,7 +19,8 @@ type Speed struct {
 
 // Disk is a machine's disk. It survives processes and, as far as it was synced, power failures.
 type Disk struct {
-	mem *vfs.Mem
+	mem     *vfs.Mem
+	foreign atomic.Int64 // bytes of other programs; mem is smaller by them
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -262,9 +264,43 @@ func (f file) Allocate(end int64) error {
 	return f.File.Allocate(end)
 }
 
-func (d *Disk) setSpeed(s Speed) (before Speed) {
+func (d *Disk) setSpeed(s Speed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	before, d.speed = d.speed, s
-	return before
+	d.speed = s
+}
+
+// occupy has other programs take the disk, but for so many bytes.
+func (d *Disk) occupy(leave int64) (free func()) {
+	take := func(bytes int64) {
+		space, _ := d.mem.Space(dataDir) // it cannot fail
+		d.mem.Limit(int64(space.Total) - bytes)
+		d.foreign.Add(bytes)
+	}
+	space, _ := d.mem.Space(dataDir)
+	bytes := max(0, int64(space.Free)-leave)
+	take(bytes)
+	return func() { take(-bytes) }
+}
+
+// Space implements vfs.FS.
+func (f files) Space(path string) (vfs.Space, error) {
+	space, err := f.Mem.Space(path)
+	space.Total += uint64(f.d.foreign.Load())
+	return space, err
+}
+
+// below are the files in a directory, at any depth.
+func below(files vfs.FS, dir string) (all []string) {
+	names, _ := files.ReadDir(dir)
+	for _, name := range names {
+		p := dir + "/" + name
+		if f, err := files.Open(p); err == nil {
+			_ = f.Close()
+			all = append(all, p)
+		} else {
+			all = append(all, below(files, p)...)
+		}
+	}
+	return all
 }

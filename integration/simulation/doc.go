@@ -1,8 +1,11 @@
 // Package simulation runs a whole cluster in one process: real nodes, from the AMQP connection to the journal, Raft included, over a
-// simulated network and simulated disks, in virtual time (testing/synctest). An hour without events takes seconds.
+// simulated network and simulated disks, in virtual time (testing/synctest).
 //
 //	history.go   clients that publish and consume, and what they saw; check.go judges it
-//	faults.go    what breaks, and how it is mended
+//	pace.go      when clients are busy
+//	changes.go   operators who contend for policies, and whether their changes have an order
+//	faults.go    what breaks, and how it is mended; operators.go: drains, removals, moves
+//	play_test.go how a seed becomes a history
 //	cluster.go   the nodes and their processes: start, stop, kill, power failure
 //	network.go, conn.go   machines, paths between them, and TCP
 //	machine.go   a computer and its processes

@@ -1,7 +1,10 @@
 package simulation
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,11 +18,32 @@ type Message struct {
 
 func (m Message) String() string { return fmt.Sprintf("%s/%d", m.Publisher, m.Number) }
 
-func parseMessage(body []byte) (m Message, err error) {
-	publisher, number, _ := strings.Cut(string(body), "/")
-	m.Publisher = publisher
-	_, err = fmt.Sscan(number, &m.Number)
-	return m, err
+// priorities is how many there are.
+const priorities = 3
+
+func (m Message) priority() uint8 { return uint8(m.Number % priorities) }
+
+// body is the message's name. Some repeat it, so that they fill files and travel in pieces.
+func (m Message) body() []byte {
+	times := 1
+	switch {
+	case m.Number%199 == 50:
+		times = 30_000
+	case m.Number%13 == 5:
+		times = 700
+	}
+	return bytes.Repeat([]byte(m.String()+" "), times)
+}
+
+// parseMessage recognises a body. One that was altered is of no publisher.
+func parseMessage(body []byte) Message {
+	name, _, _ := bytes.Cut(body, []byte(" "))
+	publisher, number, _ := strings.Cut(string(name), "/")
+	n, _ := strconv.Atoi(number)
+	if m := (Message{publisher, n}); bytes.Equal(m.body(), body) {
+		return m
+	}
+	return Message{"altered:" + publisher, n}
 }
 
 // Kind of an Event.
@@ -62,6 +86,7 @@ type History struct {
 	mu         sync.Mutex
 	began      time.Time
 	events     []Event
+	changes    []Change
 	complaints []string
 	last       int // session
 }
@@ -71,6 +96,19 @@ func (h *History) add(e Event) {
 	defer h.mu.Unlock()
 	e.At = time.Since(h.began)
 	h.events = append(h.events, e)
+}
+
+func (h *History) change(c Change) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.changes = append(h.changes, c)
+}
+
+// Changes are what operators asked for so far; the caller must not change them.
+func (h *History) Changes() []Change {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clip(h.changes)
 }
 
 // complain notes something that a client must not see.
@@ -87,11 +125,21 @@ func (h *History) session() int {
 	return h.last
 }
 
-// Events are a copy of what happened so far.
+// Events are what happened so far; the caller must not change them.
 func (h *History) Events() []Event {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return append([]Event(nil), h.events...)
+	return slices.Clip(h.events)
+}
+
+// Count is how many events of a kind there were.
+func (h *History) Count(kind Kind) (n int) {
+	for _, e := range h.Events() {
+		if e.Kind == kind {
+			n++
+		}
+	}
+	return n
 }
 
 // Complaints are what clients saw that they must not see.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,7 +25,8 @@ type Machine struct {
 	net  *network
 	disk *Disk
 
-	on bool // guarded by network.mu
+	on      bool          // guarded by network.mu
+	ballast atomic.Uint64 // memory that its processes use beyond the usual
 
 	mu        sync.Mutex
 	listeners map[string]*listener
@@ -202,7 +204,7 @@ func (p *process) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 func (p *process) BootTime() time.Duration { return p.on.clock() }
 
 // MemoryUsed implements machine.Machine.
-func (p *process) MemoryUsed() (uint64, error) { return 64 << 20, nil }
+func (p *process) MemoryUsed() (uint64, error) { return 64<<20 + p.on.ballast.Load(), nil }
 
 // ReturnMemory implements machine.Machine.
 func (p *process) ReturnMemory() {}

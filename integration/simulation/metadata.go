@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,14 +19,17 @@ import (
 
 // metadata is a node's part of the Raft group: on a disk, or as a process sees it.
 type metadata struct {
-	first  uint64 // index of logs[0]
-	logs   []*raft.Log
+	logs   []*raft.Log // ascending; a snapshot from the leader leaves a gap
 	values map[string][]byte
 	snaps  []*snapshot // the newest first
 }
 
 func (m *metadata) clone() *metadata {
-	return &metadata{first: m.first, logs: slices.Clone(m.logs), values: maps.Clone(m.values), snaps: slices.Clone(m.snaps)}
+	return &metadata{logs: slices.Clone(m.logs), values: maps.Clone(m.values), snaps: slices.Clone(m.snaps)}
+}
+
+func (m *metadata) find(index uint64) (at int, ok bool) {
+	return slices.BinarySearchFunc(m.logs, index, func(l *raft.Log, index uint64) int { return cmp.Compare(l.Index, index) })
 }
 
 type snapshot struct {
@@ -59,7 +63,7 @@ func openMetadata(p *process, dir string) (raftstore.Disk, error) {
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.metadata[dir] = &metadata{first: 1, values: map[string][]byte{}}
+		d.metadata[dir] = &metadata{values: map[string][]byte{}}
 	case err != nil:
 		return nil, fmt.Errorf("open metadata: %w", err)
 	default:
@@ -96,7 +100,7 @@ func (m *metadataDisk) view(look func(*metadata)) {
 func (m *metadataDisk) FirstIndex() (index uint64, err error) {
 	m.view(func(d *metadata) {
 		if len(d.logs) > 0 {
-			index = d.first
+			index = d.logs[0].Index
 		}
 	})
 	return index, nil
@@ -106,7 +110,7 @@ func (m *metadataDisk) FirstIndex() (index uint64, err error) {
 func (m *metadataDisk) LastIndex() (index uint64, err error) {
 	m.view(func(d *metadata) {
 		if len(d.logs) > 0 {
-			index = d.first + uint64(len(d.logs)) - 1
+			index = d.logs[len(d.logs)-1].Index
 		}
 	})
 	return index, nil
@@ -116,8 +120,8 @@ func (m *metadataDisk) LastIndex() (index uint64, err error) {
 func (m *metadataDisk) GetLog(index uint64, out *raft.Log) error {
 	err := raft.ErrLogNotFound
 	m.view(func(d *metadata) {
-		if index >= d.first && index-d.first < uint64(len(d.logs)) {
-			*out, err = *d.logs[index-d.first], nil
+		if i, ok := d.find(index); ok {
+			*out, err = *d.logs[i], nil
 		}
 	})
 	return err
@@ -136,13 +140,10 @@ func (m *metadataDisk) StoreLogs(logs []*raft.Log) error {
 	}
 	return m.write(func(d *metadata) {
 		for _, l := range kept {
-			switch {
-			case len(d.logs) == 0:
-				d.first, d.logs = l.Index, []*raft.Log{l}
-			case l.Index-d.first < uint64(len(d.logs)):
-				d.logs[l.Index-d.first] = l
-			default:
-				d.logs = append(d.logs, l)
+			if i, ok := d.find(l.Index); ok {
+				d.logs[i] = l
+			} else {
+				d.logs = slices.Insert(d.logs, i, l)
 			}
 		}
 	})
@@ -151,16 +152,7 @@ func (m *metadataDisk) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore.
 func (m *metadataDisk) DeleteRange(from, to uint64) error {
 	return m.write(func(d *metadata) {
-		if len(d.logs) == 0 {
-			return
-		}
-		last := d.first + uint64(len(d.logs)) - 1
-		if from <= d.first { // of the oldest
-			cut := min(to, last) + 1 - d.first
-			d.logs, d.first = slices.Clone(d.logs[cut:]), d.first+cut
-		} else if to >= last {
-			d.logs = d.logs[:from-d.first]
-		}
+		d.logs = slices.DeleteFunc(d.logs, func(l *raft.Log) bool { return from <= l.Index && l.Index <= to })
 	})
 }
 

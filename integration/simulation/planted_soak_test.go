@@ -4,61 +4,93 @@ package simulation
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// planted are faults in real code that the histories must find. Each replaces a text that occurs once in its file.
-var planted = []struct{ name, file, old, new string }{
-	{
-		"a letter counts as delivered when its first target has it", "dataplane/broker/deadletter/outbox.go",
-		"if delete(l.missing, target); len(l.missing) > 0 {", "if delete(l.missing, target); false {",
-	},
+// plant is a deliberate fault in real code. testdata/planted.txt has five lines for each: its name, the file, a text that occurs once
+// there, what replaces it, and the test that must notice. FAULT is true while this fault is switched on, so that one build serves for all.
+type plant struct{ name, file, old, new, test string }
+
+func readPlants(t *testing.T) (all []plant) {
+	text, err := os.ReadFile("testdata/planted.txt")
+	must(t, err)
+	for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
+		l := strings.Split(block, "\n")
+		if len(l) != 5 {
+			t.Fatalf("a planted fault has five lines, not\n%s", block)
+		}
+		file, err := filepath.Abs(filepath.Join("../..", l[1]))
+		must(t, err)
+		all = append(all, plant{l[0], file, strings.TrimPrefix(l[2], "- "), strings.TrimPrefix(l[3], "+ "), l[4]})
+	}
+	return all
 }
 
-// TestPlanted: the histories notice each planted fault. SEEDS= is how many histories may be needed, FIND= selects faults by name.
-func TestPlanted(t *testing.T) {
-	root, err := filepath.Abs("../..")
-	must(t, err)
-	seeds := os.Getenv("SEEDS")
-	if seeds == "" {
-		seeds = "10"
+// buildPlanted builds this package's tests with the faults, of which PLANTED= names one. The checkout is not changed.
+func buildPlanted(t *testing.T, plants []plant) (binary string) {
+	sources := map[string]string{}
+	for _, p := range plants {
+		if sources[p.file] == "" {
+			src, err := os.ReadFile(p.file)
+			must(t, err)
+			sources[p.file] = string(src)
+		}
+		if n := strings.Count(sources[p.file], p.old); n != 1 {
+			t.Fatalf("%s has %q %d times: adapt the fault %q", p.file, p.old, n, p.name)
+		}
+		sources[p.file] = strings.Replace(sources[p.file], p.old, strings.ReplaceAll(p.new, "FAULT", fmt.Sprintf("(planted == %q)", p.name)), 1)
+		dir := filepath.Dir(p.file)
+		sources[filepath.Join(dir, "planted.go")] = "package " + filepath.Base(dir) + `; import "os"; var planted = os.Getenv("PLANTED")`
 	}
-	for _, p := range planted {
-		if !strings.Contains(p.name, os.Getenv("FIND")) {
+	dir, replace := t.TempDir(), map[string]string{}
+	for file, src := range sources {
+		replace[file] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
+		must(t, os.WriteFile(replace[file], []byte(src), 0o600))
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	must(t, err)
+	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
+	must(t, os.WriteFile(overlay, text, 0o600))
+	if out, err := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-c", "-o", binary, ".").CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
+	}
+	return binary
+}
+
+var verdict = regexp.MustCompile(`(?m)^(\s*--- FAIL: \S+.*\n)+.*|^panic: .*`)
+
+// TestPlanted: the histories notice each planted fault. HISTORIES= is how many random ones may be needed, FIND= selects faults by a pattern.
+// It means something only if the same histories pass without a fault, which make soak plays first.
+func TestPlanted(t *testing.T) {
+	plants, seeds := readPlants(t), number("HISTORIES", 200)
+	binary := buildPlanted(t, plants)
+	// found returns the first complaint. A run that hangs or is killed has found nothing.
+	found := func(t *testing.T, fault, test string) string {
+		cmd := exec.Command(binary, "-test.run", "^"+test+"$", "-test.failfast", "-test.timeout", "1h")
+		cmd.Env = append(os.Environ(), "PLANTED="+fault, "SEED=1", fmt.Sprint("SEEDS=", seeds), "FAULTS=8", "GOMAXPROCS=1", "GOGC=400")
+		out, err := cmd.CombinedOutput()
+		complaint := strings.Join(strings.Fields(string(verdict.Find(out))), " ")
+		if err != nil && (complaint == "" || strings.Contains(complaint, "test timed out")) {
+			t.Fatalf("%v\n%.2000s", err, out)
+		}
+		return complaint
+	}
+	for _, p := range plants {
+		if !regexp.MustCompile(os.Getenv("FIND")).MatchString(p.name) {
 			continue
 		}
-		t.Run(strings.ReplaceAll(p.name, " ", "_"), func(t *testing.T) {
-			file, dir := filepath.Join(root, filepath.FromSlash(p.file)), t.TempDir()
-			src, err := os.ReadFile(file)
-			must(t, err)
-			if n := strings.Count(string(src), p.old); n != 1 {
-				t.Fatalf("%s has the text %d times that the fault replaces: adapt the fault", p.file, n)
+		t.Run(p.name, func(t *testing.T) {
+			complaint := found(t, p.name, p.test)
+			if complaint == "" {
+				t.Fatalf("%s did not notice", p.test)
 			}
-			broken, overlay := filepath.Join(dir, "broken.go"), filepath.Join(dir, "overlay.json")
-			must(t, os.WriteFile(broken, []byte(strings.Replace(string(src), p.old, p.new, 1)), 0o600))
-			replace, err := json.Marshal(map[string]any{"Replace": map[string]string{file: broken}})
-			must(t, err)
-			must(t, os.WriteFile(overlay, replace, 0o600))
-			binary := filepath.Join(dir, "histories.test")
-			if out, err := exec.Command("go", "test", "-overlay", overlay, "-c", "-o", binary, ".").CombinedOutput(); err != nil {
-				t.Fatalf("build: %v\n%s", err, out)
-			}
-			cmd := exec.Command(binary, "-test.run", "TestHistories$", "-test.v", "-test.failfast", "-test.timeout", "10m")
-			cmd.Env = append(os.Environ(), "SEED=1", "SEEDS="+seeds, "FAULTS=8")
-			out, err := cmd.CombinedOutput()
-			if err == nil {
-				t.Errorf("%s histories did not notice", seeds)
-				return
-			}
-			for line := range strings.Lines(string(out)) {
-				if strings.HasPrefix(line, "    history_test.go") || strings.HasPrefix(line, "panic") {
-					t.Log(strings.TrimSpace(line))
-				}
-			}
+			t.Logf("caught: %.300s", complaint)
 		})
 	}
 }

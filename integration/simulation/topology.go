@@ -1,9 +1,9 @@
 package simulation
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -27,6 +27,8 @@ type Queue struct {
 	// Limit and TTL have messages go to Letters without a client's doing, if they are not 0. Such a queue is polled.
 	Limit int
 	TTL   time.Duration
+	// Ranked queues deliver by priority.
+	Ranked bool
 }
 
 func (q *Queue) polled() bool { return q.Limit > 0 || q.TTL > 0 }
@@ -46,13 +48,36 @@ var topology = Topology{
 		{Key: "limited", Queues: []string{"limited"}},
 		{Key: "alone", Queues: []string{"alone"}},
 		{Key: "ledger", Queues: []string{"ledger"}, Transactions: true},
+		{Key: "ranked", Queues: []string{"ranked"}},
 	},
 	Queues: []Queue{
-		{Name: "single"}, {Name: "left"}, {Name: "right"}, {Name: "ledger"}, {Name: "alone"},
+		{Name: "single"}, {Name: "left"}, {Name: "right"}, {Name: "ledger"}, {Name: "alone"}, {Name: "ranked", Ranked: true},
 		{Name: "rejecting", Letters: []string{"letters1", "letters2"}}, {Name: "letters1"}, {Name: "letters2"},
 		{Name: "expiring", TTL: 1500 * time.Millisecond, Letters: []string{"late"}}, {Name: "late"},
 		{Name: "limited", Limit: 10, Letters: []string{"dropped"}}, {Name: "dropped"},
 	},
+}
+
+// some is a topology with so many of the routes, and the queues that those lead to.
+func (t *Topology) some(rng *rand.Rand, routes int) *Topology {
+	part := &Topology{}
+	for _, i := range rng.Perm(len(t.Routes))[:routes] {
+		part.Routes = append(part.Routes, t.Routes[i])
+		for _, first := range t.Routes[i].Queues {
+			for _, name := range append([]string{first}, t.queue(first).Letters...) {
+				part.Queues = append(part.Queues, *t.queue(name))
+			}
+		}
+	}
+	return part
+}
+
+// publishers are the names of those who use the routes.
+func (t *Topology) publishers() (names []string) {
+	for i := range t.Routes {
+		names = append(names, fmt.Sprint("p", i))
+	}
+	return names
 }
 
 func (t *Topology) queue(name string) *Queue {
@@ -76,14 +101,15 @@ func (t *Topology) route(publisher string) *Route {
 // mirrored never gives up a message: a queue whose synchronised copies are all gone waits for one of them.
 const mirrored = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-promote-on-failure":"when-synced","ha-promote-on-shutdown":"when-synced"}`
 
-// fewer is mirrored with one copy less.
+// blocking is mirrored with queues that stand still while they are synchronised.
+const blocking = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-strategy":"blocking","ha-promote-on-failure":"when-synced"}`
+
+// fewer is mirrored with two copies.
 const fewer = `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","ha-promote-on-failure":"when-synced","ha-promote-on-shutdown":"when-synced"}`
 
 // setPolicy mirrors all queues but the one that is alone.
 func setPolicy(n *Node, definition string) error {
-	return n.Ask(func(ctx context.Context, to admin.Node) error {
-		return admin.SetPolicy.Do(ctx, to, info.Policy{VHost: "/", Name: "ha", Pattern: "^(?!alone)", ApplyTo: "queues", Definition: info.JSON(definition)})
-	})
+	return order(n, admin.SetPolicy, info.Policy{VHost: "/", Name: "ha", Pattern: "^(?!alone)", ApplyTo: "queues", Definition: info.JSON(definition)})
 }
 
 // declare makes the topology. Each queue is declared through another node, where its master begins.
@@ -118,7 +144,14 @@ func (t *Topology) declare(c *Cluster) error {
 		if q.Limit > 0 {
 			args["x-max-length"] = int64(q.Limit)
 		}
-		_, declared := channels[i%len(channels)].QueueDeclare(q.Name, true, false, false, false, args)
+		if q.Ranked {
+			args["x-max-priority"] = int64(priorities - 1)
+		}
+		through := channels[i%len(channels)]
+		if q.Name == "alone" {
+			through = ch // the first node never loses its data
+		}
+		_, declared := through.QueueDeclare(q.Name, true, false, false, false, args)
 		err = errors.Join(err, declared)
 	}
 	for _, q := range t.Queues {
@@ -126,5 +159,12 @@ func (t *Topology) declare(c *Cluster) error {
 			err = errors.Join(err, ch.QueueBind(to, "", "from "+q.Name, false, nil))
 		}
 	}
-	return errors.Join(err, ch.QueueBind("left", "", "both", false, nil), ch.QueueBind("right", "", "both", false, nil))
+	for _, r := range t.Routes {
+		for _, to := range r.Queues {
+			if r.Exchange != "" {
+				err = errors.Join(err, ch.QueueBind(to, "", r.Exchange, false, nil))
+			}
+		}
+	}
+	return err
 }

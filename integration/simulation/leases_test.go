@@ -1,0 +1,50 @@
+package simulation
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+)
+
+// Leases alone keep two masters apart: they are short here, and the old master's node pauses long after the others have replaced it. That
+// holds for a mirror, and for one that joins while the old master does not hear of the new view any more.
+func TestLeases(t *testing.T) {
+	for _, joining := range []bool{false, true} {
+		t.Run(fmt.Sprint("joining=", joining), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { leases(t, joining) }) })
+	}
+}
+
+func leases(t *testing.T, joining bool) {
+	c := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Configure: func(c *config.Config) {
+		c.Timing.Lease, c.Timing.UnreachableAfter = time.Second, 10*time.Second
+	}})
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	next, old, _ := c.roles()
+	c.fill(old, "q", 50)
+	ch := old.channel()
+	// The old master hears of everything long after the leader has decided it.
+	c.net.set(next.Machine.Name, old.Machine.Name, func(p *Path) { p.Latency = 100 * time.Millisecond })
+	c.all.Go(func() {
+		_ = setPolicy(next, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`, old.Name(), next.Name()))
+	})
+	next.sees("q", "has a mirror", func(q info.Queue) bool { return len(q.Mirrors) > 0 })
+	if !joining {
+		time.Sleep(2 * time.Second)
+	}
+	defer c.paths(old.touches, refusing)()
+	c.logs(`copy (is master|was promoted.*)" node=` + next.Name())
+	delivered := make(chan bool, 1)
+	c.all.Go(func() {
+		_, ok, _ := ch.Get("q", true)
+		delivered <- ok
+	})
+	if <-delivered {
+		t.Error("the old master delivers after the next one has begun")
+	}
+}

@@ -1,0 +1,68 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// order gives a node an operator's command and notes the answer.
+func order[A any](n *Node, action admin.Action[A], args A) error {
+	err := n.Ask(func(ctx context.Context, to admin.Node) error { return action.Do(ctx, to, args) })
+	n.c.Note(fmt.Sprintf("%s %v on %s: %v", action, args, n.Name(), err))
+	return err
+}
+
+// insist repeats a command until it succeeds. The test fails if it does not within a minute.
+func insist[A any](n *Node, action admin.Action[A], args A) {
+	n.c.t.Helper()
+	n.c.Eventually(time.Minute, fmt.Sprintf("%s succeeds on %s", action, n.Name()), func() bool { return order(n, action, args) == nil })
+}
+
+// drain begins maintenance. The next fault need not wait until the masters have moved.
+func drain(n *Node, _ *rand.Rand) (mend func()) {
+	done := make(chan struct{})
+	n.c.all.Go(func() {
+		defer close(done)
+		_ = order(n, admin.Drain, admin.None{})
+	})
+	return func() {
+		<-done
+		insist(n, admin.Revive, admin.None{})
+	}
+}
+
+// forget removes a node that is lost. A new machine takes its name, and finds the cluster by its list of peers.
+func forget(n *Node, rng *rand.Rand) (mend func()) {
+	n.wipe()
+	insist(n.other(rng), admin.ForgetNode, admin.Named{Name: n.Name()})
+	return n.ensure
+}
+
+// leave takes a node out of the cluster in good order, and has it join again.
+func leave(n *Node, rng *rand.Rand) (mend func()) {
+	insist(n, admin.StopApp, admin.None{})
+	insist(n, admin.Reset, admin.ResetQuery{})
+	left := n.run
+	return func() {
+		if n.run == left { // a process that was started since has joined by its list of peers
+			insist(n, admin.JoinCluster, admin.Named{Name: n.other(rng).Name()})
+			insist(n, admin.StartApp, admin.None{})
+		}
+	}
+}
+
+// operate changes the policy or moves masters; it does not matter whether that succeeds.
+func (c *Cluster) operate(t *Topology, policies []string, rng *rand.Rand) {
+	via := oneOf(rng, c.Nodes...)
+	if rng.IntN(2) == 0 {
+		_ = setPolicy(via, oneOf(rng, policies...))
+		return
+	}
+	for range 3 {
+		_ = order(via, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: oneOf(rng, t.Queues...).Name, Node: oneOf(rng, c.Nodes...).Name()})
+	}
+}

@@ -1,0 +1,203 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/config"
+)
+
+// plot is what is asked of a history. The seed chooses the rest.
+type plot struct {
+	seed          uint64
+	nodes, faults int
+	span          time.Duration // the history lasts at least as long, with calm times between its faults
+}
+
+// recovery is how soon every publisher must be served again. It includes 15 s in which a client notices that its node is gone, and the
+// pauses of TCP after a cut.
+const recovery = time.Minute
+
+// stage is a history while it is played.
+type stage struct {
+	*clients
+	rng       *rand.Rand
+	faults    []Fault
+	policies  []string
+	brittle   *Node // the only one that loses data
+	operators sync.WaitGroup
+	struck    int           // faults so far
+	stall     time.Duration // the longest wait until all were served
+}
+
+// newStage starts a cluster and its clients. Each seed takes only some of the queues and faults, so that those meet often.
+func newStage(t *testing.T, p plot) *stage {
+	rng := rand.New(rand.NewPCG(p.seed, 1))
+	latency, snapshots := oneOf(rng, 100*time.Microsecond, 300*time.Microsecond, 2*time.Millisecond), oneOf[uint64](rng, 0, 0, 40)
+	c := New(t, Options{
+		Seed: p.seed, Nodes: p.nodes, Path: Path{Latency: latency, Jitter: latency},
+		Disk: Speed{Sync: oneOf(rng, 200*time.Microsecond, time.Millisecond, 8*time.Millisecond)}, DiskSize: 64 << 20,
+		Configure: func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, snapshots },
+	})
+	s := &stage{
+		clients: &clients{c: c, t: topology.some(rng, 3), h: &History{began: time.Now()}},
+		rng:     rng, policies: []string{mirrored, blocking, fewer}, brittle: oneOf(rng, c.Nodes[1:]...),
+	}
+	s.faults = []Fault{oneOf(rng, Faults[:4]...)}
+	for range 2 + p.faults/4 {
+		s.faults = append(s.faults, oneOf(rng, Faults...))
+	}
+	if s.rots() {
+		s.policies = s.policies[:2] // fewer might remove the last copy that is whole
+	}
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.Eventually(10*time.Second, "the topology is declared", func() bool { return s.t.declare(c) == nil })
+	return s
+}
+
+func (s *stage) rots() bool {
+	return slices.ContainsFunc(s.faults, func(f Fault) bool { return f.Name == "bit rot" })
+}
+
+// play runs one history: clients work, faults come and go, and afterwards everything must serve again within a bound.
+func play(t *testing.T, p plot) figures {
+	s := newStage(t, p)
+	publishing, stop := context.WithCancel(context.Background())
+	consuming, end := context.WithCancel(context.Background())
+	s.ctx, s.done = publishing, consuming
+	s.start(s.rng)
+	defer func() {
+		stop()
+		end()
+		s.c.client.kill(true)
+		s.operators.Wait()
+		s.senders.Wait()
+		s.all.Wait()
+	}()
+	for s.struck < p.faults {
+		s.storm()
+		if s.rng.IntN(2) == 0 || s.struck >= p.faults {
+			s.serving("after the faults", s.t.publishers())
+			time.Sleep(time.Until(s.h.began.Add(p.span / time.Duration(p.faults) * time.Duration(s.struck))))
+		}
+	}
+	s.operators.Wait()
+	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
+	stop()
+	s.senders.Wait()
+	missing := s.t.Missing(s.h.Events())
+	for began := time.Now(); len(missing) > 0 && time.Since(began) < recovery; missing = s.t.Missing(s.h.Events()) {
+		time.Sleep(time.Second)
+	}
+	end()
+	s.all.Wait()
+	s.judge(missing)
+	if !t.Failed() {
+		s.c.settled(s.t)
+		s.t.fill(s.c)
+		s.c.equalCopies()
+	}
+	return figures{1, s.struck, s.h.Count(Confirmed), time.Since(s.h.began), s.stall}
+}
+
+// storm has one fault or several come, and mends them.
+func (s *stage) storm() {
+	var mends, operated []func()
+	for first := true; first || s.rng.IntN(5) < 2; first = false {
+		f, n := oneOf(s.rng, s.faults...), oneOf(s.rng, s.c.Nodes...)
+		borne := first && f.Traits&Bearable != 0 && s.rng.IntN(5) == 0
+		if f.Traits&Destructive != 0 {
+			if n = s.brittle; !first {
+				continue
+			}
+		}
+		s.prelude(borne || f.Traits&Destructive != 0)
+		what := f.Name + ": " + n.Name()
+		s.c.Note(what)
+		s.struck++
+		undo := f.Do(n, s.rng)
+		if mend := func() { s.c.Note("mend " + what); undo() }; f.Traits&Operated != 0 {
+			operated = append(operated, mend)
+		} else {
+			mends = append(mends, mend)
+		}
+		if borne {
+			s.serving("in spite of "+what, slices.DeleteFunc(s.t.publishers(), func(p string) bool { return s.t.route(p).Key == "alone" }))
+		}
+	}
+	time.Sleep(upTo(s.rng, oneOf(s.rng, time.Second/10, 4*time.Second, 4*time.Second, 12*time.Second)))
+	if s.rng.IntN(30) == 0 {
+		time.Sleep(65 * time.Second) // proposals time out, mirrors are replaced, queues stop waiting for their last master
+	}
+	for _, i := range s.rng.Perm(len(mends)) {
+		s.pace.rush(10 * time.Millisecond)
+		mends[i]()
+		s.moment(time.Second)
+	}
+	for _, n := range s.c.Nodes {
+		n.ensure()
+	}
+	for _, mend := range operated {
+		mend()
+	}
+}
+
+// prelude returns at the moment for a fault, with messages under way. whole: every queue has all its copies then.
+func (s *stage) prelude(whole bool) {
+	if whole {
+		s.operators.Wait()
+		s.c.whole(s.t)
+	}
+	s.moment(3 * time.Second)
+	lead := upTo(s.rng, 30*time.Millisecond)
+	s.pace.rush(lead + 10*time.Millisecond)
+	if rng := fork(s.rng); !whole && rng.IntN(2) == 0 {
+		s.operators.Go(func() { s.c.operate(s.t, s.policies, rng) })
+	}
+	s.moment(lead + 1)
+}
+
+// moment waits for some time, or until a node logs something: that is when it is in the middle of a change.
+func (s *stage) moment(most time.Duration) {
+	over := time.After(upTo(s.rng, most))
+	for range oneOf(s.rng, 1, 3, 10, 30, 1000, 1000) {
+		select {
+		case <-s.c.log.written:
+		case <-over:
+			return
+		}
+	}
+}
+
+// serving waits until the publishers have confirms for new messages.
+func (s *stage) serving(when string, publishers []string) {
+	began, from := time.Now(), len(s.h.Events())
+	s.pace.rush(0)
+	s.c.await(recovery, "every publisher gets confirms "+when, func() error {
+		if waiting := Unserved(s.h.Events()[from:], publishers); len(waiting) > 0 {
+			return fmt.Errorf("%v wait, the first for %v", waiting, s.t.route(waiting[0]).Queues)
+		}
+		return nil
+	})
+	s.stall = max(s.stall, time.Since(began))
+}
+
+// judge reports what must not have happened.
+func (s *stage) judge(missing []string) {
+	events := s.h.Events()
+	for _, wrong := range [][]string{missing, s.t.Judge(events), s.h.Complaints(), Unordered(s.h.Changes()), Confessions(s.c.log.text(), s.rots())} {
+		for _, w := range wrong[:min(len(wrong), 5)] {
+			s.c.t.Errorf("%s\n%s", w, trace(events, w))
+		}
+		if len(wrong) > 5 {
+			s.c.t.Errorf("and %d others", len(wrong)-5)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/datadir"
+	"warren/dataplane/info"
+)
+
+// These tests stage what once went wrong. A seed is no regression test: it fixes the choices of a history, but not the order of goroutines.
+
+// stageOn runs a test on a cluster that serves.
+func stageOn(t *testing.T, nodes int, test func(*testing.T, *Cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(t, Options{
+			Nodes: nodes, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 64 << 20,
+			Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} },
+		})
+		for _, n := range c.Nodes {
+			n.Start()
+		}
+		for _, n := range c.Nodes {
+			must(t, n.Connect().Close())
+		}
+		test(t, c)
+	})
+}
+
+// placed is mirrored, on these nodes only.
+func placed(nodes ...*Node) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, fmt.Sprintf("%q", n.Name()))
+	}
+	return strings.Replace(mirrored, `"all"`, `"nodes","ha-params":[`+strings.Join(names, ",")+"]", 1)
+}
+
+// seesInSync waits until the node knows of so many synchronised mirrors of the queue q.
+func (n *Node) seesInSync(mirrors int) {
+	n.c.t.Helper()
+	n.sees("q", fmt.Sprintf("runs with %d synchronised mirrors", mirrors), func(q info.Queue) bool { return q.State != "down" && len(q.InSync) == mirrors })
+}
+
+// send publishes so many bytes to the queue q; confirmed waits for the answer.
+func send(t *testing.T, ch *rabbit.Channel, size int) (confirmed func() bool) {
+	d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: make([]byte, size)})
+	must(t, err)
+	return func() bool {
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		ok, _ := d.WaitContext(ctx)
+		return ok
+	}
+}
+
+// A disk that is enlarged takes larger messages without a restart.
+func TestStagedDiskGrows(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.fill(n, "q", 0)
+		must(t, n.Stop())
+		n.disk.mem.Limit(4 << 20)
+		n.Start()
+		ch := n.channel()
+		n.disk.mem.Limit(c.o.DiskSize)
+		time.Sleep(15 * time.Second)
+		if !send(t, ch, 1<<20)() {
+			t.Error("the message is not confirmed")
+		}
+	})
+}
+
+// A message that waits for room is taken when there is some, whatever the machine's clock shows.
+func TestStagedRoomWithAWrongClock(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.fill(n, "q", 0)
+		must(t, n.Stop())
+		dir, err := datadir.Open(n.disk.mem, dataDir, n.Name())
+		must(t, err)
+		must(t, dir.SetTime(time.Now().Add(-time.Hour).UnixMilli()))
+		dir.Close()
+		n.Start()
+		c.fill(n, "q", 1)
+		free := n.disk.occupy(8 << 20)
+		time.Sleep(15 * time.Second) // the node measures its disk
+		confirmed := send(t, n.channel(), 8<<20)
+		time.Sleep(time.Second)
+		if free(); !confirmed() {
+			t.Error("the message is not confirmed")
+		}
+	})
+}
+
+// A node that hears at one moment that it has lost its place in a queue, and that it has one again, takes it.
+func TestStagedPlaceIsTakenAndGiven(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, a, b := c.roles()
+		must(t, setPolicy(leader, mirrored))
+		c.fill(leader, "q", 3)
+		mend := c.paths(func(from, to string) bool { return b.touches(from, to) && leader.touches(from, to) }, refusing)
+		for _, policy := range []string{placed(leader, a), mirrored} {
+			c.all.Go(func() { _ = setPolicy(leader, policy) })
+			time.Sleep(50 * time.Millisecond)
+		}
+		mend()
+		leader.seesInSync(2)
+	})
+}
+
+// A mirror that offers itself while the metadata have no majority joins when they have one again, however long that takes.
+func TestStagedJoinWithoutMajority(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		c.fill(master, "q", 3)
+		c.net.set(mirror.Machine.Name, master.Machine.Name, func(p *Path) { p.Latency = 300 * time.Millisecond })
+		must(t, setPolicy(leader, placed(master, mirror)))
+		for _, n := range c.Nodes {
+			if n != master && n != mirror {
+				n.PowerOff()
+			}
+		}
+		time.Sleep(35 * time.Second)
+		for _, n := range c.Nodes {
+			n.ensure()
+		}
+		master.seesInSync(1)
+	})
+}
+
+// A message that a length limit had pushed out when its master died may be in the queue again. It has the mark of a repeated delivery
+// then, since its letter may have arrived, and later messages may have been delivered.
+func TestStagedDroppedMessageReturns(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, target := c.roles()
+		must(t, setPolicy(leader, placed(master, leader)))
+		c.fill(target, "alone", 0)
+		ch := master.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false,
+			rabbit.Table{"x-max-length": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+		must(t, err)
+		target.disk.setSpeed(Speed{Sync: time.Second})
+		publish(t, ch, "q", 0, 2)
+		_, _, err = ch.Get("q", true)
+		must(t, err)
+		time.Sleep(100 * time.Millisecond)
+		master.Kill()
+		d, ok, err := leader.channel().Get("q", true)
+		if must(t, err); ok && !d.Redelivered {
+			t.Errorf("message %s comes as if nobody had had it", d.Body)
+		}
+	})
+}
+
+// takes takes a message from the queue q, without an acknowledgement, and checks its mark.
+func (n *Node) takes(body string, redelivered bool) {
+	n.c.t.Helper()
+	d, _, err := n.channel().Get("q", false)
+	if err != nil || string(d.Body) != body || d.Redelivered != redelivered {
+		n.c.t.Fatalf("%s delivers %q, redelivered %t, error %v; want %q, %t", n.Name(), d.Body, d.Redelivered, err, body, redelivered)
+	}
+}
+
+// A mirror that returns learns which of its messages were delivered while it was away.
+func TestStagedDeliveredInAbsence(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 2)
+		must(t, mirror.Stop())
+		master.takes("0", false)
+		mirror.Start()
+		leader.seesInSync(1)
+		must(t, master.Stop())
+		leader.takes("0", true)
+		leader.takes("1", false)
+	})
+}
+
+// The last mirror of a ring does not hear of deliveries while the one before it is cut off. They are marked though the master dies before
+// the ring is mended.
+func TestStagedRingIsBrokenInTheMiddle(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, middle := c.roles()
+		must(t, setPolicy(leader, placed(master, middle)))
+		c.fill(master, "q", 1)
+		must(t, setPolicy(leader, placed(master, middle, leader)))
+		leader.seesInSync(2)
+		defer c.cut(middle.touches)()
+		master.takes("0", false)
+		c.logs("declaring nodes down")
+		master.Kill()
+		leader.takes("0", true)
+	})
+}

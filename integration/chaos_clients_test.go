@@ -23,10 +23,11 @@ type crowd struct {
 	quiet   atomic.Bool // publishers send nothing
 	waiting atomic.Int64
 	nacks   atomic.Int64
+	gap     time.Duration // between two messages of a publisher
 }
 
-func newCrowd(c *cluster.Cluster, l *ledger) *crowd {
-	w := &crowd{c: c, ledger: l}
+func newCrowd(c *cluster.Cluster, l *ledger, gap time.Duration) *crowd {
+	w := &crowd{c: c, ledger: l, gap: gap}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -79,7 +80,7 @@ func (w *crowd) publishThrough(node int, queue, name string, count int) {
 		return
 	}
 	last := time.Now()
-	tick := time.NewTicker(2 * time.Millisecond)
+	tick := time.NewTicker(w.gap)
 	defer tick.Stop()
 	sent, open := 0, 0
 	defer func() { w.waiting.Add(int64(-open)) }()

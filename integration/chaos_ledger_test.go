@@ -19,6 +19,13 @@ type ledger struct {
 	deliveries int
 	again      int // deliveries of what had come before
 	longest    time.Duration
+	stalls     []period // waits for a confirm of more than half a second
+}
+
+// period is something that happened, for the time line.
+type period struct {
+	from, to time.Time
+	what     string
 }
 
 // account is one queue's part of the ledger.
@@ -70,6 +77,9 @@ func (l *ledger) confirmed(queue, body string, gap time.Duration) {
 	a := l.queues[queue]
 	l.confirms++
 	l.longest = max(l.longest, gap)
+	if now := time.Now(); gap > time.Second/2 {
+		l.stalls = append(l.stalls, period{now.Add(-gap), now, queue})
+	}
 	if a.entries[body] == nil {
 		a.missing[body] = time.Now()
 	}

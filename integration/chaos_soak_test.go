@@ -4,6 +4,8 @@ package integration
 
 import (
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,24 +14,115 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestChaos runs random failures under load for CHAOS minutes (20); CHAOS_SEED repeats a run's choices,
-// CHAOS_ONLY limits the failures to those with that in their name, CHAOS_LOGS keeps the logs of a run that failed.
+// TestChaos runs random failures under load for CHAOS minutes (20). CHAOS_NAMESPACES=1 puts each node into a network namespace, which needs
+// root, and adds partitions. CHAOS_SEED repeats a run's choices, CHAOS_ONLY limits the failures to those with that in their name,
+// CHAOS_RATE is the messages per second of each of six publishers (500). CHAOS_LOGS names a directory for the time line, and for the logs
+// of a run that failed.
 func TestChaos(t *testing.T) {
-	minutes := number(t, "CHAOS", 20)
 	seed := uint64(time.Now().UnixNano())
 	if s, err := strconv.ParseUint(os.Getenv("CHAOS_SEED"), 10, 64); err == nil {
 		seed = s
 	}
 	t.Logf("CHAOS_SEED=%d", seed)
-	x := newChaos(t, cluster.Start(t, 3), seed)
-	end := time.Now().Add(time.Duration(minutes * float64(time.Minute)))
-	for round := 1; time.Now().Before(end) && !t.Failed(); round++ {
-		x.wait(x.some(2 * time.Second))
-		f := failures[x.rng.IntN(len(failures))]
-		if only := os.Getenv("CHAOS_ONLY"); !strings.Contains(f.name, only) {
-			continue
-		}
-		t.Logf("%s round %d: %s", time.Now().Format("15:04:05.000"), round, f.name)
-		x.round(f.name)
+	all := slices.Concat(failures, machineFailures)
+	var c *cluster.Cluster
+	if os.Getenv("CHAOS_NAMESPACES") == "" {
+		c = cluster.Start(t, 3)
+	} else {
+		var w *cluster.Namespaces
+		c, w = cluster.StartApart(t, 3)
+		all = append(all, partitions(w)...)
 	}
+	if all = slices.DeleteFunc(all, func(f failure) bool { return !strings.Contains(f.name, os.Getenv("CHAOS_ONLY")) }); len(all) == 0 {
+		t.Fatal("CHAOS_ONLY names no failure")
+	}
+	x := newChaosAt(t, c, seed, time.Duration(float64(time.Second)/number(t, "CHAOS_RATE", 500)))
+	var faults []period
+	if dir := os.Getenv("CHAOS_LOGS"); dir != "" {
+		defer func() { x.keepLogs(); x.writeTimeline(dir, faults) }()
+	}
+	end := time.Now().Add(time.Duration(number(t, "CHAOS", 20) * float64(time.Minute)))
+	for round := 0; time.Now().Before(end) && !t.Failed(); round++ {
+		if round%len(all) == 0 { // each has its turn before any comes again
+			x.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		}
+		x.wait(x.some(2 * time.Second))
+		f, began := all[round%len(all)], time.Now()
+		t.Logf("%s round %d: %s", began.Format("15:04:05.000"), round+1, f.name)
+		f.do(x)
+		faults = append(faults, period{began, time.Now(), f.name})
+		x.settle()
+	}
+}
+
+// machineFailures concern a node's disk, clock and memory.
+var machineFailures = []failure{
+	{"lost disk", func(x *chaos) {
+		v := x.victim()
+		x.kill(v)
+		x.startEmpty(v)
+	}},
+	{"old disk", func(x *chaos) {
+		v, old := x.victim(), filepath.Join(x.c.Dir, "old")
+		x.kill(v)
+		restore(x.t, old, x.c.DataDir(v))
+		x.c.StartNode(v)
+		x.settle()
+		x.kill(v)
+		restore(x.t, x.c.DataDir(v), old)
+		endsWith(x.t, x.c, v, "is older than what the cluster knows")
+		x.startEmpty(v)
+	}},
+	{"the clock jumps over a restart", func(x *chaos) {
+		v := x.victim()
+		x.kill(v)
+		shiftClock(x.t, x.c, v, x.some(48*time.Hour)-24*time.Hour)
+		x.c.StartNode(v)
+	}},
+	{"memory alarm while another is killed", func(x *chaos) {
+		v := x.victim()
+		short := others(x.c, v)[x.rng.IntN(2)]
+		x.c.Ctl(short, "set_vm_memory_high_watermark", "absolute", "10MB")
+		x.wait(x.some(2 * time.Second))
+		x.kill(v)
+		x.c.StartNode(v)
+		x.c.Ctl(short, "set_vm_memory_high_watermark", "0.4")
+	}},
+}
+
+func (x *chaos) startEmpty(node int) {
+	if err := os.RemoveAll(x.c.DataDir(node)); err != nil {
+		x.t.Fatal(err)
+	}
+	x.c.StartNode(node)
+}
+
+// partitions are the failures of the network, each also with a crash meanwhile.
+func partitions(w *cluster.Namespaces) (all []failure) {
+	for _, p := range []struct {
+		name  string
+		paths [][2]int // 0 is the victim
+	}{
+		{"cut off", [][2]int{{0, 1}, {1, 0}, {0, 2}, {2, 0}}},
+		{"cut in one direction", [][2]int{{0, 1}, {0, 2}}},
+		{"cut between two", [][2]int{{0, 1}, {1, 0}}},
+	} {
+		during := func(x *chaos, meanwhile func()) {
+			v := x.victim()
+			nodes := append([]int{v}, others(x.c, v)...)
+			for _, path := range p.paths {
+				x.ledger.disturb(nodes[path[0]])
+				defer w.Cut(nodes[path[0]], nodes[path[1]])()
+			}
+			x.wait(x.some(6 * time.Second))
+			meanwhile()
+			x.wait(x.some(6 * time.Second))
+		}
+		all = append(all, failure{p.name, func(x *chaos) { during(x, func() {}) }}, failure{p.name + " while one is killed", func(x *chaos) {
+			v := 1 + x.rng.IntN(x.c.Nodes)
+			during(x, func() { x.kill(v) })
+			x.c.StartNode(v)
+		}})
+	}
+	return all
 }

@@ -33,6 +33,12 @@ const chaosPolicy = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-promote-on-
 
 func newChaos(t *testing.T, c *cluster.Cluster, seed uint64) *chaos {
 	t.Helper()
+	return newChaosAt(t, c, seed, 2*time.Millisecond)
+}
+
+// newChaosAt is newChaos with another gap between two messages of a publisher.
+func newChaosAt(t *testing.T, c *cluster.Cluster, seed uint64, gap time.Duration) *chaos {
+	t.Helper()
 	x := &chaos{t: t, c: c, rng: rand.New(rand.NewPCG(seed, 0))}
 	x.c.Ctl(1, "set_policy", "ha", "^chaos", chaosPolicy)
 	for i := 1; i <= 3; i++ {
@@ -41,7 +47,7 @@ func newChaos(t *testing.T, c *cluster.Cluster, seed uint64) *chaos {
 		x.queues = append(x.queues, queue)
 	}
 	x.ledger = newLedger(x.queues)
-	x.crowd = newCrowd(x.c, x.ledger)
+	x.crowd = newCrowd(x.c, x.ledger, gap)
 	t.Cleanup(x.crowd.stop)
 	for i, queue := range x.queues {
 		for k := range 2 {
@@ -77,11 +83,13 @@ func (x *chaos) victim() int {
 	return 1 + x.rng.IntN(x.c.Nodes)
 }
 
-// failures lists what can happen in a round; each leaves all nodes running.
-var failures = []struct {
+// failure is what can happen in a round; it leaves all nodes running.
+type failure struct {
 	name string
 	do   func(x *chaos)
-}{
+}
+
+var failures = []failure{
 	{"kill one", func(x *chaos) {
 		v := x.victim()
 		x.kill(v)

@@ -59,8 +59,8 @@ func alter(t *testing.T, file string) {
 	}
 }
 
-// slowClock has a node that does not run find the clock of its machine an hour behind.
-func slowClock(t *testing.T, c *cluster.Cluster, i int) {
+// shiftClock has a node that does not run find the clock of its machine set forward or back.
+func shiftClock(t *testing.T, c *cluster.Cluster, i int, by time.Duration) {
 	t.Helper()
 	file := filepath.Join(c.DataDir(i), "node")
 	b, err := os.ReadFile(file)
@@ -72,7 +72,7 @@ func slowClock(t *testing.T, c *cluster.Cluster, i int) {
 		t.Fatal(err)
 	}
 	ahead, _ := id["time_ahead"].(float64) // the time that it begins with, against the machine's clock
-	id["time_ahead"] = ahead - float64(time.Hour.Milliseconds())
+	id["time_ahead"] = ahead + float64(by.Milliseconds())
 	if b, err = json.Marshal(id); err == nil {
 		err = os.WriteFile(file, b, 0o600)
 	}
@@ -187,7 +187,7 @@ func TestDisks(t *testing.T) {
 	address := freeAddress(t)
 	c.StopNode(2)
 	c.Configure(2, "warren.internode.listen = "+address+"\nwarren.internode.address = "+address)
-	slowClock(t, c, 2)
+	shiftClock(t, c, 2, -time.Hour)
 	c.Spawn(2)
 	cluster.Eventually(t, hang, "the others know the new address", func() bool {
 		return knownAddress(c, 1, 2) == address && knownAddress(c, 3, 2) == address

@@ -74,6 +74,7 @@ type Cluster struct {
 	Nodes  int
 	bin    string
 	t      testing.TB
+	apart  *Namespaces // nil: all nodes are on the loopback interface
 }
 
 // Start starts n nodes and stops them when the test ends; a failed test prints the end of each node's log.
@@ -154,7 +155,7 @@ func (c *Cluster) Spawn(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_ = c.command(ctx, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).Run() // it is interrupted while it waits
+		_ = c.beside(ctx, i, c.bin, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).Run() // it is interrupted while it waits
 	})
 	Eventually(c.t, startTimeout, c.Name(i)+" runs", func() bool { _, err := c.pid(i); return err == nil })
 	cancel()
@@ -233,7 +234,7 @@ func (c *Cluster) env() []string { return append(os.Environ(), registryEnv+c.Dir
 const registryEnv = "XDG_RUNTIME_DIR="
 
 // alarms are log messages that always mean a defect, whatever the test checks.
-var alarms = []string{"DATA RACE", "panic: ", "fatal error: ", "something that the protocol excludes was seen", "is damaged"}
+var alarms = []string{"DATA RACE", "panic: ", "fatal error: ", "protocol invariant violated", "is damaged"}
 
 // Registry is where the nodes of this cluster are registered, for a tool that runs in the test's process.
 func (c *Cluster) Registry() locate.Registry {
@@ -290,7 +291,11 @@ func (c *Cluster) CookieFile() string { return filepath.Join(c.Dir, ".cookie") }
 
 // Address is where node i listens for AMQP clients.
 func (c *Cluster) Address(i int) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(amqpPort+c.Offset+i-1))
+	host := "127.0.0.1"
+	if c.apart != nil {
+		host = c.apart.host(i)
+	}
+	return net.JoinHostPort(host, strconv.Itoa(amqpPort+c.Offset+i-1))
 }
 
 // URI is the AMQP URI of node i for the default user.
@@ -323,10 +328,10 @@ func (c *Cluster) Session(tool string, i int, stdin string, args ...string) Resu
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(c.bin), tool), args...)
+	cmd := c.beside(ctx, i, filepath.Join(filepath.Dir(c.bin), tool), args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin = strings.NewReader(stdin)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay, cmd.Env = &stdout, &stderr, time.Second, append(c.env(), "RABBITMQ_NODENAME="+c.Name(i))
+	cmd.Stdout, cmd.Stderr, cmd.Env = &stdout, &stderr, append(cmd.Env, "RABBITMQ_NODENAME="+c.Name(i))
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -345,32 +350,32 @@ func (c *Cluster) Ctl(i int, args ...string) string {
 	return r.Stdout
 }
 
-// verb runs `warren cluster VERB` on this cluster.
-func (c *Cluster) verb(args ...string) {
+// verb runs `warren cluster VERB` on node i.
+func (c *Cluster) verb(verb string, i int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	args = append([]string{"cluster", args[0], "--dir", c.Dir}, args[1:]...)
-	if out, err := c.command(ctx, args...).CombinedOutput(); err != nil {
+	args := []string{"cluster", verb, "--dir", c.Dir, strconv.Itoa(i)}
+	if out, err := c.beside(ctx, i, c.bin, args...).CombinedOutput(); err != nil {
 		c.t.Errorf("warren %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 
 // Kill sends SIGKILL to node i and waits until the process is gone.
-func (c *Cluster) Kill(i int) { c.t.Helper(); c.verb("kill", strconv.Itoa(i)) }
+func (c *Cluster) Kill(i int) { c.t.Helper(); c.verb("kill", i) }
 
 // StopNode stops node i in good order.
-func (c *Cluster) StopNode(i int) { c.t.Helper(); c.verb("stop-node", strconv.Itoa(i)) }
+func (c *Cluster) StopNode(i int) { c.t.Helper(); c.verb("stop-node", i) }
 
 // StartNode starts node i again, on the data it left.
-func (c *Cluster) StartNode(i int) { c.t.Helper(); c.verb("start-node", strconv.Itoa(i)) }
+func (c *Cluster) StartNode(i int) { c.t.Helper(); c.verb("start-node", i) }
 
 // StartFails starts node i, which must stop before it is up, and returns the output.
 func (c *Cluster) StartFails(i int) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	out, err := c.command(ctx, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).CombinedOutput()
+	out, err := c.beside(ctx, i, c.bin, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).CombinedOutput()
 	if err == nil || c.Runs(i) {
 		c.t.Fatalf("%s was to end, and runs\n%s", c.Name(i), out)
 	}

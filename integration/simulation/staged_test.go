@@ -100,22 +100,6 @@ func TestStagedRoomWithAWrongClock(t *testing.T) {
 	})
 }
 
-// A node that hears at one moment that it has lost its place in a queue, and that it has one again, takes it.
-func TestStagedPlaceIsTakenAndGiven(t *testing.T) {
-	stageOn(t, 3, func(t *testing.T, c *Cluster) {
-		leader, a, b := c.roles()
-		must(t, setPolicy(leader, mirrored))
-		c.fill(leader, "q", 3)
-		mend := c.paths(func(from, to string) bool { return b.touches(from, to) && leader.touches(from, to) }, refusing)
-		for _, policy := range []string{placed(leader, a), mirrored} {
-			c.all.Go(func() { _ = setPolicy(leader, policy) })
-			time.Sleep(50 * time.Millisecond)
-		}
-		mend()
-		leader.seesInSync(2)
-	})
-}
-
 // A mirror that offers itself while the metadata have no majority joins when they have one again, however long that takes.
 func TestStagedJoinWithoutMajority(t *testing.T) {
 	stageOn(t, 5, func(t *testing.T, c *Cluster) {

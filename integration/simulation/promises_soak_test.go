@@ -1,0 +1,229 @@
+//go:build soak
+
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/info"
+)
+
+// These tests stage what random histories meet too rarely.
+
+// fanOut makes a queue on each of two nodes, "alone a" and "alone b", to which amq.fanout leads.
+func fanOut(t *testing.T, a, b *Node) {
+	a.c.fill(a, "alone a", 0)
+	a.c.fill(b, "alone b", 0)
+	ch := a.channel()
+	must(t, errors.Join(ch.QueueBind("alone a", "", "amq.fanout", false, nil), ch.QueueBind("alone b", "", "amq.fanout", false, nil)))
+}
+
+// holds waits until a queue has so many messages ready.
+func (n *Node) holds(queue string, messages int) {
+	n.c.t.Helper()
+	n.c.Eventually(20*time.Second, queue+" has its messages", func() bool {
+		q, err := n.channel().QueueDeclarePassive(queue, true, false, false, false, nil)
+		return err == nil && q.Messages == messages
+	})
+}
+
+// A publish to two queues is not confirmed if one of them goes down before it has the message on disk, whichever answers first.
+func TestStagedPublishToTwo(t *testing.T) {
+	for _, sync := range []time.Duration{time.Millisecond, time.Second} {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, a, b := c.roles()
+			fanOut(t, a, b)
+			b.disk.hang()
+			a.disk.setSpeed(Speed{Sync: sync})
+			d, err := leader.channel().PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent})
+			must(t, err)
+			time.Sleep(50 * time.Millisecond)
+			if b.Kill(); d.Wait() {
+				t.Error("the message is confirmed")
+			}
+		})
+	}
+}
+
+// A dead letter reaches both of its targets, though one is down at first.
+func TestStagedLetterToTwo(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, a, b := c.roles()
+		fanOut(t, a, b)
+		ch := leader.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-message-ttl": 1, "x-dead-letter-exchange": "amq.fanout"})
+		must(t, err)
+		must(t, b.Stop())
+		publish(t, ch, "q", 0, 1)
+		a.holds("alone a", 1)
+		time.Sleep(time.Second)
+		b.Start()
+		a.holds("alone b", 1)
+	})
+}
+
+// A confirm waits for the disk of every copy.
+func TestStagedConfirmWaitsForDisks(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		must(t, setPolicy(c.Nodes[0], mirrored))
+		c.fill(c.Nodes[0], "q", 1)
+		ch := c.Nodes[0].channel()
+		for _, n := range c.Nodes {
+			const slow = 200 * time.Millisecond
+			n.disk.setSpeed(Speed{Sync: slow})
+			if began := time.Now(); !send(t, ch, 1)() || time.Since(began) < slow {
+				t.Errorf("the answer came after %s, the disk of %s needs %s", time.Since(began), n.Name(), slow)
+			}
+			n.disk.setSpeed(c.o.Disk)
+		}
+	})
+}
+
+// Under when-synced, a queue whose only mirror lacks messages waits for its master.
+func TestStagedUnsynchronisedMirror(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, _ := c.roles()
+		c.fill(master, "q", 3)
+		must(t, setPolicy(leader, `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`))
+		time.Sleep(time.Second)
+		master.Kill()
+		leader.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
+		master.Start()
+		leader.holds("q", 3)
+	})
+}
+
+// delay has everything from this node reach another one late.
+func (n *Node) delay(to *Node, by time.Duration) {
+	n.c.net.set(n.Machine.Name, to.Machine.Name, func(p *Path) { p.Latency = by })
+}
+
+// What was confirmed survives a power failure at once after it, and what was delivered has its mark.
+func TestStagedPowerFailures(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		for i := range 8 {
+			c.fill(n, "q", 1)
+			n.takes("0", i > 0)
+			n.PowerOff()
+			n.PowerOn()
+			n.holds("q", i+1)
+		}
+	})
+}
+
+// The master dies while a client on a distant node has acknowledged message 0, holds 1, and waits for the confirms of 2, which the mirror has,
+// and of 3, which nobody has. The next master has exactly 2 and 3 ready.
+func TestStagedFailoverWithAllUnderWay(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		mirror, master, distant := c.roles()
+		must(t, setPolicy(mirror, placed(master, mirror)))
+		c.fill(master, "q", 2)
+		ch := distant.channel()
+		first, _, err := ch.Get("q", false)
+		must(t, err)
+		distant.takes("1", false)
+		master.delay(distant, time.Hour)
+		must(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("2")}))
+		time.Sleep(20 * time.Millisecond)
+		distant.delay(master, time.Hour)
+		distant.delay(mirror, 100*time.Millisecond)
+		must(t, errors.Join(first.Ack(false), ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("3")})))
+		master.Kill()
+		for want := 2; want <= 4; want++ {
+			d, ok, err := mirror.channel().Get("q", true)
+			if must(t, err); ok != (want < 4) || ok && string(d.Body) != fmt.Sprint(want) {
+				t.Fatalf("%q comes in place %d", d.Body, want)
+			}
+			time.Sleep(time.Second / 2)
+		}
+	})
+}
+
+// A master that returns drops what it alone had stored, though the queue has another message at that position by now.
+func TestStagedMasterReturnsWithMore(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.delay(mirror, time.Second)
+		send(t, master.channel(), 1)
+		time.Sleep(20 * time.Millisecond)
+		master.Kill()
+		c.paths(master.touches, refusing)()
+		master.delay(mirror, c.o.Path.Latency)
+		ch := leader.channel()
+		publish(t, ch, "q", 1, 2)
+		master.Start()
+		leader.seesInSync(1)
+		must(t, mirror.Stop())
+		for want := range 2 {
+			if d, _, err := ch.Get("q", true); err != nil || string(d.Body) != fmt.Sprint(want) {
+				t.Fatalf("%q comes in place %d: %v", d.Body, want, err)
+			}
+		}
+	})
+}
+
+// A delivery and a dead letter that are lost with a link between two nodes come over the next one.
+func TestStagedLinkIsReset(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, a, b := c.roles()
+		fanOut(t, a, b)
+		in, err := b.channel().Consume("alone a", "", false, false, false, false, nil)
+		must(t, err)
+		ch := a.channel()
+		_, err = ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-message-ttl": 1, "x-dead-letter-exchange": "amq.fanout"})
+		must(t, err)
+		publish(t, ch, "alone b", 0, 1)
+		a.delay(b, time.Second)
+		publish(t, ch, "q", 0, 1)
+		time.Sleep(200 * time.Millisecond)
+		a.delay(b, c.o.Path.Latency)
+		c.paths(func(from, to string) bool { return a.touches(from, to) && b.touches(from, to) }, refusing)()
+		b.holds("alone b", 2)
+		select {
+		case <-in:
+		case <-time.After(10 * time.Second):
+			t.Error("the delivery does not come")
+		}
+	})
+}
+
+// What a master delivered last is marked if its mirror did not hear it, though another node has proof of its end.
+func TestStagedMasterIsNotHeard(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		c.paths(func(from, to string) bool { return master.touches(from, to) && mirror.touches(from, to) }, refusing)
+		master.takes("0", false)
+		time.Sleep(time.Second)
+		master.Kill()
+		leader.takes("0", true)
+	})
+}
+
+// A mirror that cannot store a message leaves the queue, and returns when it can.
+func TestStagedCopyFails(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, mirror, _ := c.roles()
+		must(t, mirror.Stop())
+		mirror.disk.mem.Limit(10 << 20)
+		mirror.Start()
+		must(t, setPolicy(leader, placed(leader, mirror)))
+		c.fill(leader, "q", 0)
+		leader.seesInSync(1)
+		if !send(t, leader.channel(), 8<<20)() {
+			t.Fatal("the message is not confirmed")
+		}
+		leader.seesInSync(0)
+		mirror.disk.mem.Limit(c.o.DiskSize)
+		leader.seesInSync(1)
+	})
+}

@@ -84,7 +84,7 @@ func (c *queueCopy) recoversAfterCrash(q *state.Queue) bool {
 func (c *queueCopy) followsStray(was, now *state.Queue) bool {
 	cfg := &c.host.cfg
 	for _, m := range was.Members {
-		if m.State == state.MemberUp && m.Node != was.Master && !inView(now, m) && c.unproved(m) {
+		if m.State == state.MemberUp && m.Node != was.Master && !inView(now, m) && c.host.unproved(m) {
 			c.brokenUntil = cfg.Leases.Now() + cfg.Lease
 		}
 	}
@@ -92,12 +92,12 @@ func (c *queueCopy) followsStray(was, now *state.Queue) bool {
 	if !ok || now.Master == was.Master || was.Master == cfg.Self.Name {
 		return false
 	}
-	return c.unproved(before) || !inView(now, before) && cfg.Leases.Now() < c.brokenUntil
+	return c.host.unproved(before) || !inView(now, before) && cfg.Leases.Now() < c.brokenUntil
 }
 
 // unproved says whether a member's node was given up without a proof that its process has ended.
-func (c *queueCopy) unproved(m state.Member) (unproved bool) {
-	c.host.cfg.Metadata.View(func(s *state.State) {
+func (h *Host) unproved(m state.Member) (unproved bool) {
+	h.cfg.Metadata.View(func(s *state.State) {
 		n, known := s.Node(m.Node)
 		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
 	})

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/mastership"
 	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
@@ -76,7 +77,7 @@ type queueCopy struct {
 	timed       bool          // the process has been told the time in this batch
 	strayIn     uint64        // the newest epoch that followed a master whose last deliveries may be unknown: see followsStray, recoversAfterCrash, hearing
 	brokenUntil time.Duration // by the clock of the leases: see followsStray
-	departed    departures
+	departed    mastership.Departures
 	wakeAt      int64 // when it is to be woken
 	flushAgain  bool  // something was done after the last Flush
 	failed      bool

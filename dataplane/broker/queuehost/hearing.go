@@ -4,36 +4,13 @@ import (
 	"context"
 	"sync"
 
+	"warren/dataplane/broker/mastership"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
 
 // A master tells its mirrors of what it delivers, but does not wait until they know. One that is cut off from its successor in the ring goes
 // on for as long as its leases last. If it dies then, nobody knows of its last deliveries.
-
-// departure is a member that left the view together with the master, or was the master.
-type departure struct {
-	of    state.Place
-	epoch uint64 // of the next master
-}
-
-type departures []departure
-
-// maxDepartures is how many a copy remembers; after more failures in a row without a master in between it may miss a cause for Doubt.
-const maxDepartures = 16
-
-// note remembers who left the view with the master.
-func (d *departures) note(was, now *state.Queue) {
-	if master, ok := was.Member(was.Master); !ok || now.Epoch == was.Epoch || inView(now, master) {
-		return
-	}
-	for _, m := range was.Members {
-		if m.State == state.MemberUp && !inView(now, m) {
-			*d = append(*d, departure{state.Place{Node: m.Node, Incarnation: m.Incarnation}, now.Epoch})
-		}
-	}
-	*d = (*d)[max(len(*d)-maxDepartures, 0):]
-}
 
 // hearing finds out whether nodes have heard others to their end. The death of a node concerns all its queues, so one answer serves them all.
 type hearing struct {
@@ -75,11 +52,11 @@ func (h *hearing) ask(q hearingOf) *heard {
 }
 
 // unheard is the newest epoch before which a member left that one of the others did not hear to its end; 0: there is none.
-func (h *hearing) unheard(ctx context.Context, members []protocol.NodeID, gone departures) (epoch uint64) {
+func (h *hearing) unheard(ctx context.Context, members []protocol.NodeID, gone mastership.Departures) (epoch uint64) {
 	answers := make([][]*heard, len(gone))
 	for i, d := range gone {
 		for _, m := range members {
-			answers[i] = append(answers[i], h.ask(hearingOf{m, d.of}))
+			answers[i] = append(answers[i], h.ask(hearingOf{m, d.Of}))
 		}
 	}
 	for i, d := range gone {
@@ -87,7 +64,7 @@ func (h *hearing) unheard(ctx context.Context, members []protocol.NodeID, gone d
 			select {
 			case <-a.done:
 				if !a.all {
-					epoch = max(epoch, d.epoch)
+					epoch = max(epoch, d.Epoch)
 				}
 			case <-ctx.Done():
 				return 0

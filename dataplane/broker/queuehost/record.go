@@ -26,7 +26,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if c.followsStray(c.q, q) || c.recoversAfterCrash(q) {
 		c.strayIn = q.Epoch
 	}
-	c.departed.note(c.q, q)
+	c.departed.Note(c.q, q)
 	c.q = q
 	c.configure()
 	c.leases.need.Assign(q)
@@ -84,7 +84,7 @@ func (c *queueCopy) recoversAfterCrash(q *state.Queue) bool {
 func (c *queueCopy) followsStray(was, now *state.Queue) bool {
 	cfg := &c.host.cfg
 	for _, m := range was.Members {
-		if m.State == state.MemberUp && m.Node != was.Master && !inView(now, m) && c.host.unproved(m) {
+		if m.State == state.MemberUp && m.Node != was.Master && !mastership.InView(now, m) && c.host.unproved(m) {
 			c.brokenUntil = cfg.Leases.Now() + cfg.Lease
 		}
 	}
@@ -92,7 +92,7 @@ func (c *queueCopy) followsStray(was, now *state.Queue) bool {
 	if !ok || now.Master == was.Master || was.Master == cfg.Self.Name {
 		return false
 	}
-	return c.host.unproved(before) || !inView(now, before) && cfg.Leases.Now() < c.brokenUntil
+	return c.host.unproved(before) || !mastership.InView(now, before) && cfg.Leases.Now() < c.brokenUntil
 }
 
 // unproved says whether a member's node was given up without a proof that its process has ended.
@@ -102,12 +102,6 @@ func (h *Host) unproved(m state.Member) (unproved bool) {
 		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
 	})
 	return unproved
-}
-
-// inView says whether the view of q holds a member of an earlier record.
-func inView(q *state.Queue, m state.Member) bool {
-	n, ok := q.Member(m.Node)
-	return ok && n.State == state.MemberUp && n.Incarnation == m.Incarnation
 }
 
 // assignment is what the replica needs of the queue's record.

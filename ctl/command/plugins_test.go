@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/dlclark/regexp2"
 )
 
 func TestPlugins(t *testing.T) {
+	t.Cleanup(regexp2.StopTimeoutClock) // its goroutine outlives the last match
 	s := newSession(t)
 	s.run("rabbitmq-plugins", "list", "-E", "-m").want(t, exitOK,
 		"Listing plugins with pattern \".*\" ...\nrabbitmq_consistent_hash_exchange\nrabbitmq_federation\nrabbitmq_federation_management\n"+
@@ -39,6 +42,7 @@ func TestPlugins(t *testing.T) {
 
 // Ansible disables what it finds beside its own list, and expects not to find it again.
 func TestExplicitPlugins(t *testing.T) {
+	t.Cleanup(regexp2.StopTimeoutClock) // its goroutine outlives the last match
 	s := newSession(t)
 	s.etc = t.TempDir()
 	if err := os.Mkdir(filepath.Join(s.etc, "warren"), 0o755); err != nil {

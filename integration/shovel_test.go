@@ -94,7 +94,8 @@ func shovelStatus(t *testing.T, c *cluster.Cluster, name string) (info.Shovel, b
 func shovelThroughKills(t *testing.T, c *cluster.Cluster, messages, prefetch, kills int) {
 	t.Helper()
 	c.Ctl(1, "set_policy", "moved", "^moved", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	conn, ch := channelTo(t, c.URI(1))
+	// The masters are on the last node that would run the shovel. One that dies takes its last acknowledgements along, however many.
+	conn, ch := channelTo(t, c.URI(3))
 	for _, q := range []string{"moved.from", "moved.to"} {
 		if _, err := ch.QueueDeclare(q, true, false, false, false, nil); err != nil {
 			t.Fatal(err)

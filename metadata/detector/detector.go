@@ -147,6 +147,7 @@ func (d *Detector) tick() {
 	}
 	var down []state.DownNode
 	if leads {
+		d.time.lead()
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
 	why := d.core.minority(now, voters, term)

@@ -13,7 +13,7 @@ import (
 // over goes on from what it was.
 
 const (
-	// timeTolerance is a difference that is left alone: heartbeats take time.
+	// timeTolerance is how far the leader may seem to be behind: heartbeats take time.
 	timeTolerance = 200 * time.Millisecond
 	// timeSamples is how many heartbeats must agree before this node's time is set back: a single one may have been under way for long.
 	timeSamples = 10
@@ -27,12 +27,19 @@ type sharedTime struct {
 	known atomic.Bool  // a leader was heard, if only one of an earlier version that does not tell the time
 
 	mu      sync.Mutex
-	follows bool    // a leader was heard
+	follows bool    // a leader was heard, or this node has led
 	behind  []int64 // by how much the leader's time seemed to be behind, newest last
 }
 
 // at is the time in Unix milliseconds when the local count is at now.
 func (t *sharedTime) at(now time.Duration) int64 { return now.Milliseconds() + t.ahead.Load() }
+
+// lead notes that this node's time is the cluster's, so that one late heartbeat of its successor does not set it back.
+func (t *sharedTime) lead() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.follows = true
+}
 
 // hear takes the time that the leader's heartbeat carries. What it says was true when it was sent, so this node's time is behind by at least
 // the difference, and ahead by at most it.
@@ -45,7 +52,7 @@ func (t *sharedTime) hear(now time.Duration, theirs int64) {
 	defer t.mu.Unlock()
 	ahead := theirs - t.at(now)
 	switch {
-	case !t.follows, ahead > timeTolerance.Milliseconds():
+	case !t.follows, ahead > 1: // more than rounding: no delay makes the leader seem ahead
 		t.follows = true
 	case ahead >= -timeTolerance.Milliseconds():
 		t.behind = t.behind[:0]

@@ -69,3 +69,21 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 		t.Errorf("after %d heartbeats that are five seconds behind: %d", timeSamples, got)
 	}
 }
+
+// A node that took the time from a late heartbeat catches up with the next one: else what it stamps expires early elsewhere.
+func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
+	var shared sharedTime
+	shared.hear(150*time.Millisecond, 1000)
+	shared.hear(500*time.Millisecond, 1500)
+	if got := shared.at(500 * time.Millisecond); got != 1500 {
+		t.Errorf("the time is %d, the leader's is 1500", got)
+	}
+}
+
+func TestFormerLeaderKeepsItsTime(t *testing.T) {
+	var shared sharedTime
+	shared.lead()
+	if shared.hear(5*time.Second, 3000); shared.at(5*time.Second) != 5000 {
+		t.Error("one late heartbeat has set the time back")
+	}
+}

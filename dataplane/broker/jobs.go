@@ -41,7 +41,7 @@ func (inc *incarnation) assignJobs() {
 
 func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	cfg := shovel.Config{
-		Dialer: inc.node.Dialer(), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
+		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
 	}
 	self := state.Place{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
@@ -94,6 +94,21 @@ func (n *Node) Dialer() bridge.Dialer {
 		}
 		return nil, ErrNotUp
 	}}
+}
+
+// dialerAfter connects to this node once all nodes know the metadata up to index. A master that has not heard of the death of a job's last
+// node has not taken back what that one held, and would deliver newer messages first.
+func dialerAfter(n *Node, index uint64) bridge.Dialer {
+	d := n.Dialer()
+	dial := d.Local
+	d.Local = func(ctx context.Context, user, password string) (net.Conn, error) {
+		if err := n.meta.WaitApplied(ctx, index); err != nil {
+			return nil, err
+		}
+		n.AwaitEverywhere(ctx)
+		return dial(ctx, user, password)
+	}
+	return d
 }
 
 // dialLocal connects to this node, which may be about to serve clients.

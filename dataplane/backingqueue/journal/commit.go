@@ -124,7 +124,8 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	last := &chunks[len(chunks)-1]
 	j.reserve(file, (last.end()+vfs.Block-1)&^(vfs.Block-1))
-	if err := vfs.WriteSync(file.f, chunks[0].off, j.o.Keep != nil && j.o.Keep(), parts...); err != nil {
+	cached := bytes >= largeBatch || j.o.Keep != nil && j.o.Keep()
+	if err := vfs.WriteSync(file.f, chunks[0].off, cached, parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
 	j.metrics.bytes.Add(uint64(bytes))

@@ -26,6 +26,8 @@ const (
 	allocate = 1 << 20
 	// soonWithin bounds the wait of SyncSoon.
 	soonWithin = 5 * time.Millisecond
+	// largeBatch is the size from which on a batch goes through the page cache. The disk is the limit then, and takes a sixth more that way.
+	largeBatch = 1 << 20
 	// pushAt is how much unsynced content starts a commit that nobody asked for.
 	pushAt = 4 << 20
 )

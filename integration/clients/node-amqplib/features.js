@@ -21,6 +21,7 @@ both('ttl.message', async (t, q) => {
   await ch.assertQueue(q);
   ch.sendToQueue(q, b('keeps'));
   ch.sendToQueue(q, b('expires behind'), { expiration: '20' });
+  await t.ready(ch, q, 2);
   await sleep(100);
   t.say(await ch.checkQueue(q));
   await t.take(ch, q);

@@ -4,6 +4,7 @@ import asyncio
 import re
 
 import aio_pika
+import aiormq
 from aio_pika import ExchangeType, Message
 
 import scenarios
@@ -61,7 +62,7 @@ class Case:
         for name in self.queues:
             try:
                 await channel.queue_delete(name)
-            except aio_pika.exceptions.ChannelLockedResource:  # it is on its way with its connection
+            except aiormq.exceptions.ChannelLockedResource:  # it is on its way with its connection
                 channel = await connection.channel()
         for name in self.exchanges:
             await channel.exchange_delete(name)

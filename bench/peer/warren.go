@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"warren/bench/wire"
 	"warren/ctl/localcluster"
 )
 
@@ -182,7 +183,7 @@ func (w *warren) Resume(ctx context.Context, node int) error {
 	name := w.cluster.Nodes()[node].Name
 	for {
 		s, err := w.status(ctx)
-		if err == nil && slices.Contains(s.Running, name) {
+		if err == nil && slices.Contains(s.Running, name) && serves(ctx, w.Nodes()[node].URI) {
 			delete(w.paused, node)
 			return nil
 		}
@@ -248,4 +249,10 @@ func (w *warren) Shutdown(ctx context.Context) error {
 		return nil
 	}
 	return w.clusterCommand(ctx, "stop")
+}
+
+// serves says whether a node takes clients, which it does a moment after it counts as running.
+func serves(ctx context.Context, uri string) bool {
+	conn, err := wire.Dial(ctx, uri)
+	return err == nil && conn.Close() == nil
 }

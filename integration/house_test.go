@@ -217,7 +217,7 @@ func TestSizes(t *testing.T) {
 
 // The packages that a node is put together from have one job each: none grows to what package broker once was.
 func TestPartsStaySmall(t *testing.T) {
-	const maxLines, maxMethods = 3500, 35
+	const maxLines, maxMethods = 3500, 30
 	lines, methods := map[string]int{}, map[string]int{}
 	goFiles(t, func(path string, src []byte) {
 		dir := filepath.ToSlash(filepath.Dir(path))

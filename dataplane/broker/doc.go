@@ -22,6 +22,8 @@
 // Parts that are packages of their own:
 //
 //	clients        listeners, logins, limits on connections, lists of clients
+//	accounts       who may log in; tokens verifies OAuth 2 tokens
+//	gate           where clients are served during `warren adopt`
 //	session        what an AMQP connection and its channels do with queues and exchanges
 //	declare        what declarations, arguments and policies mean
 //	routing        exchanges and bindings, kept for routing
@@ -29,6 +31,8 @@
 //	relay          messages between proxies and masters on different nodes, and replies
 //	queuehost      this node's copies of queues: leases, views, moves, synchronisations
 //	mastership     what a queue's master may and must do, decided without I/O
+//	throttle       how much synchronisations may send
+//	replacement    new mirrors for those whose nodes stay down
 //	deadletter     how dead letters get to their targets
 //	bridge         connections to other brokers, and messages moved between brokers; transfer decides which
 //	shovel         the shovels of the runtime parameters
@@ -44,7 +48,7 @@
 //	storage        the message store, over failures of its disk
 //	alarms         which nodes are short of memory or disk space
 //	events         what happens, for operators who watch, and in the log
-//	tasks          goroutines with an owner
+//	tasks          goroutines with an owner, and a timer for many
 //	machine        files, connections, clock and memory, which tests replace
 //	config, clienttls
 package broker

@@ -109,7 +109,7 @@ func Start(cfg Config) (*Node, error) {
 	if n.listeners, err = clients.NewListeners(cfg.Config, n.machine, n.log); err != nil {
 		return nil, err
 	}
-	if n.Accounts, err = accounts.New(cfg.Auth, n.user, n.log); err != nil {
+	if n.Accounts, err = accounts.New(cfg.Auth, present{n}.user, n.log); err != nil {
 		return nil, err
 	}
 	// Found out early, so that a node whose addresses are taken does not first join its cluster.
@@ -120,12 +120,6 @@ func Start(cfg Config) (*Node, error) {
 		return nil, errors.Join(err, n.closeAll())
 	}
 	return n, nil
-}
-
-// user returns a user of the cluster, or nil.
-func (n *Node) user(name string) (u *state.User) {
-	n.View(func(s *state.State) { u, _ = s.User(name) })
-	return u
 }
 
 // Stop asks the node to stop in good order; Run returns when it has. It may be called from any goroutine, repeatedly.

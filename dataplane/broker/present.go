@@ -80,3 +80,9 @@ func (p present) queue(id backingqueue.ID) (found *state.Queue, ok bool) {
 	p.meta.View(func(s *state.State) { found, ok = s.QueueByID(uint64(id)) })
 	return found, ok
 }
+
+// user returns a user of the cluster, or nil.
+func (p present) user(name string) (u *state.User) {
+	p.View(func(s *state.State) { u, _ = s.User(name) })
+	return u
+}

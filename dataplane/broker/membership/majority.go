@@ -12,23 +12,14 @@ import (
 
 // Waiting says what keeps a node that starts from being up, if too many members have lost the cluster's data; "" otherwise.
 func (m *Members) Waiting() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.waiting
+	what, _ := m.waiting.Load().(string)
+	return what
 }
 
 // CaughtUp says that this node has all of the metadata. It ends what LostMajority found.
 func (m *Members) CaughtUp() {
 	m.caughtUp.Store(true)
-	m.setWaiting("")
-}
-
-func (m *Members) setWaiting(what string) (changed bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	changed = m.waiting != what
-	m.waiting = what
-	return changed
+	m.waiting.Store("")
 }
 
 // LostMajority asks the other voters, when no leader is found, whether they still have the cluster's metadata. If too many do not, no
@@ -70,7 +61,7 @@ func (m *Members) LostMajority(ctx context.Context) {
 			"these. If not, stop this node and make it a cluster of its own: %s --lost %s",
 			len(lost), voters, strings.Join(lost, ", "), m.cfg.RecoverCommand, strings.Join(lost, " --lost "))
 	}
-	if m.setWaiting(what) && what != "" {
+	if m.waiting.Swap(what) != what && what != "" {
 		m.cfg.Log.Error("this node cannot start: the majority of its cluster is lost", "reason", what)
 	}
 }

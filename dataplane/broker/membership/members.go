@@ -73,10 +73,10 @@ type Members struct {
 
 	addresses addressBook
 	caughtUp  atomic.Bool
+	waiting   atomic.Value // a string; see Waiting
 
 	mu      sync.Mutex
 	leaving map[string]uint64 // incarnations that are stopping
-	waiting string            // see Waiting
 
 	remembered []datadir.Member // what the data directory holds; Remember alone uses it
 }

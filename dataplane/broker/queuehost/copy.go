@@ -67,21 +67,19 @@ type queueCopy struct {
 	durable  atomic.Bool // an evDurable is in the mailbox
 	idle     atomic.Pointer[idleFigures]
 
-	q           *state.Queue
-	args        amqp.Table // q's
-	replica     *mirror.Replica
-	store       backingqueue.Queue // the replica's
-	found       bool               // the store had something of this queue when it was opened
-	ring        *driver.Member     // of the replica, once it has joined
-	process     *queue.Process
-	timed       bool          // the process has been told the time in this batch
-	strayIn     uint64        // the newest epoch that followed a master whose last deliveries may be unknown: see followsStray, recoversAfterCrash, hearing
-	brokenUntil time.Duration // by the clock of the leases: see followsStray
-	departed    mastership.Departures
-	wakeAt      int64 // when it is to be woken
-	flushAgain  bool  // something was done after the last Flush
-	failed      bool
-	asked       bool // for its figures
+	q          *state.Queue
+	args       amqp.Table // q's
+	replica    *mirror.Replica
+	store      backingqueue.Queue // the replica's
+	found      bool               // the store had something of this queue when it was opened
+	ring       *driver.Member     // of the replica, once it has joined
+	process    *queue.Process
+	timed      bool // the process has been told the time in this batch
+	doubt      mastership.Doubt
+	wakeAt     int64 // when it is to be woken
+	flushAgain bool  // something was done after the last Flush
+	failed     bool
+	asked      bool // for its figures
 
 	failure failure
 	leases  leases
@@ -99,6 +97,7 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
 	}
 	c.args = args
+	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, args)
 	options.ConsumerWindow = h.cfg.ConsumerWindow
 	c.process = queue.New(options)
@@ -279,7 +278,7 @@ func (c *queueCopy) setWake() {
 	}
 	if at != c.wakeAt {
 		c.wakeAt = at
-		c.host.wakes.set(c, at)
+		c.host.wakes.Set(c, at)
 	}
 }
 

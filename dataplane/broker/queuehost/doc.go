@@ -16,9 +16,9 @@
 //	entry.go      how a copy enters the view
 //	moves.go      planned moves of masters
 //	stall.go      rings that make no progress
-//	syncing.go    synchronisations; budget.go: what all of them together may have under way
+//	syncing.go    synchronisations
 //	letters.go    dead letters
-//	wakes.go      copies that are woken at a time of their own
-//	upkeep.go     replacements for members that stay away
+//	failure.go    copies that fail, and their repair
+//	hearing.go    whether the mirrors received all that a dead master sent
 //	calls.go      questions between nodes; serve.go: the answers; figures.go: what operators ask
 package queuehost

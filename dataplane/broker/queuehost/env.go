@@ -133,10 +133,10 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	c.master.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	if c.strayIn > t.After { // else the master in between has marked them
+	if c.doubt.Epoch > t.After { // else the master in between has marked them
 		c.check(c.process.Doubt())
 	}
-	c.departed = nil
+	c.doubt.Departed = nil
 	c.moves.reviewLater(0)
 	return c.process
 }
@@ -203,4 +203,21 @@ func lossText(n int) any {
 		return "unknown"
 	}
 	return n
+}
+
+// onDurable is called by the store's goroutine when its watermark has moved.
+func (e env) onDurable(backingqueue.LSN) {
+	if !e.c.durable.Swap(true) {
+		e.c.post(evDurable{})
+	}
+}
+
+// onDamage is called by the store when it finds that the disk has lost messages.
+func (e env) onDamage() {
+	e.c.do(func() error {
+		if e.c.replica == nil {
+			return nil
+		}
+		return e.c.replica.DiskDamaged()
+	})
 }

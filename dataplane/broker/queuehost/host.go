@@ -12,7 +12,9 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/broker/replacement"
 	"warren/dataplane/broker/tasks"
+	"warren/dataplane/broker/throttle"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
@@ -110,8 +112,8 @@ type Host struct {
 	tasks   tasks.Group
 	grants  *grants
 	hearing hearing
-	wakes   *wakes
-	budget  syncBudget
+	wakes   *tasks.Schedule[*queueCopy]
+	budget  throttle.Budget
 	expired expiredLeases
 
 	mu     sync.RWMutex
@@ -124,14 +126,16 @@ type Host struct {
 func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
 	h.grants = newGrants(h)
-	h.wakes = newWakes(h)
+	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
+	h.tasks.Go(func() { h.wakes.Run(ctx) })
 	h.expired.host, h.hearing.host = h, h
 	return h
 }
 
 // Start begins what takes time: once the node is up in the cluster.
 func (h *Host) Start() {
-	h.tasks.Go(h.upkeep)
+	h.tasks.Go(h.watchRings)
+	h.tasks.Go(func() { replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, h.cfg.Log) })
 	h.tasks.Go(func() { deadletter.NewSweeper(letterQueues{h}, h.cfg.Log).Run(h.ctx) })
 }
 

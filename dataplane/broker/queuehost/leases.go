@@ -73,7 +73,7 @@ func (l *leases) awaitGrants() {
 			members = append(members, protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
 		}
 	}
-	departed := slices.Clone(c.departed)
+	departed := slices.Clone(c.doubt.Departed)
 	c.host.tasks.Go(func() {
 		defer cancel()
 		for _, m := range members {
@@ -86,7 +86,7 @@ func (l *leases) awaitGrants() {
 			return
 		}
 		c.do(func() error {
-			c.strayIn = max(c.strayIn, unheard)
+			c.doubt.Epoch = max(c.doubt.Epoch, unheard)
 			if c.replica == nil {
 				return nil
 			}

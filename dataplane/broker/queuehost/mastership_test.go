@@ -54,7 +54,7 @@ func TestMasterGoesOnWithItsLease(t *testing.T) {
 		w.SetPolicy("^q$", mirrored)
 		q := w.declare(a, "q")
 		w.synced(q, 2)
-		for at := time.Duration(0); at < upkeepInterval; at += 2 * leasePause { // whenever the host looks at its rings
+		for at := time.Duration(0); at < watchInterval; at += 2 * leasePause { // whenever the host looks at its rings
 			a.lease(b, false)
 			number := a.publish(q, "1")
 			time.Sleep(time.Minute + at)

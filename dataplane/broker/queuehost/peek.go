@@ -8,6 +8,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"warren/dataplane/link"
+	"warren/dataplane/queue"
 )
 
 // PeekRequest asks for messages of a queue that stay in it: from position From on, Count of them after the next Skip, with Truncate bytes of
@@ -60,7 +61,7 @@ func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	a, err := ask(ctx, c, func() (PeekAnswer, error) { return c.peek(r) })
+	a, err := ask(ctx, c, func() (PeekAnswer, error) { return peek(c.process, r) })
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +69,8 @@ func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 }
 
 // peek is called by the actor. What it returns has no bytes of the store's.
-func (c *queueCopy) peek(r PeekRequest) (a PeekAnswer, err error) {
-	messages, next, skip, err := c.process.Peek(r.From, r.Skip, r.Count)
+func peek(p *queue.Process, r PeekRequest) (a PeekAnswer, err error) {
+	messages, next, skip, err := p.Peek(r.From, r.Skip, r.Count)
 	a.Next, a.Skip = next, skip
 	for _, m := range messages {
 		body := m.Message.Body

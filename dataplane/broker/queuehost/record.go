@@ -23,10 +23,7 @@ func (c *queueCopy) configure() {
 
 // assign brings the copy in line with the queue's record.
 func (c *queueCopy) assign(q *state.Queue) error {
-	if c.followsStray(c.q, q) || c.recoversAfterCrash(q) {
-		c.strayIn = q.Epoch
-	}
-	c.departed.Note(c.q, q)
+	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved)
 	c.q = q
 	c.configure()
 	c.leases.need.Assign(q)
@@ -70,29 +67,6 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	c.moves.end()
 	c.moves.review()
 	return nil
-}
-
-// recoversAfterCrash says whether a record has this node go on with a queue that was down, from a disk that may lack which messages were
-// delivered last.
-func (c *queueCopy) recoversAfterCrash(q *state.Queue) bool {
-	return c.host.cfg.Crashed && q.Master == c.host.cfg.Self.Name && q.Status == state.QueueRunning && len(q.LastSynchronised) > 0
-}
-
-// followsStray says whether a record names another master after one whose last deliveries may have been told to nobody. That is so if
-// its end is not proved: it may have gone on for as long as its leases lasted. It is also so if it left before the ring could get over
-// the loss of a member whose end is not proved: that one may have been cut off, and have passed nothing on.
-func (c *queueCopy) followsStray(was, now *state.Queue) bool {
-	cfg := &c.host.cfg
-	for _, m := range was.Members {
-		if m.State == state.MemberUp && m.Node != was.Master && !mastership.InView(now, m) && c.host.unproved(m) {
-			c.brokenUntil = cfg.Leases.Now() + cfg.Lease
-		}
-	}
-	before, ok := was.Member(was.Master)
-	if !ok || now.Master == was.Master || was.Master == cfg.Self.Name {
-		return false
-	}
-	return c.host.unproved(before) || !mastership.InView(now, before) && cfg.Leases.Now() < c.brokenUntil
 }
 
 // unproved says whether a member's node was given up without a proof that its process has ended.
@@ -169,7 +143,7 @@ func (c *queueCopy) end(err error) error {
 	}
 	c.failure.stop()
 	c.resign()
-	c.host.wakes.set(c, 0)
+	c.host.wakes.Set(c, 0)
 	c.master.Store(false)
 	c.replica = nil
 	c.syncing.count()
@@ -220,28 +194,13 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 
 func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	opened, recovery, err := c.host.cfg.Store.Open(c.id, backingqueue.Options{
-		Durable: c.q.Durable, OnDurable: c.onDurable, OnDamage: func() { c.do(c.diskDamaged) },
+		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: env{c}.onDamage,
 	})
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
 	c.store, c.found = opened, recovery.Found
 	return recovery, nil
-}
-
-// diskDamaged is called after the store has found out that the disk lost messages.
-func (c *queueCopy) diskDamaged() error {
-	if c.replica == nil {
-		return nil
-	}
-	return c.replica.DiskDamaged()
-}
-
-// onDurable is called by the store's goroutine.
-func (c *queueCopy) onDurable(backingqueue.LSN) {
-	if !c.durable.Swap(true) {
-		c.post(evDurable{})
-	}
 }
 
 // closeStore ends the replica; its content stays on disk.
@@ -263,7 +222,7 @@ func (c *queueCopy) shut(ctx context.Context) error {
 		c.entry.stop()
 		c.failure.stop()
 		c.failed = true
-		c.host.wakes.set(c, 0)
+		c.host.wakes.Set(c, 0)
 		closing = c.closeStore()
 	})
 	c.actor.Close()

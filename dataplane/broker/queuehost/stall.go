@@ -181,3 +181,24 @@ func (c *queueCopy) watermark() (w Watermark) {
 
 // acting says whether this copy is the queue's acting master.
 func (c *queueCopy) acting() bool { return c.replica != nil && c.replica.Role() == mirror.Master }
+
+// watchInterval is how often masters that wait for their rings check them for progress.
+const watchInterval = 250 * time.Millisecond
+
+// watchRings runs until the incarnation ends.
+func (h *Host) watchRings() {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			for _, c := range h.all() {
+				if c.busyRing.Load() {
+					c.do(c.stall.look)
+				}
+			}
+		case <-h.ctx.Done():
+			return
+		}
+	}
+}

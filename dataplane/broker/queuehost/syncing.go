@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"warren/dataplane/broker/throttle"
 	"warren/dataplane/gm"
 	"warren/dataplane/info"
 	"warren/dataplane/large"
@@ -34,9 +35,9 @@ type syncing struct {
 	// course are points of the synchronisation that is under way, from which its rate is taken: its begin or some seconds ago, and later
 	// ones. Zero: there is none.
 	course [2]point
-	pace   pace
+	pace   throttle.Pace
 	// underway is what this copy was counted with last in the host's budget; waits: it found no room and is to look again.
-	underway, spare []underway
+	underway, spare []throttle.Underway
 	waits           bool
 	// full are the nodes whose link takes no more of this queue's synchronisation now (Host.SyncRoom).
 	full map[protocol.NodeID]bool
@@ -119,7 +120,8 @@ func (s *syncing) step() error {
 	p, ok := c.replica.Syncing()
 	switch {
 	case !ok:
-		s.course, s.pace.bytes = [2]point{}, 0
+		s.course = [2]point{}
+		s.pace.Restart()
 	case s.course[0].at.IsZero():
 		s.course[0] = point{time.Now(), p.Done}
 		s.course[1] = s.course[0]
@@ -133,7 +135,7 @@ func (s *syncing) step() error {
 	more, err := c.replica.SyncStep()
 	s.count()
 	if now, still := c.replica.Syncing(); ok && still && now.Bytes > p.Bytes {
-		c.host.budget.sent(now.Bytes - p.Bytes)
+		c.host.budget.Sent(now.Bytes - p.Bytes)
 	}
 	if more {
 		c.post(evFlush{})
@@ -144,10 +146,10 @@ func (s *syncing) step() error {
 // paced says whether the throughput limit lets nothing be sent now. The copy looks again when it does.
 func (s *syncing) paced(p mirror.Progress) bool {
 	now := time.Now()
-	if again := s.pace.sent(now, p.Bytes, s.c.host.cfg.SyncMaxThroughput); again > 0 {
+	if again := s.pace.Sent(now, p.Bytes, s.c.host.cfg.SyncMaxThroughput); again > 0 {
 		time.AfterFunc(again, func() { s.c.post(evFlush{}) })
 	}
-	return now.Before(s.pace.next)
+	return s.pace.Holds(now)
 }
 
 // hold keeps an event of the clients' side while a blocking synchronisation is under way; false: it is to be handled.
@@ -185,10 +187,10 @@ func (s *syncing) count() {
 	now := s.spare[:0]
 	if s.c.replica != nil && !s.c.failed {
 		s.c.replica.SyncAhead(func(m gm.Member, ahead, unstored int) {
-			now = append(now, underway{m.Node, ahead, unstored})
+			now = append(now, throttle.Underway{Node: m.Node, Ahead: ahead, Unstored: unstored})
 		})
 	}
-	s.c.host.budget.replace(s.underway, now)
+	s.c.host.budget.Replace(s.underway, now)
 	s.underway, s.spare = now, s.underway
 }
 
@@ -202,13 +204,12 @@ func (s *syncing) room() bool {
 	if limit := s.c.host.cfg.SyncThroughput; limit != nil {
 		throughput = limit()
 	}
-	if budget.room(s.underway, throughput) {
+	if budget.Room(s.underway, throughput) {
 		return true
 	}
 	if !s.waits {
 		s.waits = true
-		time.AfterFunc(syncRetryOf(int(budget.waiting.Add(1))), func() {
-			budget.waiting.Add(-1)
+		budget.Later(func() {
 			s.c.do(func() error {
 				s.waits = false
 				return nil

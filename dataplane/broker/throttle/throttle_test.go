@@ -1,4 +1,4 @@
-package queuehost
+package throttle
 
 import (
 	"testing"
@@ -7,28 +7,28 @@ import (
 
 // What several queues have under way to a node adds up, and there is room again when they have less, or end.
 func TestSyncBudget(t *testing.T) {
-	var s syncBudget
-	to := []underway{{node: "b"}, {node: "c"}}
-	if !s.room(to, 0) {
+	var s Budget
+	to := []Underway{{Node: "b"}, {Node: "c"}}
+	if !s.Room(to, 0) {
 		t.Fatal("no room at the beginning")
 	}
-	half := []underway{{"b", maxAhead / 2, 10}}
-	s.replace(nil, half)
-	if !s.room(to, 0) {
+	half := []Underway{{"b", maxAhead / 2, 10}}
+	s.Replace(nil, half)
+	if !s.Room(to, 0) {
 		t.Error("no room beside one queue")
 	}
-	s.replace(nil, half)
-	if s.room(to, 0) || !s.room([]underway{{node: "c"}}, 0) {
+	s.Replace(nil, half)
+	if s.Room(to, 0) || !s.Room([]Underway{{Node: "c"}}, 0) {
 		t.Error("two queues that fill the link to b: room there, or none to c")
 	}
-	less := []underway{{"b", 0, 10}, {"c", 0, maxUnstored}}
-	s.replace(half, less)
-	if s.room(to, 0) || !s.room([]underway{{node: "b"}}, 0) {
+	less := []Underway{{"b", 0, 10}, {"c", 0, maxUnstored}}
+	s.Replace(half, less)
+	if s.Room(to, 0) || !s.Room([]Underway{{Node: "b"}}, 0) {
 		t.Error("room at c's disk, or none on the link to b")
 	}
-	s.replace(less, nil)
-	s.replace(half, nil)
-	if !s.room(to, 0) || len(s.nodes) != 0 {
+	s.Replace(less, nil)
+	s.Replace(half, nil)
+	if !s.Room(to, 0) || len(s.nodes) != 0 {
 		t.Errorf("left over: %v", s.nodes)
 	}
 }
@@ -48,8 +48,8 @@ func TestSyncRetry(t *testing.T) {
 // A synchronisation never gets ahead of its throughput limit, and what was not used is not made up for.
 func TestPace(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var p pace
-	if wait := p.sent(now, 1e9, 0); wait != 0 || now.Before(p.next) {
+	var p Pace
+	if wait := p.Sent(now, 1e9, 0); wait != 0 || now.Before(p.next) {
 		t.Errorf("without a limit: waits %v", wait)
 	}
 	for _, step := range []struct {
@@ -63,7 +63,7 @@ func TestPace(t *testing.T) {
 		{time.Minute, 1600, 100 * time.Millisecond},
 	} {
 		now = now.Add(step.after)
-		if wait := p.sent(now, step.bytes, 1000); wait != step.wait {
+		if wait := p.Sent(now, step.bytes, 1000); wait != step.wait {
 			t.Errorf("%d bytes sent: next in %v, want %v", step.bytes, wait, step.wait)
 		}
 	}

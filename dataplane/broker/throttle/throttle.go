@@ -1,4 +1,6 @@
-package queuehost
+// Package throttle keeps the synchronisation of mirrors from crowding out other traffic. A [Budget] limits all queues of a node together,
+// a [Pace] limits one queue.
+package throttle
 
 import (
 	"sync"
@@ -21,16 +23,16 @@ func syncRetryOf(waiting int) time.Duration {
 	return syncRetry * time.Duration(1+waiting/syncLookers)
 }
 
-// underway is what was sent to a node: bytes that it has not taken, and bytes that are not on its disk.
-type underway struct {
-	node            string
-	ahead, unstored int
+// Underway is what was sent to a node: bytes that it has not taken, and bytes that are not on its disk.
+type Underway struct {
+	Node            string
+	Ahead, Unstored int
 }
 
-// syncBudget adds up what is under way to each node.
-type syncBudget struct {
+// Budget adds up what is under way to each node. The zero value is ready for use by any goroutine.
+type Budget struct {
 	mu      sync.Mutex
-	nodes   map[string]underway
+	nodes   map[string]Underway
 	waiting atomic.Int64 // synchronisations that found no room and are to look again
 	debt    debt
 }
@@ -60,64 +62,72 @@ func (d *debt) add(now time.Time, bytes float64) {
 	d.bytes += bytes
 }
 
-// sent counts what a synchronisation has sent.
-func (s *syncBudget) sent(bytes uint64) {
+// Sent counts what a synchronisation has sent.
+func (s *Budget) Sent(bytes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.debt.add(time.Now(), float64(bytes))
 }
 
-// replace counts what a queue has under way now instead of what it had.
-func (s *syncBudget) replace(before, now []underway) {
+// Replace counts what a queue has under way now instead of what it had.
+func (s *Budget) Replace(before, now []Underway) {
 	if len(before) == 0 && len(now) == 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.nodes == nil {
-		s.nodes = map[string]underway{}
+		s.nodes = map[string]Underway{}
 	}
 	for _, u := range before {
-		s.add(u.node, -u.ahead, -u.unstored)
+		s.add(u.Node, -u.Ahead, -u.Unstored)
 	}
 	for _, u := range now {
-		s.add(u.node, u.ahead, u.unstored)
+		s.add(u.Node, u.Ahead, u.Unstored)
 	}
 }
 
-func (s *syncBudget) add(node string, ahead, unstored int) {
+func (s *Budget) add(node string, ahead, unstored int) {
 	u := s.nodes[node]
-	if u.ahead, u.unstored = u.ahead+ahead, u.unstored+unstored; u.ahead == 0 && u.unstored == 0 {
+	if u.Ahead, u.Unstored = u.Ahead+ahead, u.Unstored+unstored; u.Ahead == 0 && u.Unstored == 0 {
 		delete(s.nodes, node)
 		return
 	}
 	s.nodes[node] = u
 }
 
-// room says whether more may be sent to all those nodes, with a throughput as for paid.
-func (s *syncBudget) room(to []underway, throughput uint64) bool {
+// Room says whether more may be sent to all those nodes, at a throughput in bytes per second; 0: no limit.
+func (s *Budget) Room(to []Underway, throughput uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.debt.paid(time.Now(), throughput) {
 		return false
 	}
 	for _, u := range to {
-		if n := s.nodes[u.node]; n.ahead >= maxAhead || n.unstored >= maxUnstored {
+		if n := s.nodes[u.Node]; n.Ahead >= maxAhead || n.Unstored >= maxUnstored {
 			return false
 		}
 	}
 	return true
 }
 
-// pace keeps the synchronisations of one queue below a throughput.
-type pace struct {
+// Later calls retry when a synchronisation that found no room should look again.
+func (s *Budget) Later(retry func()) {
+	time.AfterFunc(syncRetryOf(int(s.waiting.Add(1))), func() {
+		s.waiting.Add(-1)
+		retry()
+	})
+}
+
+// Pace keeps the synchronisations of one queue below a throughput.
+type Pace struct {
 	bytes uint64    // of the present synchronisation that were counted
 	next  time.Time // before which nothing is sent
 }
 
-// sent takes how many bytes the present synchronisation has sent, and the limit in bytes per second (0: none). If these are more than before it
+// Sent takes how many bytes the present synchronisation has sent, and the limit in bytes per second (0: none). If these are more than before it
 // returns after what time more may be sent.
-func (p *pace) sent(now time.Time, bytes, limit uint64) (wait time.Duration) {
+func (p *Pace) Sent(now time.Time, bytes, limit uint64) (wait time.Duration) {
 	if limit == 0 || bytes <= p.bytes {
 		return 0
 	}
@@ -128,3 +138,9 @@ func (p *pace) sent(now time.Time, bytes, limit uint64) (wait time.Duration) {
 	p.bytes = bytes
 	return p.next.Sub(now)
 }
+
+// Holds says whether the queue has to wait before it sends more.
+func (p *Pace) Holds(now time.Time) bool { return now.Before(p.next) }
+
+// Restart makes Sent count from zero, for the next synchronisation. That one still waits for what the last one sent.
+func (p *Pace) Restart() { p.bytes = 0 }

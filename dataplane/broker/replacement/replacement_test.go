@@ -1,4 +1,4 @@
-package queuehost
+package replacement
 
 import (
 	"testing"

@@ -1,0 +1,48 @@
+package mastership
+
+import (
+	"time"
+
+	"warren/metadata/state"
+)
+
+// Doubt tracks whether an earlier master may have delivered messages without telling this copy. If so, the copy marks messages as
+// redelivered when it becomes master.
+type Doubt struct {
+	Self    string
+	Crashed bool          // this node's last process crashed, so its disk may lack the last deliveries
+	Lease   time.Duration // how long a lease lasts
+
+	// Epoch is the newest epoch that followed such a master.
+	Epoch uint64
+	// Departed are the members about which a new master still has to ask the others.
+	Departed Departures
+
+	brokenUntil time.Duration
+}
+
+// Note takes a change of the queue's record, at a time by the clock of the leases. unproved says whether a member's node was declared down
+// without proof that its process has ended.
+func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) {
+	recovers := now.Master == d.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0
+	if d.followsStray(at, was, now, unproved) || d.Crashed && recovers {
+		d.Epoch = now.Epoch
+	}
+	d.Departed.Note(was, now)
+}
+
+// followsStray says whether a record replaces a master whose last deliveries nobody may know. A master whose end is not proved may have
+// continued until its leases expired. And a mirror whose end is not proved may have been cut off and have forwarded nothing, which
+// matters if the master left before the ring had recovered.
+func (d *Doubt) followsStray(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) bool {
+	for _, m := range was.Members {
+		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && unproved(m) {
+			d.brokenUntil = at + d.Lease
+		}
+	}
+	before, ok := was.Member(was.Master)
+	if !ok || now.Master == was.Master || was.Master == d.Self {
+		return false
+	}
+	return unproved(before) || !InView(now, before) && at < d.brokenUntil
+}

@@ -1,0 +1,143 @@
+// Package replacement gives a queue with ha-mode exactly a new mirror when one of its nodes stays down (docs/design/metadata.md, State).
+// Every node counts the time, so that a new leader need not start again; only the leader proposes.
+package replacement
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"time"
+
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+const (
+	interval       = 250 * time.Millisecond // between two checks
+	proposeTimeout = 30 * time.Second
+)
+
+// Metadata is this node's part in the metadata group; see raftstore.Store.
+type Metadata interface {
+	View(func(*state.State))
+	Propose(context.Context, state.Command) (state.Result, error)
+	IsLeader() bool
+}
+
+// Run replaces the members of queues whose nodes have been down for delay, until ctx ends.
+func Run(ctx context.Context, meta Metadata, delay time.Duration, log *slog.Logger) {
+	a := newAbsences(delay)
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		now := time.Now()
+		for _, cmd := range due(now, a, meta) {
+			log := log.With("queue", cmd.Queue, "peer", cmd.Node)
+			switch err := propose(ctx, meta, cmd); {
+			case ctx.Err() != nil:
+				return
+			case err == nil:
+				log.Info("mirror has been down for too long; another node gets a copy")
+			case errors.Is(err, state.ErrNoNode):
+				a.postpone(now, cmd.Queue)
+				log.Warn("mirror has been down for too long, and no other node can take a copy")
+			case !errors.Is(err, state.ErrStale) && !errors.Is(err, state.ErrNotFound):
+				log.Warn("could not replace a mirror that has been down for too long", "error", err)
+			}
+		}
+	}
+}
+
+// due returns the replacements that this node has to propose now.
+func due(now time.Time, a *absences, meta Metadata) (cmds []*state.ReplaceMirror) {
+	leader := meta.IsLeader()
+	meta.View(func(s *state.State) {
+		nodes := map[string]*state.Node{}
+		for _, n := range s.Nodes() {
+			nodes[n.Name] = n
+		}
+		late := a.look(now, nodes)
+		if len(late) == 0 || !leader {
+			return
+		}
+		for _, q := range s.Queues() {
+			if node := a.replace(now, q, late); node != "" {
+				cmds = append(cmds, &state.ReplaceMirror{Queue: q.ID, Node: node})
+			}
+		}
+	})
+	return cmds
+}
+
+func propose(ctx context.Context, meta Metadata, cmd state.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	r, err := meta.Propose(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	return r.Refusal()
+}
+
+// absences finds members of queues that have been away for too long and have no replacement. The time is an argument.
+type absences struct {
+	delay time.Duration
+	away  map[string]time.Time // nodes that are not up: since when this node knows
+	next  map[uint64]time.Time // queues for which no node was left: when to ask again
+}
+
+func newAbsences(delay time.Duration) *absences {
+	return &absences{delay: delay, away: map[string]time.Time{}, next: map[uint64]time.Time{}}
+}
+
+// look takes the nodes' records and returns those that have been away for longer than the delay.
+func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]bool {
+	late := map[string]bool{}
+	maps.DeleteFunc(a.away, func(name string, _ time.Time) bool { return nodes[name] == nil })
+	maps.DeleteFunc(a.next, func(_ uint64, at time.Time) bool { return !now.Before(at) })
+	for name, n := range nodes {
+		if n.Status.Up() {
+			delete(a.away, name)
+			continue
+		}
+		since, known := a.away[name]
+		if !known {
+			since, a.away[name] = now, now
+		}
+		if now.Sub(since) >= a.delay {
+			late[name] = true
+		}
+	}
+	return late
+}
+
+// replace returns the member of q on a late node that is to be replaced now, "" if there is none.
+func (a *absences) replace(now time.Time, q *state.Queue, late map[string]bool) string {
+	if q.Status != state.QueueRunning || q.Exclusive || now.Before(a.next[q.ID]) {
+		return ""
+	}
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
+		return ""
+	}
+	replaced := map[string]bool{}
+	for _, m := range q.Members {
+		replaced[m.Replaces] = true
+	}
+	for _, m := range q.Members {
+		if m.State == state.MemberAway && late[m.Node] && !replaced[m.Node] && !m.Leaving {
+			return m.Node
+		}
+	}
+	return ""
+}
+
+// postpone notes that no node was left for a replacement.
+func (a *absences) postpone(now time.Time, queue uint64) {
+	a.next[queue] = now.Add(max(a.delay, 10*time.Second))
+}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -159,6 +160,20 @@ func (r List[A, R]) From(f func(context.Context, A) ([]R, error)) Handler {
 		}
 		return err
 	})
+}
+
+// Guarded returns handlers that call guard first, and answer with its error if there is one.
+func Guarded(guard func() error, all ...[]Handler) []Handler {
+	guarded := slices.Concat(all...)
+	for i, h := range guarded {
+		guarded[i].run = func(ctx context.Context, args any, row func(any) error) error {
+			if err := guard(); err != nil {
+				return err
+			}
+			return h.run(ctx, args, row)
+		}
+	}
+	return guarded
 }
 
 // Handlers is a Node in its own process. All methods may be called at the same time.

@@ -167,7 +167,7 @@ func (c *collector) queues() error {
 		return nil
 	}
 	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})
-	if err != nil {
+	if err != nil && admin.CodeOf(err) != admin.CodeUnavailable { // a node that is starting has no masters
 		return err
 	}
 	var all []info.Queue

@@ -21,9 +21,18 @@ type adapter struct {
 
 // node is the node for operators.
 func (a *adapter) node() admin.Node {
-	return admin.NewHandlers(nil, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.queueHandlers(), a.mirroringHandlers(), a.copyHandlers(), a.historyHandlers(),
-		a.topologyHandlers(), a.policyHandlers(), a.clientHandlers(), a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.jobHandlers(),
-		a.adoptionHandlers(), a.definitionHandlers()).Audited(a.audit)
+	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
+		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers())
+	return admin.NewHandlers(nil, ofMetadata, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.historyHandlers(), a.clientHandlers(),
+		a.jobHandlers(), a.adoptionHandlers()).Audited(a.audit)
+}
+
+// caughtUp refuses requests until the node has loaded the metadata. Before that it would deny that users, virtual hosts and queues exist.
+func (a *adapter) caughtUp() error {
+	if a.n.CaughtUp() {
+		return nil
+	}
+	return admin.Errorf(admin.CodeUnavailable, "node %s is starting; try again when it is up, or ask another node", a.cfg.Node)
 }
 
 // peer is another node, asked over the link between nodes.

@@ -19,7 +19,6 @@ func (a *adapter) limitHandlers() []admin.Handler {
 		admin.ClearGlobalParameter.By(func(ctx context.Context, p admin.Named) error {
 			return a.propose(ctx, &state.ClearGlobalParameter{Name: p.Name})
 		}),
-		admin.Environment.From(a.environment),
 	}
 }
 

@@ -190,6 +190,7 @@ func (inc *incarnation) load() {
 	n := inc.node
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
+	n.caughtUp.Store(true)
 	n.following = inc
 	n.current.Store(inc)
 	n.meta.View(inc.takeOver)

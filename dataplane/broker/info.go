@@ -34,6 +34,9 @@ func (n *Node) Reachable(node string) bool { return n.detector.Reachable(node) }
 // Uptime is the time since Start.
 func (n *Node) Uptime() time.Duration { return time.Since(n.began) }
 
+// CaughtUp says whether this node has had the cluster's current metadata since Start. Until then View may show an old state, or none.
+func (n *Node) CaughtUp() bool { return n.caughtUp.Load() }
+
 // Serving says whether this node serves clients at present.
 func (n *Node) Serving() bool {
 	inc := n.current.Load()

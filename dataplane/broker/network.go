@@ -76,7 +76,7 @@ func (n *Node) enterCluster(id string) error {
 }
 
 // register says what this node does with what arrives; the links are not started yet.
-func (n *Node) register() {
+func register(n *Node) {
 	n.links.Watch(watcher{n})
 	n.links.HandleCall(callPropose, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return n.meta.HandleForward(ctx, body)

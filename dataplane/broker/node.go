@@ -81,6 +81,7 @@ type Node struct {
 	members   *membership.Members
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
+	caughtUp   atomic.Bool
 	next       atomic.Uint32
 	stopAsked  chan struct{} // closed by Stop
 	stopOnce   sync.Once

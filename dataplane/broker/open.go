@@ -77,7 +77,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	n.openParts()
-	n.register()
+	register(n)
 	n.links.Start()
 	if n.members.HoldsBack() {
 		if err := n.members.AskAboutDisk(); err != nil {

@@ -9,9 +9,9 @@
 // (queueproxy). After an incarnation that was declared down, clients' connections are closed with 320, and the next one begins
 // (metadata.md, failure detection).
 //
-//	node.go        Start, Run, Stop; one incarnation after the other
+//	node.go        Run, Stop; one incarnation after the other
 //	settings.go    what the configuration means for the parts
-//	open.go        the parts that last as long as the node; damage.go: metadata that the disk did not keep
+//	open.go        Start, and the parts that last as long as the node; damage.go: metadata that the disk did not keep
 //	network.go     what crosses the links
 //	incarnation.go following the metadata; ending.go: how an incarnation ends
 //	hosting.go     what the parts of an incarnation need of it

@@ -127,3 +127,6 @@ func (inc *incarnation) sayFarewell() {
 		inc.log.Warn("could not tell the cluster that this node stops; it will notice", "error", err)
 	}
 }
+
+// ErrStopped: the node is stopping.
+var ErrStopped = errors.New("node is stopping")

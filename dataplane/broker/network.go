@@ -34,21 +34,6 @@ const (
 	callOperator = "operator.request"     // one of package admin, in a call of its own
 )
 
-// links is the configuration of the inter-node listener, with Hello left to the caller.
-func (c Config) links() (out link.Config, err error) {
-	m := c.machine()
-	out = link.Config{
-		Addr: c.Internode.Listen.Address(), Node: c.Node, Cookie: c.Cookie, Log: c.Log, Dial: m.Dial,
-		Listen: func(network, addr string) (net.Listener, error) {
-			return m.Listen(context.Background(), net.ListenConfig{}, network, addr)
-		},
-	}
-	if t := c.Internode.TLS; t.On() {
-		out.ServerTLS, out.ClientTLS, err = link.TLSFiles{CA: t.CACertFile, Cert: t.CertFile, Key: t.KeyFile}.Load()
-	}
-	return out, err
-}
-
 func (n *Node) hello() link.Hello {
 	id := n.data.Identity()
 	return link.Hello{

@@ -95,34 +95,6 @@ type Node struct {
 	paused  string // why this node serves no clients
 }
 
-// ErrStopped: the node is stopping.
-var ErrStopped = errors.New("node is stopping")
-
-// Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what
-// could not be had; nothing is left running then.
-func Start(cfg Config) (*Node, error) {
-	n := &Node{
-		cfg: cfg, machine: cfg.machine(), log: cfg.Log.With("node", cfg.Node), began: time.Now(),
-		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
-	}
-	n.Events = events.New(cfg.Node, n.Traffic)
-	var err error
-	if n.listeners, err = clients.NewListeners(cfg.Config, n.machine, n.log); err != nil {
-		return nil, err
-	}
-	if n.Accounts, err = accounts.New(cfg.Auth, present{n}.user, n.log); err != nil {
-		return nil, err
-	}
-	// Found out early, so that a node whose addresses are taken does not first join its cluster.
-	if err := n.listeners.Try(); err != nil {
-		return nil, err
-	}
-	if err := n.open(); err != nil {
-		return nil, errors.Join(err, n.closeAll())
-	}
-	return n, nil
-}
-
 // Stop asks the node to stop in good order; Run returns when it has. It may be called from any goroutine, repeatedly.
 func (n *Node) Stop() { n.stopOnce.Do(func() { close(n.stopAsked) }) }
 

@@ -9,8 +9,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"warren/dataplane/backingqueue/store"
+	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/alarms"
+	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/liveness"
 	"warren/dataplane/broker/maintenance"
 	"warren/dataplane/broker/masters"
@@ -22,6 +25,8 @@ import (
 	"warren/dataplane/broker/storage"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
+	"warren/dataplane/traffic"
+	"warren/dataplane/vfs"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
 )
@@ -155,4 +160,29 @@ func (n *Node) openParts() {
 	queuehost.Server{Links: n.links, Metadata: n.meta, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Clients = newClients(n)
 	n.Clients.Register()
+}
+
+// Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what
+// could not be had; nothing is left running then.
+func Start(cfg Config) (*Node, error) {
+	n := &Node{
+		cfg: cfg, machine: cfg.machine(), log: cfg.Log.With("node", cfg.Node), began: time.Now(),
+		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
+	}
+	n.Events = events.New(cfg.Node, n.Traffic)
+	var err error
+	if n.listeners, err = clients.NewListeners(cfg.Config, n.machine, n.log); err != nil {
+		return nil, err
+	}
+	if n.Accounts, err = accounts.New(cfg.Auth, present{n}.user, n.log); err != nil {
+		return nil, err
+	}
+	// Found out early, so that a node whose addresses are taken does not first join its cluster.
+	if err := n.listeners.Try(); err != nil {
+		return nil, err
+	}
+	if err := n.open(); err != nil {
+		return nil, errors.Join(err, n.closeAll())
+	}
+	return n, nil
 }

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
+	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
@@ -110,4 +111,19 @@ func (c Config) Offline() (offline.Config, error) {
 	return offline.Config{
 		Node: c.Node, Address: c.internodeAddress(), Files: c.machine().Files(), DataDir: c.DataDir, Links: links, Peers: c.Peers, Log: c.Log,
 	}, err
+}
+
+// links is the configuration of the inter-node listener, with Hello left to the caller.
+func (c Config) links() (out link.Config, err error) {
+	m := c.machine()
+	out = link.Config{
+		Addr: c.Internode.Listen.Address(), Node: c.Node, Cookie: c.Cookie, Log: c.Log, Dial: m.Dial,
+		Listen: func(network, addr string) (net.Listener, error) {
+			return m.Listen(context.Background(), net.ListenConfig{}, network, addr)
+		},
+	}
+	if t := c.Internode.TLS; t.On() {
+		out.ServerTLS, out.ClientTLS, err = link.TLSFiles{CA: t.CACertFile, Cert: t.CertFile, Key: t.KeyFile}.Load()
+	}
+	return out, err
 }

@@ -7,19 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/info"
 	"warren/dataplane/link"
 )
-
-// What nodes ask each other about clients. The names are never used for anything else.
-const (
-	callList  = "clients.info"
-	callClose = "clients.close"
-	callCount = "clients.count"
-)
-
-// listPage is how many connections one call between nodes lists.
-const listPage = 100
 
 // countTimeout bounds how long a client waits to be let in while other nodes do not answer.
 const countTimeout = 2 * time.Second
@@ -42,43 +31,6 @@ type Cluster struct {
 	Server func() *Server
 	// Logins counts clients' attempts to log in to this node.
 	Logins Logins
-}
-
-// Client is a client's connection and what is on it.
-type Client struct {
-	Connection info.Connection `msgpack:"connection"`
-	Channels   []info.Channel  `msgpack:"channels"`  // without their Connection; nil in lists of connections
-	Consumers  []info.Consumer `msgpack:"consumers"` // of all channels, in lists of consumers
-}
-
-// Detail says how much of each connection a list shows.
-type Detail uint8
-
-// Details of a list.
-const (
-	Connections Detail = iota + 1
-	Channels
-	Consumers
-)
-
-// listQuestion asks for connections with numbers above After, in their order.
-type listQuestion struct {
-	Detail Detail `msgpack:"d"`
-	Vhost  string `msgpack:"v"` // with Consumers
-	After  uint64 `msgpack:"a"`
-}
-
-// Selection selects connections: the one of that Number and Incarnation, those of a user, of a virtual host (ByVhost), or all.
-// Limit, if not 0, is how many at most, Delay the pause between two. Reason is what the clients are told.
-type Selection struct {
-	Incarnation uint64        `msgpack:"i"`
-	Number      uint64        `msgpack:"n"`
-	User        string        `msgpack:"u"`
-	Vhost       string        `msgpack:"v"`
-	ByVhost     bool          `msgpack:"b"`
-	Limit       uint64        `msgpack:"l"`
-	Delay       time.Duration `msgpack:"d"`
-	Reason      string        `msgpack:"r"`
 }
 
 // Register makes the answers known to the links, which must not have been started yet.

@@ -10,5 +10,5 @@
 //	limits.go      limits on connections and channels of virtual hosts and users
 //	logins.go      counts of logins
 //	list.go        connections, channels and consumers, as operators see and close them
-//	cluster.go     what nodes ask each other
+//	cluster.go     what nodes ask each other; calls.go has the questions
 package clients

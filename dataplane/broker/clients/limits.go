@@ -41,18 +41,6 @@ func (t *connections) list() []*connection {
 	return slices.Collect(maps.Keys(t.all))
 }
 
-// countQuestion asks how many connections and channels a user and a virtual host have on a node.
-type countQuestion struct {
-	User  string `msgpack:"u"`
-	Vhost string `msgpack:"v"`
-}
-
-type counts struct {
-	OfVhost  int64 `msgpack:"v"` // connections
-	OfUser   int64 `msgpack:"u"` // connections
-	Channels int64 `msgpack:"c"` // of the user
-}
-
 // count counts those of this node.
 func (s *Server) count(q countQuestion) (n counts) {
 	for _, c := range s.open.list() {

@@ -3,58 +3,10 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 )
-
-// Where passwords are checked.
-const (
-	BackendInternal = "internal"
-	BackendLDAP     = "ldap"
-	BackendHTTP     = "http"
-	BackendOAuth2   = "oauth2"
-
-	backendCache = "cache" // stands for auth_cache.cached_backend: answers are always remembered
-)
-
-// Auth says who checks the passwords of users, and who says what they may do.
-type Auth struct {
-	Backends []AuthBackend // the first that accepts a login counts
-	CacheTTL time.Duration // how long answers of other services hold
-	LDAP     LDAP
-	HTTP     AuthHTTP
-	OAuth2   OAuth2
-}
-
-// AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.
-type AuthBackend struct{ Authn, Authz string }
-
-// LDAP is a directory whose users log in with their password there.
-type LDAP struct {
-	Servers   []string // tried in order
-	Port      uint16
-	DNPattern string // a user's distinguished name, with ${username} in it
-	SSL       bool   // ldaps
-	StartTLS  bool
-	CAFile    string // PEM; empty: the system's authorities
-	Timeout   time.Duration
-}
-
-// AuthHTTP is a service that says whether a password is right, and what a user may do.
-type AuthHTTP struct {
-	UserPath, VHostPath, ResourcePath, TopicPath string // URLs
-
-	Post bool // instead of GET
-}
-
-func defaultAuth() Auth {
-	return Auth{
-		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: LDAP{Port: 389, Timeout: 5 * time.Second},
-		OAuth2: defaultOAuth2(),
-	}
-}
 
 func authKeys() []key {
 	ldap := func(c *Config) *LDAP { return &c.Auth.LDAP }
@@ -91,17 +43,6 @@ func dnPattern() form[string] {
 	f.read = func(s string) (string, error) {
 		if !strings.Contains(s, "${username}") {
 			return "", fmt.Errorf("%q does not contain ${username}", clip(s))
-		}
-		return s, nil
-	}
-	return f
-}
-
-func httpURL() form[string] {
-	f := text()
-	f.read = func(s string) (string, error) {
-		if u, err := url.Parse(s); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return "", fmt.Errorf("%q is not the URL of a service (http://… or https://…)", clip(s))
 		}
 		return s, nil
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/tls"
 	"log/slog"
 	"time"
 )
@@ -203,4 +204,183 @@ func Default() *Config {
 			RecoveryWait:           30 * time.Second,
 		},
 	}
+}
+
+// Where passwords are checked.
+const (
+	BackendInternal = "internal"
+	BackendLDAP     = "ldap"
+	BackendHTTP     = "http"
+	BackendOAuth2   = "oauth2"
+
+	backendCache = "cache" // stands for auth_cache.cached_backend: answers are always remembered
+)
+
+// Auth says who checks the passwords of users, and who says what they may do.
+type Auth struct {
+	Backends []AuthBackend // the first that accepts a login counts
+	CacheTTL time.Duration // how long answers of other services hold
+	LDAP     LDAP
+	HTTP     AuthHTTP
+	OAuth2   OAuth2
+}
+
+// AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.
+type AuthBackend struct{ Authn, Authz string }
+
+// LDAP is a directory whose users log in with their password there.
+type LDAP struct {
+	Servers   []string // tried in order
+	Port      uint16
+	DNPattern string // a user's distinguished name, with ${username} in it
+	SSL       bool   // ldaps
+	StartTLS  bool
+	CAFile    string // PEM; empty: the system's authorities
+	Timeout   time.Duration
+}
+
+// AuthHTTP is a service that says whether a password is right, and what a user may do.
+type AuthHTTP struct {
+	UserPath, VHostPath, ResourcePath, TopicPath string // URLs
+
+	Post bool // instead of GET
+}
+
+func defaultAuth() Auth {
+	return Auth{
+		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: LDAP{Port: 389, Timeout: 5 * time.Second},
+		OAuth2: defaultOAuth2(),
+	}
+}
+
+// OAuth2 says which access tokens are accepted as passwords, and how they are read.
+type OAuth2 struct {
+	ResourceServer   string              // this cluster's name at the issuer
+	VerifyAudience   bool                // tokens must be for ResourceServer
+	ScopePrefix      string              // of the scopes that mean something here
+	AdditionalScopes string              // paths of further claims with scopes, with spaces in between
+	ScopeAliases     map[string][]string // what other scopes stand for
+	UsernameClaims   []string            // the first that a token has names the user
+
+	Issuer    string // URL; its keys are found by Discovery, a path below it, unless JWKS has their URL
+	Discovery string
+	JWKS      string
+	CAFile    string // PEM; empty: the system's authorities
+
+	SigningKeys map[string]string // files with public keys, by the keys' names
+	DefaultKey  string            // of tokens that name none
+	Algorithms  []string          // JWA names
+}
+
+func defaultOAuth2() OAuth2 {
+	return OAuth2{
+		VerifyAudience: true, Discovery: ".well-known/openid-configuration",
+		Algorithms: []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
+	}
+}
+
+// Ports of the HTTP API and of the metrics.
+const (
+	DefaultManagementPort = 15672
+	DefaultPrometheusPort = 15692
+)
+
+// HTTP is where a node serves something over HTTP. A listener with port 0 is off.
+type HTTP struct {
+	TCP, SSL Listener
+	TLS      ClientTLS // of SSL
+	// Path is what all paths begin with: empty, or such as /warren.
+	Path string
+}
+
+// On reports whether there is a listener.
+func (h HTTP) On() bool { return h.TCP.Port != 0 || h.SSL.Port != 0 }
+
+// Management is the HTTP API.
+type Management struct {
+	HTTP
+	MaxBody      int64         // bytes of a request
+	Origins      []string      // whose scripts may use the API; * is any
+	OriginMaxAge time.Duration // for which browsers remember that
+	// OperatorPoliciesFixed: the API does not change operator policies.
+	OperatorPoliciesFixed bool
+	// TokensOnly: nobody logs in with a name and a password.
+	TokensOnly bool
+	// SessionTimeout is how long a user stays signed in to the console.
+	SessionTimeout time.Duration
+	// Headers are added to every answer, by their names.
+	Headers map[string]string
+}
+
+// Prometheus are the metrics.
+type Prometheus struct {
+	HTTP
+	PerObject      bool // the usual path has a series for each queue, connection and channel
+	Authentication bool // only users with the tag monitoring may read them
+}
+
+func defaultManagement() Management {
+	return Management{
+		HTTP: HTTP{TCP: Listener{Port: DefaultManagementPort}, TLS: defaultTLS()}, MaxBody: 20_000_000, OriginMaxAge: 30 * time.Minute,
+		SessionTimeout: 8 * time.Hour,
+		Headers: map[string]string{
+			"Content-Security-Policy": "default-src 'self'", "X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY",
+		},
+	}
+}
+
+func defaultPrometheus() Prometheus {
+	return Prometheus{HTTP: HTTP{TCP: Listener{Port: DefaultPrometheusPort}, TLS: defaultTLS(), Path: "/metrics"}}
+}
+
+// Log says where a node's log goes and in which form.
+type Log struct {
+	Console     bool // to standard error, or to standard output
+	ConsoleJSON bool // a JSON object a line instead of text
+
+	// File is a name in Dir, or a path. There is a log file if File or Dir is set; the other has a default then.
+	File, Dir string
+	FileJSON  bool
+	MaxSize   int64 // bytes of the file after which a new one is begun
+	MaxFiles  int   // older files that are kept
+}
+
+func defaultLog() Log { return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10} }
+
+// ClientTLS is what ssl_options say of the TLS listeners.
+type ClientTLS struct {
+	TLS                     // CACertFile only matters with VerifyPeer
+	Password         Secret // of the key file
+	VerifyPeer       bool   // ask clients for a certificate, and check it
+	FailIfNoPeerCert bool
+	Depth            int      // certificates between a client's and the authority's
+	MinVersion       uint16   // of package crypto/tls
+	MaxVersion       uint16   //
+	Ciphers          []uint16 // for TLS 1.2 and before; nil: those of Go
+}
+
+func defaultTLS() ClientTLS {
+	return ClientTLS{Depth: 10, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
+}
+
+// Where the user's name is in a certificate.
+const (
+	LoginDistinguishedName = "distinguished_name"
+	LoginCommonName        = "common_name"
+	LoginAlternativeName   = "subject_alternative_name"
+)
+
+// Types of alternative names.
+const (
+	SANDNS   = "dns"
+	SANIP    = "ip"
+	SANEmail = "email"
+	SANURI   = "uri"
+)
+
+// CertLogin is which name of a certificate is the user's.
+type CertLogin struct {
+	From     string
+	SANType  string
+	SANIndex int // from 0
 }

@@ -6,5 +6,10 @@
 // that has no meaning here is a Warning, so that a file of RabbitMQ's can be used as it is; one that says who may connect, or
 // what they may do, and that cannot be kept here is an error.
 //
-// The table of keys is in keys.go, one line a key, that of RabbitMQ's other keys in foreign.go; the syntax is in syntax.go.
+//	sources.go   Read: files and environment variables become lines; syntax.go, terms.go and advanced.go read the two formats
+//	lookup.go    each line goes to its key
+//	keys.go      the table of keys, one line a key; auth.go, http.go, ssl.go, … add theirs, in the forms of forms.go
+//	foreign.go   RabbitMQ's other keys
+//	finish.go    what several keys say together
+//	config.go    the result and its defaults
 package config

@@ -3,19 +3,12 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
-
-// key is one entry of the table of keys: how a file sets it, and how Settings shows it. A name may have one segment "*", whose text set
-// gets as wild.
-type key struct {
-	name string
-	set  func(p *parser, wild, value string) error
-	show func(s *settings, c *Config) // nil: the value is shown by another key, or has no effect
-}
 
 // form is how the values of a field are written in a file. write returns false for one that the key is left out for.
 type form[T any] struct {
@@ -207,4 +200,36 @@ func absolute() form[Limit] {
 		}
 		return Limit{Absolute: n}, err
 	}, func(l Limit) (string, bool) { return given(l.Absolute) }}
+}
+
+// durationText is a duration in the largest of s and ms that it is a whole number of.
+func durationText(d time.Duration) string {
+	switch {
+	case d%time.Second == 0:
+		return fmt.Sprintf("%ds", d/time.Second)
+	case d%time.Millisecond == 0:
+		return fmt.Sprintf("%dms", d/time.Millisecond)
+	}
+	return d.String()
+}
+
+func never(*Config) bool { return false }
+
+// texts are values as a file has them.
+func texts[T any](values []T) (out []string) {
+	for _, v := range values {
+		out = append(out, fmt.Sprint(v))
+	}
+	return out
+}
+
+func httpURL() form[string] {
+	f := text()
+	f.read = func(s string) (string, error) {
+		if u, err := url.Parse(s); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			return "", fmt.Errorf("%q is not the URL of a service (http://… or https://…)", clip(s))
+		}
+		return s, nil
+	}
+	return f
 }

@@ -8,60 +8,6 @@ import (
 	"time"
 )
 
-// Ports of the HTTP API and of the metrics.
-const (
-	DefaultManagementPort = 15672
-	DefaultPrometheusPort = 15692
-)
-
-// HTTP is where a node serves something over HTTP. A listener with port 0 is off.
-type HTTP struct {
-	TCP, SSL Listener
-	TLS      ClientTLS // of SSL
-	// Path is what all paths begin with: empty, or such as /warren.
-	Path string
-}
-
-// On reports whether there is a listener.
-func (h HTTP) On() bool { return h.TCP.Port != 0 || h.SSL.Port != 0 }
-
-// Management is the HTTP API.
-type Management struct {
-	HTTP
-	MaxBody      int64         // bytes of a request
-	Origins      []string      // whose scripts may use the API; * is any
-	OriginMaxAge time.Duration // for which browsers remember that
-	// OperatorPoliciesFixed: the API does not change operator policies.
-	OperatorPoliciesFixed bool
-	// TokensOnly: nobody logs in with a name and a password.
-	TokensOnly bool
-	// SessionTimeout is how long a user stays signed in to the console.
-	SessionTimeout time.Duration
-	// Headers are added to every answer, by their names.
-	Headers map[string]string
-}
-
-// Prometheus are the metrics.
-type Prometheus struct {
-	HTTP
-	PerObject      bool // the usual path has a series for each queue, connection and channel
-	Authentication bool // only users with the tag monitoring may read them
-}
-
-func defaultManagement() Management {
-	return Management{
-		HTTP: HTTP{TCP: Listener{Port: DefaultManagementPort}, TLS: defaultTLS()}, MaxBody: 20_000_000, OriginMaxAge: 30 * time.Minute,
-		SessionTimeout: 8 * time.Hour,
-		Headers: map[string]string{
-			"Content-Security-Policy": "default-src 'self'", "X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY",
-		},
-	}
-}
-
-func defaultPrometheus() Prometheus {
-	return Prometheus{HTTP: HTTP{TCP: Listener{Port: DefaultPrometheusPort}, TLS: defaultTLS(), Path: "/metrics"}}
-}
-
 func httpKeys() []key {
 	management := func(c *Config) *HTTP { return &c.Management.HTTP }
 	prometheus := func(c *Config) *HTTP { return &c.Prometheus.HTTP }

@@ -3,9 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -59,8 +57,6 @@ func clientKeys() []key {
 		set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {}),
 	}
 }
-
-func never(*Config) bool { return false }
 
 func clusterKeys() []key {
 	locator := value("queue_master_locator", func(c *Config) *string { return &c.QueueMasterLocator }, locator())
@@ -121,14 +117,6 @@ func warrenKeys() []key {
 		}, given[string]}),
 		value("warren.debug.listen", func(c *Config) *string { return &c.DebugListen }, form[string]{parseLoopback, given[string]}),
 	}
-}
-
-// texts are values as a file has them.
-func texts[T any](values []T) (out []string) {
-	for _, v := range values {
-		out = append(out, fmt.Sprint(v))
-	}
-	return out
 }
 
 func frameMax() form[uint32] {
@@ -222,46 +210,3 @@ func (p *parser) setPartitionHandling(_, value string) error {
 	}
 	return nil
 }
-
-// logLevels are RabbitMQ's names of log levels. Of those with the same level the first one is shown.
-var logLevels = []struct {
-	name  string
-	level slog.Level
-}{
-	{"debug", slog.LevelDebug}, {"info", slog.LevelInfo}, {"notice", slog.LevelInfo}, {"warning", slog.LevelWarn}, {"warn", slog.LevelWarn},
-	{"error", slog.LevelError}, {"critical", slog.LevelError}, {"alert", slog.LevelError}, {"emergency", slog.LevelError}, {"none", slog.LevelError + 100},
-}
-
-// ParseLogLevel reads one of RabbitMQ's names of log levels.
-func ParseLogLevel(value string) (slog.Level, error) {
-	for _, l := range logLevels {
-		if l.name == value {
-			return l.level, nil
-		}
-	}
-	return 0, fmt.Errorf("%q is none of debug, info, notice, warning, error, critical, none", clip(value))
-}
-
-// levelName is the name by which ParseLogLevel knows a level.
-func levelName(level slog.Level) (string, bool) {
-	for _, l := range logLevels {
-		if level <= l.level {
-			return l.name, true
-		}
-	}
-	return "none", true
-}
-
-// durationText is a duration in the largest of s and ms that it is a whole number of.
-func durationText(d time.Duration) string {
-	switch {
-	case d%time.Second == 0:
-		return fmt.Sprintf("%ds", d/time.Second)
-	case d%time.Millisecond == 0:
-		return fmt.Sprintf("%dms", d/time.Millisecond)
-	}
-	return d.String()
-}
-
-// String is what a file has for l: PORT, or HOST:PORT.
-func (l Listener) String() string { return strings.TrimPrefix(l.Address(), ":") }

@@ -5,20 +5,6 @@ import (
 	"log/slog"
 )
 
-// Log says where a node's log goes and in which form.
-type Log struct {
-	Console     bool // to standard error, or to standard output
-	ConsoleJSON bool // a JSON object a line instead of text
-
-	// File is a name in Dir, or a path. There is a log file if File or Dir is set; the other has a default then.
-	File, Dir string
-	FileJSON  bool
-	MaxSize   int64 // bytes of the file after which a new one is begun
-	MaxFiles  int   // older files that are kept
-}
-
-func defaultLog() Log { return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10} }
-
 func logKeys() []key {
 	level := value("log.level", func(c *Config) *slog.Level { return &c.LogLevel }, form[slog.Level]{ParseLogLevel, levelName})
 	return []key{
@@ -62,4 +48,33 @@ func (p *parser) finishLog() {
 	if p.noLogFile {
 		p.c.Log.Dir = ""
 	}
+}
+
+// ParseLogLevel reads one of RabbitMQ's names of log levels.
+func ParseLogLevel(value string) (slog.Level, error) {
+	for _, l := range logLevels {
+		if l.name == value {
+			return l.level, nil
+		}
+	}
+	return 0, fmt.Errorf("%q is none of debug, info, notice, warning, error, critical, none", clip(value))
+}
+
+// levelName is the name by which ParseLogLevel knows a level.
+func levelName(level slog.Level) (string, bool) {
+	for _, l := range logLevels {
+		if level <= l.level {
+			return l.name, true
+		}
+	}
+	return "none", true
+}
+
+// logLevels are RabbitMQ's names of log levels. Of those with the same level the first one is shown.
+var logLevels = []struct {
+	name  string
+	level slog.Level
+}{
+	{"debug", slog.LevelDebug}, {"info", slog.LevelInfo}, {"notice", slog.LevelInfo}, {"warning", slog.LevelWarn}, {"warn", slog.LevelWarn},
+	{"error", slog.LevelError}, {"critical", slog.LevelError}, {"alert", slog.LevelError}, {"emergency", slog.LevelError}, {"none", slog.LevelError + 100},
 }

@@ -7,35 +7,6 @@ import (
 	"strings"
 )
 
-// OAuth2 says which access tokens are accepted as passwords, and how they are read.
-type OAuth2 struct {
-	ResourceServer   string              // this cluster's name at the issuer
-	VerifyAudience   bool                // tokens must be for ResourceServer
-	ScopePrefix      string              // of the scopes that mean something here
-	AdditionalScopes string              // paths of further claims with scopes, with spaces in between
-	ScopeAliases     map[string][]string // what other scopes stand for
-	UsernameClaims   []string            // the first that a token has names the user
-
-	Issuer    string // URL; its keys are found by Discovery, a path below it, unless JWKS has their URL
-	Discovery string
-	JWKS      string
-	CAFile    string // PEM; empty: the system's authorities
-
-	SigningKeys map[string]string // files with public keys, by the keys' names
-	DefaultKey  string            // of tokens that name none
-	Algorithms  []string          // JWA names
-}
-
-// alias is one numbered entry of auth_oauth2.scope_aliases.
-type alias struct{ name, scopes string }
-
-func defaultOAuth2() OAuth2 {
-	return OAuth2{
-		VerifyAudience: true, Discovery: ".well-known/openid-configuration",
-		Algorithms: []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
-	}
-}
-
 func oauth2Keys() []key {
 	o := func(c *Config) *OAuth2 { return &c.Auth.OAuth2 }
 	jwks := value("auth_oauth2.jwks_uri", func(c *Config) *string { return &o(c).JWKS }, optional(httpsURL()))

@@ -11,7 +11,3 @@ func (c *Config) Settings() []Setting {
 	}
 	return s
 }
-
-type settings []Setting
-
-func (s *settings) add(key, value string) { *s = append(*s, Setting{key, value}) }

@@ -9,13 +9,6 @@ import (
 	"strings"
 )
 
-// File is the text of one configuration file: "key = value" as in rabbitmq.conf, or Erlang's terms as in rabbitmq.config and
-// advanced.config. Name is for messages.
-type File struct {
-	Name    string
-	Content []byte
-}
-
 // Sources is all that a node's configuration is read from.
 type Sources struct {
 	// Files are read in order. What a later one says replaces what an earlier one says.
@@ -40,14 +33,6 @@ const (
 	maxSubstitutions = 100
 	maxValue         = 64 << 10 // bytes
 )
-
-// line is one setting and where it stands, or what is wrong there.
-type line struct {
-	place
-	Setting
-	err   error
-	terms bool // it is from a file with Erlang's terms
-}
 
 // Parse reads one file on its own: no environment variables. See Read.
 func Parse(file string, content []byte) (*Config, []Warning, error) {

@@ -9,44 +9,6 @@ import (
 	"time"
 )
 
-// ClientTLS is what ssl_options say of the TLS listeners.
-type ClientTLS struct {
-	TLS                     // CACertFile only matters with VerifyPeer
-	Password         Secret // of the key file
-	VerifyPeer       bool   // ask clients for a certificate, and check it
-	FailIfNoPeerCert bool
-	Depth            int      // certificates between a client's and the authority's
-	MinVersion       uint16   // of package crypto/tls
-	MaxVersion       uint16   //
-	Ciphers          []uint16 // for TLS 1.2 and before; nil: those of Go
-}
-
-func defaultTLS() ClientTLS {
-	return ClientTLS{Depth: 10, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
-}
-
-// Where the user's name is in a certificate.
-const (
-	LoginDistinguishedName = "distinguished_name"
-	LoginCommonName        = "common_name"
-	LoginAlternativeName   = "subject_alternative_name"
-)
-
-// Types of alternative names.
-const (
-	SANDNS   = "dns"
-	SANIP    = "ip"
-	SANEmail = "email"
-	SANURI   = "uri"
-)
-
-// CertLogin is which name of a certificate is the user's.
-type CertLogin struct {
-	From     string
-	SANType  string
-	SANIndex int // from 0
-}
-
 // sslKeys are the keys of TLS for clients.
 func sslKeys() []key {
 	options := func(c *Config) *ClientTLS { return &c.ClientTLS }
@@ -100,12 +62,6 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 			}
 		}},
 	}
-}
-
-// tlsOffer are the versions and ciphers that the keys of one group name.
-type tlsOffer struct {
-	versions, ciphers []entry[uint16]
-	unknownCipher     bool
 }
 
 func (p *parser) offer(group string) *tlsOffer {

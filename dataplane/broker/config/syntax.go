@@ -124,3 +124,24 @@ func clip(s string) string {
 	}
 	return s[:cut] + "…"
 }
+
+// File is the text of one configuration file: "key = value" as in rabbitmq.conf, or Erlang's terms as in rabbitmq.config and
+// advanced.config. Name is for messages.
+type File struct {
+	Name    string
+	Content []byte
+}
+
+// line is one setting and where it stands, or what is wrong there.
+type line struct {
+	place
+	Setting
+	err   error
+	terms bool // it is from a file with Erlang's terms
+}
+
+// place is a line of a file.
+type place struct {
+	file string
+	line int
+}

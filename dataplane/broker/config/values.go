@@ -132,3 +132,6 @@ func parseLoopback(text string) (string, error) {
 	}
 	return l.Address(), nil
 }
+
+// String is what a file has for l: PORT, or HOST:PORT.
+func (l Listener) String() string { return strings.TrimPrefix(l.Address(), ":") }

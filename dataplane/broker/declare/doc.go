@@ -5,7 +5,7 @@
 // arguments and the policies that apply to it then mean for the queue process is Settings, which may change while the queue runs,
 // and Options, which do not change.
 //
-// To add a queue argument, describe it in queueArguments (queue.go), add a field to queue.Settings or queue.Options, and have
+// To add a queue argument, describe it in queueArguments (arguments.go), add a field to queue.Settings or queue.Options, and have
 // package queue act on it. If policies may set it, describe its key in package metadata/policy as well.
 //
 // The package is pure: no clock, no I/O, no lock.

@@ -2,119 +2,12 @@ package declare
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"warren/dataplane/amqp"
-	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
-
-// queueArgument describes one argument of queue.declare.
-type queueArgument struct {
-	key   string
-	types queueTypes // those that have it; other types refuse a declaration with it
-	// compared: a second declaration must give the same value.
-	compared bool
-	// check says what is wrong with a value, in RabbitMQ's words; "" is nothing. Nil: any value will do.
-	check func(v any, args amqp.Table) (fault string)
-	// set and fix carry the meaning over to the queue process: set with the policies taken into account, fix from the argument alone.
-	set func(s *Settings, v merged)
-	fix func(o *queue.Options, v any)
-}
-
-// RabbitMQ's limits.
-const (
-	maxPriority = 255
-	maxTimer    = 315360000000 // milliseconds: ten years
-)
-
-// queueArguments stand in the order in which RabbitMQ checks them.
-var queueArguments = []queueArgument{
-	{key: "x-dead-letter-exchange", types: anyType, compared: true, // checkQueue checks it first
-		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
-	{key: "x-expires", types: anyType, compared: true, check: number(1, maxTimer),
-		set: func(s *Settings, v merged) { s.Expires = v.limit() }},
-	{key: "x-message-ttl", types: anyType, compared: true, check: number(0, maxTimer),
-		set: func(s *Settings, v merged) { s.TTL = v.limit() }},
-	{key: "x-dead-letter-routing-key", types: anyType, compared: true, check: deadLetterKey,
-		set: func(s *Settings, v merged) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
-	{key: "x-max-length", types: anyType, compared: true, check: number(0, math.MaxInt64),
-		set: func(s *Settings, v merged) { s.MaxLength = v.limit() }},
-	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
-		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
-	{key: "x-max-priority", types: classic, compared: true, check: priority, fix: func(o *queue.Options, v any) {
-		if n, ok := integer(v); ok && n >= 0 && n <= maxPriority {
-			o.Priorities = int(n) + 1
-		}
-	}},
-	{key: "x-overflow", types: anyType, compared: true, check: overflow, set: func(s *Settings, v merged) {
-		word, _ := v.text()
-		s.Overflow = overflows[word]
-	}},
-	{key: "x-queue-mode", types: classic, compared: true, check: func(v any, _ amqp.Table) string {
-		return oneOf(v, fmt.Sprintf(`"unsupported queue mode '%v'"`, v), "default", "lazy")
-	}},
-	{key: "x-queue-version", types: classic, check: func(v any, args amqp.Table) string {
-		if n, ok := integer(v); ok && n != 1 && n != 2 {
-			return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
-		}
-		return number(1, 2)(v, args)
-	}},
-	{key: singleActive, types: anyType, compared: true, check: boolean,
-		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
-	{key: "x-delivery-limit", types: quorum, compared: true, check: number(0, math.MaxInt64),
-		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
-	{key: "x-quorum-initial-group-size", types: quorum, compared: true, check: number(1, math.MaxInt64)},
-	{key: queueType, types: anyType, compared: true, check: func(v any, _ amqp.Table) string {
-		return oneOf(v, fmt.Sprintf(`"unsupported queue type '%v'"`, v), typeClassic, typeQuorum, typeStream)
-	}, fix: func(o *queue.Options, v any) {
-		if v == typeQuorum {
-			o.Attempts = deliveryCount{}
-		}
-	}},
-	{key: "x-dead-letter-strategy", types: quorum},
-	{key: "x-max-in-memory-bytes", types: quorum},
-	{key: "x-max-in-memory-length", types: quorum},
-	{key: "x-quorum-target-group-size", types: quorum},
-	{key: "x-initial-cluster-size", types: stream},
-	{key: "x-max-age", types: stream},
-	{key: "x-stream-filter-size-bytes", types: stream},
-	{key: "x-stream-max-segment-size-bytes", types: stream},
-}
-
-// Keys that are looked at on their own, too.
-const (
-	singleActive = "x-single-active-consumer"
-	queueType    = "x-queue-type"
-)
-
-var overflows = map[string]queue.Overflow{
-	"drop-head": queue.DropHead, "reject-publish": queue.RejectPublish, "reject-publish-dlx": queue.RejectPublishDLX,
-}
-
-func overflow(v any, _ amqp.Table) string {
-	return oneOf(v, "invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")
-}
-
-func priority(v any, args amqp.Table) string {
-	if n, ok := integer(v); ok && n > maxPriority {
-		return fmt.Sprintf("{max_value_exceeded,%d}", n)
-	}
-	return number(0, maxPriority)(v, args)
-}
-
-func deadLetterKey(v any, args amqp.Table) string {
-	_, there := args["x-dead-letter-exchange"]
-	if _, ok := v.(string); !ok {
-		return unacceptable(v)
-	}
-	if !there {
-		return "routing_key_but_no_dlx_defined"
-	}
-	return ""
-}
 
 // Node is what a declaration needs to know of the node that it arrives at.
 type Node struct {
@@ -165,10 +58,6 @@ func checkQueue(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error 
 		}
 	}
 	return checkType(vhost, d, quorumAsMirrored)
-}
-
-func invalidArgument(key, queue, vhost, fault string) error {
-	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s': %s", key, queue, vhost, fault)
 }
 
 // locator is the master locator that arguments name; one that nobody knows is ignored, as with RabbitMQ.

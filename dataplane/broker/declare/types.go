@@ -4,25 +4,6 @@ import (
 	"slices"
 
 	"warren/dataplane/amqp"
-	"warren/dataplane/message"
-)
-
-// queueTypes is a set of RabbitMQ's types of queues. Warren has classic queues only. A quorum queue is refused, or becomes a
-// mirrored queue that its client may declare as RabbitMQ's quorum queues are (warren.quorum_queues_as_mirrored). Streams are refused.
-type queueTypes uint8
-
-const (
-	classic queueTypes = 1 << iota
-	quorum
-	stream
-
-	anyType = classic | quorum | stream
-)
-
-const (
-	typeClassic = "classic"
-	typeQuorum  = "quorum"
-	typeStream  = "stream"
 )
 
 // typeOf is the type that a declaration names; its value is checked elsewhere.
@@ -91,11 +72,4 @@ func WithoutEffect(d amqp.QueueDeclare) (keys []string) {
 		}
 	}
 	return keys
-}
-
-// deliveryCount implements queue.Attempts for queues that clients declared as quorum queues.
-type deliveryCount struct{}
-
-func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
-	return amqp.WithDeliveryCount(m, attempts)
 }

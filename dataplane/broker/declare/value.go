@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"warren/dataplane/amqp"
-	"warren/metadata/state"
 )
 
 // Arguments decodes a field table as the metadata keep it.
@@ -20,17 +19,6 @@ func Arguments(b []byte) (amqp.Table, error) {
 		return nil, fmt.Errorf("decode arguments from the metadata: %w", err)
 	}
 	return t, nil
-}
-
-// appendCompared renders an argument that a second declaration is compared by. A queue of type classic is the same as one that
-// names no type.
-func appendCompared(out []state.Argument, args amqp.Table, key string) []state.Argument {
-	v, given := args[key]
-	if !given || key == queueType && v == typeClassic {
-		return out
-	}
-	kind, text := rendered(v)
-	return append(out, state.Argument{Key: key, Type: kind, Text: text})
 }
 
 // rendered is a value's type by RabbitMQ's name, and the value as its refusals print it.

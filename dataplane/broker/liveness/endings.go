@@ -1,8 +1,6 @@
 package liveness
 
 import (
-	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -68,36 +66,4 @@ func (e *endings) look(of state.Place) (all, known bool, news <-chan struct{}) {
 		return ended, ended, e.news
 	}
 	return false, true, e.news
-}
-
-// HeardAll asks a node, which may be this one, whether what an incarnation that is over had sent to it has arrived, up to what was under way
-// in the last moment. It has not if the two were cut off from each other before. The answer takes a moment at most. It is false if nobody
-// knows, and true if the node is of a version that cannot be asked.
-func (p *Peers) HeardAll(ctx context.Context, via string, of state.Place) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*heardWait)
-	defer cancel()
-	b, err := p.cfg.Links.Call(ctx, via, callHeardAll, appendPlace(of))
-	return len(b) == 1 && b[0] == 1 || errors.Is(err, link.ErrUnknownMethod)
-}
-
-func (p *Peers) heardAll(ctx context.Context, of state.Place) bool {
-	ctx, cancel := context.WithTimeout(ctx, heardWait)
-	defer cancel()
-	for {
-		all, known, news := p.endings.look(of)
-		if known {
-			return all
-		}
-		if info, ok := p.cfg.Links.Peer(of.Node); ok && info.ID.Incarnation == of.Incarnation {
-			_, err := p.cfg.Links.Call(ctx, of.Node, callHere, nil)
-			if err == nil || errors.Is(err, link.ErrUnknownMethod) {
-				return true
-			}
-		}
-		select {
-		case <-news:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }

@@ -1,6 +1,8 @@
 package mastership
 
 import (
+	"warren/dataplane/gm"
+	"warren/dataplane/mirror"
 	"warren/metadata/state"
 )
 
@@ -17,4 +19,31 @@ func InSync(q *state.Queue) bool {
 		}
 	}
 	return synchronised >= least
+}
+
+// RingMember is a member as the ring knows it.
+func RingMember(m state.Member) gm.Member {
+	return gm.Member{Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex}
+}
+
+// Assignment is what the replica needs of the queue's record.
+func Assignment(q *state.Queue) mirror.Assignment {
+	a := mirror.Assignment{
+		Mirrored: q.Mirrored(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch,
+		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
+	}
+	if q.Status == state.QueueDown {
+		a.Status, a.Recovering = mirror.Down, false
+	}
+	for _, m := range q.Members {
+		if m.State != state.MemberUp {
+			continue
+		}
+		a.View.Members = append(a.View.Members, RingMember(m))
+		a.Synchronised = append(a.Synchronised, m.Synchronised)
+		if m.Node == q.Master {
+			a.Master = RingMember(m)
+		}
+	}
+	return a
 }

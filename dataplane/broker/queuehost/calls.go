@@ -153,3 +153,18 @@ func (r Remote) exchange(ctx context.Context, node, method string, body []byte, 
 	}
 	return nil
 }
+
+// Watermark is how much of its master's stream of operations a member of a queue has received, and has made safe.
+// Window is how many bytes of the most that it may, Limit, a member has in hand: the master, those that not all have received; a
+// mirror, those that it has not passed on and made safe. Limit is 0 where a node of an older version does not say.
+type Watermark struct {
+	Received  uint64 `msgpack:"r"`
+	Persisted uint64 `msgpack:"p"`
+	// Missing is how many messages that are older than its joining a mirror lacks, More that it may lack others.
+	Missing int   `msgpack:"m"`
+	More    bool  `msgpack:"o"`
+	Window  int64 `msgpack:"w"`
+	Limit   int64 `msgpack:"l"`
+	// Sending: the link to the next member has not carried everything yet.
+	Sending bool `msgpack:"s"`
+}

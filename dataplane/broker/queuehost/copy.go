@@ -323,3 +323,8 @@ func (c *queueCopy) background(what string, f func(context.Context) error) {
 		}
 	})
 }
+
+// wrap says which queue an error is about.
+func (c *queueCopy) wrap(err error) error {
+	return fmt.Errorf("queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
+}

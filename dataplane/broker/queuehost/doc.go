@@ -8,11 +8,12 @@
 //
 // Copies on different nodes ask each other questions beside the ring: [Remote] asks, [Server] answers.
 //
+//	config.go     what a host needs of its node
 //	host.go       the copies of a node, and what they are told
 //	copy.go       one copy: events, and the end of a batch
 //	record.go     what a change of the queue's record means for the copy
 //	env.go        what a replica asks of its node
-//	leases.go     may this copy act as master now
+//	leases.go     may this copy act as master now; grants.go: may it begin to
 //	entry.go      how a copy enters the view
 //	moves.go      planned moves of masters
 //	stall.go      rings that make no progress

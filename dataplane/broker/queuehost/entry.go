@@ -3,8 +3,6 @@ package queuehost
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -116,23 +114,4 @@ func (e *entry) proposeRecovery(ctx context.Context, wait time.Duration, cmd sta
 		}
 		c.log.Warn("could not propose the recovery of the queue", "error", err)
 	}
-}
-
-// unlessStale drops the refusal of a command that a newer record has overtaken.
-func unlessStale(err error) error {
-	if errors.Is(err, state.ErrStale) || errors.Is(err, state.ErrNotFound) {
-		return nil
-	}
-	return err
-}
-
-var (
-	errNotMaster = errors.New("not the queue's acting master")
-	errNoCopy    = errors.New("this node has no copy of the queue")
-	errFailed    = errors.New("this node's copy of the queue has failed")
-)
-
-// wrap says which queue an error is about.
-func (c *queueCopy) wrap(err error) error {
-	return fmt.Errorf("queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 }

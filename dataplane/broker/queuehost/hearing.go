@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"warren/dataplane/broker/mastership"
+	"warren/dataplane/broker/tasks"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -14,7 +15,9 @@ import (
 
 // hearing finds out whether nodes have heard others to their end. The death of a node concerns all its queues, so one answer serves them all.
 type hearing struct {
-	host *Host
+	ctx      context.Context
+	tasks    *tasks.Group
+	heardAll func(ctx context.Context, by string, of state.Place) bool
 
 	mu      sync.Mutex
 	answers map[hearingOf]*heard
@@ -44,8 +47,8 @@ func (h *hearing) ask(q hearingOf) *heard {
 	}
 	a := &heard{done: make(chan struct{})}
 	h.answers[q] = a
-	h.host.tasks.Go(func() {
-		a.all = h.host.cfg.HeardAll(h.host.ctx, q.by.Name, q.of)
+	h.tasks.Go(func() {
+		a.all = h.heardAll(h.ctx, q.by.Name, q.of)
 		close(a.done)
 	})
 	return a

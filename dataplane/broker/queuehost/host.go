@@ -3,106 +3,18 @@ package queuehost
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/replacement"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/broker/throttle"
-	"warren/dataplane/gm/driver"
-	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
-
-// Metadata is what a Host needs of the metadata.
-type Metadata interface {
-	View(func(*state.State))
-	// Propose has a command executed. A refusal is in the result.
-	Propose(context.Context, state.Command) (state.Result, error)
-	// WaitApplied returns when this node has applied the log up to index.
-	WaitApplied(ctx context.Context, index uint64) error
-	IsLeader() bool
-}
-
-// Clock is the time by which messages and queues expire.
-type Clock interface {
-	// Time is in Unix milliseconds, the same on all nodes.
-	Time() int64
-}
-
-// Leases is the node's knowledge of leases (docs/design/metadata.md, Never two masters).
-type Leases interface {
-	// Now reads the clock of the leases.
-	Now() time.Duration
-	// HeldUntil is when the lease ends that this node holds from another; 0: it holds none.
-	HeldUntil(node string, incarnation uint64) time.Duration
-	// OutstandingUnfenced is how long the longest lease still runs that this node granted to one that was declared down without
-	// being fenced.
-	OutstandingUnfenced() time.Duration
-}
-
-// Peers are the links to the other nodes; see link.Transport.
-type Peers interface {
-	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
-	Queue(to link.PeerID, f link.Flow, kind link.FrameKind, parts ...[]byte) (room int, err error)
-	Flush(to link.PeerID)
-	Peer(node string) (link.PeerInfo, bool)
-}
-
-// Clients is the clients' side of queues on this node and, through it, on the others.
-type Clients interface {
-	deadletter.Targets
-	// Send hands a message of the queue process to the clients' side on a node; it does not wait. Messages keep their order. room is how
-	// many bytes more the way there takes now. If it is not positive, Host.LinkRoom follows, or the link's end.
-	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)
-	// NoteConsumer records that an auto-delete queue had a consumer.
-	NoteConsumer(context.Context, *state.Queue) error
-	// DeleteUnused deletes a queue unless it has a consumer by now.
-	DeleteUnused(context.Context, *state.Queue) error
-}
-
-// Config says what a Host works with. Nothing may be left out but the limits.
-type Config struct {
-	Self     protocol.NodeID
-	Log      *slog.Logger
-	Store    *store.Store
-	Rings    *driver.Host
-	Metadata Metadata
-	Leases   Leases
-	Clock    Clock
-	Peers    Peers
-	Clients  Clients
-	// Leaving says whether an incarnation of a node has said that it stops.
-	Leaving func(node string, incarnation uint64) bool
-	// HeardAll asks a node whether it has received what another incarnation, which is over, had sent to it; see liveness.Peers.
-	HeardAll func(ctx context.Context, by string, of state.Place) bool
-	// LowOnMemory says whether a node of the cluster is short of memory: no mirror is filled then.
-	LowOnMemory func() bool
-	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.
-	Crashed bool
-	// Event tells operators of something that only this node knows; fields are names and values in turn.
-	Event func(name string, fields ...any)
-	// Fail is called when a copy has failed. What it vouched for is in doubt, so the incarnation must end.
-	Fail func(error)
-
-	ConsumerWindow protocol.Credit // what may be under way to one consumer whose client does not read it
-
-	Lease             time.Duration // how long a lease lasts
-	RecoveryWait      time.Duration // before another than the last master goes on with a queue that is down
-	ReplaceAfter      time.Duration // before a member that is away is replaced (ha-mode exactly)
-	SyncBatch         int           // messages in a batch of a synchronisation where no policy says it
-	SyncMaxThroughput uint64        // of each queue's synchronisation in bytes per second; 0: no limit
-	// SyncThroughput is how many bytes per second all synchronisations of this node may send together, 0: no limit; it may change at
-	// any time. nil: never a limit.
-	SyncThroughput func() uint64
-}
 
 // Host runs this node's copies of queues during one incarnation of the node. The changes of the metadata (NodeChanged, QueueChanged and
 // their like) come from one goroutine, in the order of the log; the other methods may be called from any.
@@ -125,10 +37,11 @@ type Host struct {
 // New makes a host without copies. It works until ctx ends.
 func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
-	h.grants = newGrants(h)
+	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
-	h.expired.host, h.hearing.host = h, h
+	h.hearing = hearing{ctx: ctx, tasks: &h.tasks, heardAll: cfg.HeardAll}
+	h.expired.host = h
 	return h
 }
 

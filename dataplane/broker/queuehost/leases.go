@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -12,9 +11,6 @@ import (
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
-
-// leasePause is how often a master that misses a lease, or a grant, looks again.
-const leasePause = 20 * time.Millisecond
 
 // leases says whether this node's copy may act as master now: whether it may begin (awaitGrants), and go on (held).
 type leases struct {
@@ -131,87 +127,6 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return unlessStale(err)
 	})
 	return nil
-}
-
-// grants asks other nodes whether they have no unexpired grant left to any incarnation that was declared down unfenced. The death of
-// a node concerns all its queues in one entry of the log, so one answer serves them all.
-type grants struct {
-	host *Host
-
-	mu    sync.Mutex
-	nodes map[protocol.NodeID]*granter
-}
-
-type granter struct {
-	turn  chan struct{} // one question at a time
-	clear uint64        // as of this index of the log no grant is left; for whose turn it is
-}
-
-func newGrants(h *Host) *grants { return &grants{host: h, nodes: map[protocol.NodeID]*granter{}} }
-
-func (g *grants) node(id protocol.NodeID) *granter {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	n := g.nodes[id]
-	if n == nil {
-		n = &granter{turn: make(chan struct{}, 1)}
-		g.nodes[id] = n
-	}
-	return n
-}
-
-// wait returns true once the node has said that no grant is left as of index, false when ctx ended before.
-func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) bool {
-	n := g.node(id)
-	select {
-	case n.turn <- struct{}{}:
-	case <-ctx.Done():
-		return false
-	}
-	defer func() { <-n.turn }()
-	for n.clear < index {
-		if ctx.Err() != nil {
-			return false
-		}
-		if g.ask(ctx, id, index) == nil {
-			n.clear = index
-			continue
-		}
-		select {
-		case <-time.After(leasePause):
-		case <-ctx.Done():
-		}
-	}
-	return true
-}
-
-func (g *grants) ask(ctx context.Context, id protocol.NodeID, index uint64) error {
-	if id == g.host.cfg.Self {
-		return waitGrantsClear(ctx, g.host.cfg.Metadata, g.host.cfg.Leases, index)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*g.host.cfg.Lease)
-	defer cancel()
-	_, err := g.host.cfg.Peers.Call(ctx, id.Name, callGrants, binary.AppendUvarint(nil, index))
-	return err
-}
-
-// waitGrantsClear returns once this node has no unexpired grant left to any incarnation that was declared down unfenced up to an index
-// of the log.
-func waitGrantsClear(ctx context.Context, m Metadata, l Leases, index uint64) error {
-	if err := m.WaitApplied(ctx, index); err != nil {
-		return err
-	}
-	for {
-		left := l.OutstandingUnfenced()
-		if left <= 0 {
-			return nil
-		}
-		select {
-		case <-time.After(left):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
 
 // expiredLeases has masters, whose batch could not leave because a lease is missing, try again soon.

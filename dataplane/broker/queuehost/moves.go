@@ -69,7 +69,7 @@ func (m *moves) to(node string) error {
 	if err != nil {
 		return err
 	}
-	if err := c.replica.HandOver(ringMember(target)); err != nil {
+	if err := c.replica.HandOver(mastership.RingMember(target)); err != nil {
 		return err
 	}
 	m.timeout = time.AfterFunc(mastership.MoveTimeout, func() { c.do(m.timedOut) })

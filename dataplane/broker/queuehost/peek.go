@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
 )
@@ -50,22 +48,6 @@ func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAns
 		err = fmt.Errorf("%s: %w", node, ErrOldPeer)
 	}
 	return a, err
-}
-
-func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	var r PeekRequest
-	if err := link.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("read a request for messages: %w", err)
-	}
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return nil, err
-	}
-	a, err := ask(ctx, c, func() (PeekAnswer, error) { return peek(c.process, r) })
-	if err != nil {
-		return nil, err
-	}
-	return msgpack.Marshal(&a)
 }
 
 // peek is called by the actor. What it returns has no bytes of the store's.

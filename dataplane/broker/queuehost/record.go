@@ -8,7 +8,6 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/mastership"
-	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
 	"warren/metadata/state"
@@ -56,7 +55,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if q.HadConsumers {
 		c.process.HadConsumers()
 	}
-	a := assignment(q)
+	a := mastership.Assignment(q)
 	a.Sync = c.syncing.policy(q)
 	if err := c.replica.Assign(a); err != nil {
 		return err
@@ -76,32 +75,6 @@ func (h *Host) unproved(m state.Member) (unproved bool) {
 		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
 	})
 	return unproved
-}
-
-// assignment is what the replica needs of the queue's record.
-func assignment(q *state.Queue) mirror.Assignment {
-	a := mirror.Assignment{
-		Mirrored: q.Mirrored(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch,
-		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
-	}
-	if q.Status == state.QueueDown {
-		a.Status, a.Recovering = mirror.Down, false
-	}
-	for _, m := range q.Members {
-		if m.State != state.MemberUp {
-			continue
-		}
-		a.View.Members = append(a.View.Members, ringMember(m))
-		a.Synchronised = append(a.Synchronised, m.Synchronised)
-		if m.Node == q.Master {
-			a.Master = ringMember(m)
-		}
-	}
-	return a
-}
-
-func ringMember(m state.Member) gm.Member {
-	return gm.Member{Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex}
 }
 
 func (c *queueCopy) nodesChanged(ev evNodes) error {

@@ -198,3 +198,19 @@ func (s Server) syncFrame(from link.PeerID, body []byte) {
 		c.do(func() error { return c.syncing.receive(node, part, more) })
 	}
 }
+
+func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+	var r PeekRequest
+	if err := link.Unmarshal(body, &r); err != nil {
+		return nil, fmt.Errorf("read a request for messages: %w", err)
+	}
+	c, err := s.copy(r.Queue)
+	if err != nil {
+		return nil, err
+	}
+	a, err := ask(ctx, c, func() (PeekAnswer, error) { return peek(c.process, r) })
+	if err != nil {
+		return nil, err
+	}
+	return msgpack.Marshal(&a)
+}

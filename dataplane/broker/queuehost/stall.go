@@ -138,21 +138,6 @@ func (s *stall) drop(m state.Member) {
 	})
 }
 
-// Watermark is how much of its master's stream of operations a member of a queue has received, and has made safe.
-// Window is how many bytes of the most that it may, Limit, a member has in hand: the master, those that not all have received; a
-// mirror, those that it has not passed on and made safe. Limit is 0 where a node of an older version does not say.
-type Watermark struct {
-	Received  uint64 `msgpack:"r"`
-	Persisted uint64 `msgpack:"p"`
-	// Missing is how many messages that are older than its joining a mirror lacks, More that it may lack others.
-	Missing int   `msgpack:"m"`
-	More    bool  `msgpack:"o"`
-	Window  int64 `msgpack:"w"`
-	Limit   int64 `msgpack:"l"`
-	// Sending: the link to the next member has not carried everything yet.
-	Sending bool `msgpack:"s"`
-}
-
 // report is what a ring's watch needs to know of it.
 func (w *Watermark) report() mastership.Report {
 	return mastership.Report{Answered: true, Received: w.Received, Persisted: w.Persisted, Sending: w.Sending, Unsaved: w.Window}
@@ -166,7 +151,7 @@ func (c *queueCopy) watermark() (w Watermark) {
 	}
 	w.Missing, w.More = c.replica.Lacks()
 	for _, s := range c.ring.Group().Senders() {
-		if s.Sender == ringMember(m) {
+		if s.Sender == mastership.RingMember(m) {
 			w.Received, w.Persisted = s.Received, s.Persisted
 		}
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"net"
 	"sync"
 
 	"warren/dataplane/amqp"
@@ -109,4 +110,35 @@ func (s *Session) queue(name string) (*state.Queue, error) {
 		return nil, locked(name, s.info.VHost)
 	}
 	return q, nil
+}
+
+// Open begins the use of a virtual host by a connection, until Session.Close. The user has been authenticated.
+func (s *Service) Open(c amqp.ConnectionInfo) (*Session, error) {
+	var allowed, exists bool
+	s.cfg.Node.View(func(st *state.State) {
+		_, exists = st.Vhost(c.VHost)
+		_, allowed = st.Permission(c.User.Name, c.VHost)
+	})
+	if rights := c.User.Rights; rights != nil && exists {
+		allowed = rights.Allows(amqp.Question{Kind: amqp.KindVHost, VHost: c.VHost, Address: host(c.Remote)})
+	}
+	switch {
+	case !exists:
+		return nil, amqp.Errorf(amqp.NotAllowed, "vhost %s not found", c.VHost)
+	case !allowed && !c.User.System:
+		return nil, amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s'", c.VHost, c.User.Name)
+	}
+	number := s.connections.Add(1)
+	s.owners.add(number)
+	return &Session{
+		service: s, info: c, number: number, access: newAccess(s, c.User, c.VHost), channels: map[uint64]*channel{},
+	}, nil
+}
+
+// host is the address of a client without its port.
+func host(a net.Addr) string {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return tcp.IP.String()
+	}
+	return ""
 }

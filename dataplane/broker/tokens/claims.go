@@ -133,3 +133,6 @@ func words(v any) (out []string) {
 	}
 	return out
 }
+
+// clip shortens what a client sent, for logs.
+func clip(s string) string { return s[:min(len(s), 100)] }

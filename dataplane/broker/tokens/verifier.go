@@ -60,6 +60,3 @@ func (v *Verifier) Verify(ctx context.Context, token string) (*Token, error) {
 	}
 	return read(&v.cfg, claims, time.Now())
 }
-
-// clip shortens what a client sent, for logs.
-func clip(s string) string { return s[:min(len(s), 100)] }

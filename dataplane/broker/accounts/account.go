@@ -1,0 +1,37 @@
+package accounts
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+const (
+	// maxAsking bounds how many may wait for one other service at once. Further ones wait for their turn.
+	maxAsking = 64
+	// maxWait bounds a login as a whole, all services included, and an answer about a permission.
+	maxWait = 10 * time.Second
+)
+
+// Account is a user who has logged in.
+type Account struct {
+	Name string
+	Tags []string
+	// Rights are the user's if another service than the cluster's metadata says what he may do; see amqp.User.
+	Rights amqp.Rights
+	// Pass is what the user logged in with if it expires.
+	Pass amqp.Pass
+}
+
+// User is the account as the AMQP server knows it.
+func (a *Account) User() amqp.User {
+	return amqp.User{Name: a.Name, Impersonator: slices.Contains(a.Tags, "impersonator"), Rights: a.Rights, Pass: a.Pass}
+}
+
+// service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error
+// is a refusal.
+type service interface {
+	logIn(ctx context.Context, name, password string) (*Account, error)
+}

@@ -1,0 +1,92 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// finish puts the numbered lists in order and checks what several keys say together.
+func (p *parser) finish() {
+	p.nowhere()
+	p.finishListeners()
+	p.finishPeers()
+	p.finishTLS()
+	p.finishSSL()
+	p.finishHTTP()
+	p.finishLog()
+	p.finishAuth()
+	t := p.c.Timing
+	if t.Lease < 2*t.HeartbeatInterval {
+		p.fail(fmt.Errorf("warren.lease (%v) must be at least twice warren.heartbeat_interval (%v): heartbeats renew leases",
+			t.Lease, t.HeartbeatInterval))
+	}
+	if t.UnreachableAfter < 2*t.HeartbeatInterval {
+		p.fail(fmt.Errorf("warren.unreachable_after (%v) must be at least twice warren.heartbeat_interval (%v)",
+			t.UnreachableAfter, t.HeartbeatInterval))
+	}
+}
+
+func (p *parser) finishListeners() {
+	if p.noListeners {
+		p.c.Listeners = nil
+	} else if len(p.listeners) > 0 {
+		p.c.Listeners = p.finishList("listeners.tcp", p.listeners)
+	}
+	if !p.noSSL {
+		p.c.SSLListeners = p.finishList("listeners.ssl", p.sslListeners, p.c.Listeners...)
+	}
+}
+
+// finishList puts listeners in order; none may be there twice, or among taken.
+func (p *parser) finishList(group string, list []entry[Listener], taken ...Listener) (all []Listener) {
+	sortEntries(list)
+	for _, e := range list {
+		if slices.Contains(all, e.value) || slices.Contains(taken, e.value) {
+			p.place = e.place
+			p.fail(fmt.Errorf("%s.%s: %s is listened on already", group, e.name, e.value.Address()))
+		}
+		all = append(all, e.value)
+	}
+	p.nowhere()
+	return all
+}
+
+func (p *parser) finishPeers() {
+	p.finishDiscovery()
+	sortEntries(p.peers)
+	known := make(map[string]int, len(p.peers))
+	for i, e := range p.peers {
+		_, host, _ := strings.Cut(e.value, "@")
+		p.c.Peers = append(p.c.Peers, Peer{Node: e.value, Address: net.JoinHostPort(host, strconv.Itoa(DefaultInternodePort))})
+		known[e.name] = i
+	}
+	for _, e := range p.addresses {
+		i, ok := known[e.name]
+		if !ok {
+			p.place = e.place
+			p.fail(fmt.Errorf("warren.cluster_formation.address.%s: there is no cluster_formation.classic_config.nodes.%s", e.name, e.name))
+			continue
+		}
+		p.c.Peers[i].Address = e.value
+	}
+	p.nowhere()
+	for i, peer := range p.c.Peers {
+		for _, other := range p.c.Peers[:i] {
+			if other.Node == peer.Node {
+				p.place = p.peers[i].place
+				p.fail(fmt.Errorf("cluster_formation.classic_config.nodes.%s: %s is listed twice", p.peers[i].name, peer.Node))
+			}
+		}
+	}
+	p.nowhere()
+}
+
+func (p *parser) finishTLS() {
+	if t := p.c.Internode.TLS; t.On() && (t.CACertFile == "" || t.CertFile == "" || t.KeyFile == "") {
+		p.fail(errors.New("warren.internode.tls.cacertfile, .certfile and .keyfile must be set together"))
+	}
+}

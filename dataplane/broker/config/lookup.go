@@ -1,0 +1,80 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/xrash/smetrics"
+)
+
+// apply gives a setting to the key that it names.
+func (p *parser) apply(s Setting) {
+	parts := splitKey(s.Key)
+	if k, wild, ok := p.find(parts); ok {
+		if err := k.set(p, wild, s.Value); err != nil {
+			p.fail(fmt.Errorf("%s: %w", s.Key, err))
+		}
+		return
+	}
+	if f, ok := findForeign(parts); ok {
+		p.setForeign(f, s)
+		return
+	}
+	p.fail(fmt.Errorf("unknown key %q%s", clip(s.Key), p.suggest(parts)))
+}
+
+// knows says whether RabbitMQ or Warren has a key.
+func (p *parser) knows(name string) bool {
+	parts := splitKey(name)
+	_, _, own := p.find(parts)
+	_, foreign := findForeign(parts)
+	return own || foreign
+}
+
+func (p *parser) find(parts []string) (k key, wild string, ok bool) {
+	for _, k := range p.table {
+		if wild, ok := match(strings.Split(k.name, "."), parts); ok {
+			return k, wild, true
+		}
+	}
+	return key{}, "", false
+}
+
+// suggest names the known key that is nearest to a misspelt one, if there is one near enough.
+func (p *parser) suggest(parts []string) string {
+	name := strings.Join(parts, ".")
+	if len(name) > 100 {
+		return ""
+	}
+	best, distance := "", 4
+	for _, k := range p.table {
+		candidate := k.name
+		if before, ok := strings.CutSuffix(candidate, ".*"); ok && len(parts) > 1 {
+			candidate = before + "." + parts[len(parts)-1]
+		}
+		if d := smetrics.WagnerFischer(name, candidate, 1, 1, 1); d < distance {
+			best, distance = candidate, d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return fmt.Sprintf("; did you mean %q?", best)
+}
+
+// match compares the segments of a key with those of the table.
+func match(pattern, parts []string) (wild string, ok bool) {
+	if len(pattern) != len(parts) {
+		return "", false
+	}
+	for i, segment := range pattern {
+		switch segment {
+		case parts[i]:
+		case "*":
+			wild = parts[i]
+		default:
+			return "", false
+		}
+	}
+	return wild, true
+}

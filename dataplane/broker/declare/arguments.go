@@ -1,0 +1,198 @@
+package declare
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// queueArgument describes one argument of queue.declare.
+type queueArgument struct {
+	key   string
+	types queueTypes // those that have it; other types refuse a declaration with it
+	// compared: a second declaration must give the same value.
+	compared bool
+	// check says what is wrong with a value, in RabbitMQ's words; "" is nothing. Nil: any value will do.
+	check func(v any, args amqp.Table) (fault string)
+	// set and fix carry the meaning over to the queue process: set with the policies taken into account, fix from the argument alone.
+	set func(s *Settings, v merged)
+	fix func(o *queue.Options, v any)
+}
+
+// RabbitMQ's limits.
+const (
+	maxPriority = 255
+	maxTimer    = 315360000000 // milliseconds: ten years
+)
+
+// queueArguments stand in the order in which RabbitMQ checks them.
+var queueArguments = []queueArgument{
+	{key: "x-dead-letter-exchange", types: anyType, compared: true, // checkQueue checks it first
+		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
+	{key: "x-expires", types: anyType, compared: true, check: number(1, maxTimer),
+		set: func(s *Settings, v merged) { s.Expires = v.limit() }},
+	{key: "x-message-ttl", types: anyType, compared: true, check: number(0, maxTimer),
+		set: func(s *Settings, v merged) { s.TTL = v.limit() }},
+	{key: "x-dead-letter-routing-key", types: anyType, compared: true, check: deadLetterKey,
+		set: func(s *Settings, v merged) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
+	{key: "x-max-length", types: anyType, compared: true, check: number(0, math.MaxInt64),
+		set: func(s *Settings, v merged) { s.MaxLength = v.limit() }},
+	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
+		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
+	{key: "x-max-priority", types: classic, compared: true, check: priority, fix: func(o *queue.Options, v any) {
+		if n, ok := integer(v); ok && n >= 0 && n <= maxPriority {
+			o.Priorities = int(n) + 1
+		}
+	}},
+	{key: "x-overflow", types: anyType, compared: true, check: overflow, set: func(s *Settings, v merged) {
+		word, _ := v.text()
+		s.Overflow = overflows[word]
+	}},
+	{key: "x-queue-mode", types: classic, compared: true, check: func(v any, _ amqp.Table) string {
+		return oneOf(v, fmt.Sprintf(`"unsupported queue mode '%v'"`, v), "default", "lazy")
+	}},
+	{key: "x-queue-version", types: classic, check: func(v any, args amqp.Table) string {
+		if n, ok := integer(v); ok && n != 1 && n != 2 {
+			return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
+		}
+		return number(1, 2)(v, args)
+	}},
+	{key: singleActive, types: anyType, compared: true, check: boolean,
+		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
+	{key: "x-delivery-limit", types: quorum, compared: true, check: number(0, math.MaxInt64),
+		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
+	{key: "x-quorum-initial-group-size", types: quorum, compared: true, check: number(1, math.MaxInt64)},
+	{key: queueType, types: anyType, compared: true, check: func(v any, _ amqp.Table) string {
+		return oneOf(v, fmt.Sprintf(`"unsupported queue type '%v'"`, v), typeClassic, typeQuorum, typeStream)
+	}, fix: func(o *queue.Options, v any) {
+		if v == typeQuorum {
+			o.Attempts = deliveryCount{}
+		}
+	}},
+	{key: "x-dead-letter-strategy", types: quorum},
+	{key: "x-max-in-memory-bytes", types: quorum},
+	{key: "x-max-in-memory-length", types: quorum},
+	{key: "x-quorum-target-group-size", types: quorum},
+	{key: "x-initial-cluster-size", types: stream},
+	{key: "x-max-age", types: stream},
+	{key: "x-stream-filter-size-bytes", types: stream},
+	{key: "x-stream-max-segment-size-bytes", types: stream},
+}
+
+// Keys that are looked at on their own, too.
+const (
+	singleActive = "x-single-active-consumer"
+	queueType    = "x-queue-type"
+)
+
+var overflows = map[string]queue.Overflow{
+	"drop-head": queue.DropHead, "reject-publish": queue.RejectPublish, "reject-publish-dlx": queue.RejectPublishDLX,
+}
+
+func overflow(v any, _ amqp.Table) string {
+	return oneOf(v, "invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")
+}
+
+func priority(v any, args amqp.Table) string {
+	if n, ok := integer(v); ok && n > maxPriority {
+		return fmt.Sprintf("{max_value_exceeded,%d}", n)
+	}
+	return number(0, maxPriority)(v, args)
+}
+
+func deadLetterKey(v any, args amqp.Table) string {
+	_, there := args["x-dead-letter-exchange"]
+	if _, ok := v.(string); !ok {
+		return unacceptable(v)
+	}
+	if !there {
+		return "routing_key_but_no_dlx_defined"
+	}
+	return ""
+}
+
+func invalidArgument(key, queue, vhost, fault string) error {
+	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s': %s", key, queue, vhost, fault)
+}
+
+// Settings are what the arguments of a queue and the policies that apply to it say; they may change while the queue runs.
+type Settings struct {
+	queue.Settings
+	DeadLetters DeadLetters
+}
+
+// DeadLetters is where the dead letters of a queue go, if On. Without a key of its own (HasKey) a letter keeps its routing keys.
+type DeadLetters struct {
+	On       bool
+	Exchange string
+	HasKey   bool
+	Key      string
+	// Due: the messages were held back by the exchange, and go on through it as they are.
+	Due bool
+}
+
+// merged is one setting as an argument (x-max-length) and the policies (max-length) give it.
+type merged struct {
+	key      string
+	args     amqp.Table
+	policies policy.Definition
+}
+
+func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
+
+func (m merged) limit() queue.Limit {
+	n, ok := m.policies.Int(m.policyKey())
+	if a, given := integer(m.args[m.key]); given && (!ok || a < n) {
+		n, ok = a, true
+	}
+	return queue.Limit{Set: ok && n >= 0, Value: n}
+}
+
+func (m merged) text() (string, bool) {
+	if v, ok := m.args[m.key].(string); ok {
+		return v, true
+	}
+	return m.policies.String(m.policyKey())
+}
+
+// queueTypes is a set of RabbitMQ's types of queues. Warren has classic queues only. A quorum queue is refused, or becomes a
+// mirrored queue that its client may declare as RabbitMQ's quorum queues are (warren.quorum_queues_as_mirrored). Streams are refused.
+type queueTypes uint8
+
+const (
+	classic queueTypes = 1 << iota
+	quorum
+	stream
+
+	anyType = classic | quorum | stream
+)
+
+const (
+	typeClassic = "classic"
+	typeQuorum  = "quorum"
+	typeStream  = "stream"
+)
+
+// deliveryCount implements queue.Attempts for queues that clients declared as quorum queues.
+type deliveryCount struct{}
+
+func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
+	return amqp.WithDeliveryCount(m, attempts)
+}
+
+// appendCompared renders an argument that a second declaration is compared by. A queue of type classic is the same as one that
+// names no type.
+func appendCompared(out []state.Argument, args amqp.Table, key string) []state.Argument {
+	v, given := args[key]
+	if !given || key == queueType && v == typeClassic {
+		return out
+	}
+	kind, text := rendered(v)
+	return append(out, state.Argument{Key: key, Type: kind, Text: text})
+}

@@ -9,11 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OS is the real file system. The zero value works; see NewOS.
-type OS struct{ direct *direct }
-
-// NewOS returns one whose WriteSync goes past the system's memory where the system can do that.
-func NewOS() OS { return OS{newDirect()} }
+// OS is the real file system.
+type OS struct{}
 
 // Boot implements Booted.
 func (OS) Boot() string {
@@ -23,39 +20,15 @@ func (OS) Boot() string {
 
 type osFile struct {
 	*os.File
-	direct *direct  // nil: WriteSync does without
-	past   *os.File // the same file, opened for direct
-}
-
-func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
-	if f.direct == nil || keep {
-		return writeThenSync(f, off, parts...)
-	}
-	err := f.open()
-	if err == nil {
-		err = f.direct.write(f.past, off, parts)
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		f.direct = nil
-		return writeThenSync(f, off, parts...)
-	}
-	return err
-}
-
-func (f *osFile) open() (err error) {
-	if f.past == nil {
-		if f.past, err = f.direct.open(f.File); err != nil {
-			return fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
-		}
-	}
-	return nil
+	direct     *os.File // the same file, opened past the page cache
+	cachedOnly bool     // the file system cannot do that
 }
 
 // Close implements File.
 func (f *osFile) Close() error {
 	err := f.File.Close()
-	if f.past != nil {
-		err = errors.Join(err, f.past.Close())
+	if f.direct != nil {
+		err = errors.Join(err, f.direct.Close())
 	}
 	return err
 }
@@ -79,7 +52,7 @@ func (o OS) open(path string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f, direct: o.direct}, nil
+	return &osFile{File: f}, nil
 }
 
 // Remove implements FS.

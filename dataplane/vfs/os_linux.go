@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,4 +38,39 @@ func (f *osFile) Uncache() error {
 		return fmt.Errorf("drop %s from the system's memory: %w", f.Name(), err)
 	}
 	return nil
+}
+
+// writeSync goes past the page cache where the file system can do that. The write is a plain system call: a killed process that has a
+// context for asynchronous ones keeps its sockets for 30 ms more, and its queues wait that long for a new master.
+func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
+	if keep || !f.openDirect() {
+		return writeThenSync(f, off, parts...)
+	}
+	size := 0
+	for _, p := range parts {
+		size += len(p)
+	}
+	switch n, err := unix.Pwritev(int(f.direct.Fd()), parts, off); {
+	case err == nil && n == size:
+		return nil
+	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.EOPNOTSUPP):
+		f.cachedOnly = true
+	case err != nil && !errors.Is(err, unix.EINTR):
+		return fmt.Errorf("write %s at %d: %w", f.Name(), off, err)
+	}
+	return writeThenSync(f, off, parts...) // it names the cause of a short write
+}
+
+// openDirect opens the file a second time: by its descriptor, since its name may have changed. False: the system cannot.
+func (f *osFile) openDirect() bool {
+	if f.direct == nil && !f.cachedOnly {
+		var err error
+		f.direct, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()), os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
+		f.cachedOnly = err != nil
+	}
+	return !f.cachedOnly
+}
+
+func adviseHugePages(b []byte) {
+	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // small pages work as well
 }

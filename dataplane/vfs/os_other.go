@@ -10,3 +10,5 @@ func (f *osFile) Sync() error { return f.File.Sync() }
 func (f *osFile) Allocate(int64) error { return errors.ErrUnsupported }
 
 func (f *osFile) Uncache() error { return nil }
+
+func adviseHugePages([]byte) {}

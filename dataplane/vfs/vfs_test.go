@@ -16,7 +16,7 @@ func TestFS(t *testing.T) {
 	for name, c := range map[string]struct {
 		fs  FS
 		dir string
-	}{"os": {OS{}, t.TempDir()}, "os, direct": {NewOS(), t.TempDir()}, "mem": {NewMem(), "tmp"}} {
+	}{"os": {OS{}, t.TempDir()}, "mem": {NewMem(), "tmp"}} {
 		t.Run(name, func(t *testing.T) {
 			testFS(t, c.fs, c.dir+"/a/b")
 			testWriteSync(t, c.fs, c.dir)

@@ -63,9 +63,7 @@ func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news [
 	}
 	j.doneGen, j.leaving = gen, 0
 	for _, c := range chunks {
-		if len(j.spare) < keepChunks && cap(c.buf) <= 2*chunkSize {
-			j.spare = append(j.spare, c.buf[:0])
-		}
+		j.buffers.Return(c.buf)
 	}
 	j.flushed.Broadcast()
 	j.mu.Unlock()
@@ -124,7 +122,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	last := &chunks[len(chunks)-1]
 	j.reserve(file, (last.end()+vfs.Block-1)&^(vfs.Block-1))
-	cached := bytes >= largeBatch || j.o.Keep != nil && j.o.Keep()
+	cached := j.o.Keep != nil && j.o.Keep()
 	if err := vfs.WriteSync(file.f, chunks[0].off, cached, parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
@@ -221,7 +219,7 @@ func (j *Journal) Fail(err error) {
 	if first {
 		j.err = err
 	}
-	j.chunks, j.streams, j.spare = nil, nil, nil
+	j.chunks, j.streams = nil, nil
 	j.wake.Broadcast()
 	j.flushed.Broadcast()
 	j.mu.Unlock()

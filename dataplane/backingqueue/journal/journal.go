@@ -10,7 +10,6 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
-	"warren/dataplane/large"
 	"warren/dataplane/vfs"
 )
 
@@ -18,16 +17,10 @@ import (
 const (
 	// DefaultFileSize bounds a file, one record that is larger excepted.
 	DefaultFileSize = 64 << 20
-	// chunkSize is the size of the buffers a batch is made of, and of the writes.
-	chunkSize = 1 << 20
-	// keepChunks is how many empty buffers are kept for the next batches.
-	keepChunks = 8
 	// allocate is how much of a file is allocated ahead of what is written.
 	allocate = 1 << 20
 	// soonWithin bounds the wait of SyncSoon.
 	soonWithin = 5 * time.Millisecond
-	// largeBatch is the size from which on a batch goes through the page cache. The disk is the limit then, and takes a sixth more that way.
-	largeBatch = 1 << 20
 	// pushAt is how much unsynced content starts a commit that nobody asked for.
 	pushAt = 4 << 20
 )
@@ -128,7 +121,7 @@ type Journal struct {
 	streams  []*Stream // in it
 	pending  int64     // bytes in it
 	leaving  int64     // bytes in the batch that is being written
-	spare    [][]byte
+	buffers  vfs.Buffers
 	tail     []byte // rest of the newest chunk that is not in chunks
 	cur      *File  // records go here; nil before the first
 	nextFile uint32
@@ -194,19 +187,19 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 		return Pos{}, j.full
 	}
 	c := j.room(length + record.MaxOverhead)
-	off := c.end()
-	size := c.file.frames.FrameSize() + length
-	pos := Pos{File: c.file.ID, Off: uint32(off), Size: uint32(size)}
-	c.buf = c.file.frames.AppendFrame(c.buf, off, length, sum)
-	c.buf = append(c.buf, head...)
-	c.buf = large.Append(c.buf, body)
-	c.file.size.Add(int64(size))
+	file, off := c.file, c.end()
+	size := file.frames.FrameSize() + length
+	pos := Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}
+	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
+	j.gather(head)
+	j.gather(body)
+	file.size.Add(int64(size))
 	if entry {
-		c.file.live.Add(1)
-		c.file.entries.Add(1)
+		file.live.Add(1)
+		file.entries.Add(1)
 	}
 	if j.o.Digests != "" {
-		c.file.digester.Add(head)
+		file.digester.Add(head)
 	}
 	j.pending += int64(size)
 	j.touch(s, lsn)
@@ -252,7 +245,7 @@ func (j *Journal) kick() {
 	}
 }
 
-// room returns the chunk for size more bytes, beginning a batch, a file or a buffer as needed.
+// room returns the chunk for the frame of a record of that size, beginning a batch, a file or a buffer as needed.
 func (j *Journal) room(size int) *chunk {
 	rotate := j.cur == nil || j.rotate || j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead &&
 		j.cur.size.Load()+int64(size) > j.o.FileSize
@@ -262,7 +255,7 @@ func (j *Journal) room(size int) *chunk {
 		j.nextFile++
 		j.addFile(j.cur)
 	}
-	if n := len(j.chunks); !rotate && n > 0 && len(j.chunks[n-1].buf)+size <= cap(j.chunks[n-1].buf) {
+	if n := len(j.chunks); !rotate && n > 0 && len(j.chunks[n-1].buf)+record.MaxOverhead <= cap(j.chunks[n-1].buf) {
 		return &j.chunks[n-1]
 	}
 	first, tail := len(j.chunks) == 0, j.tail
@@ -273,7 +266,7 @@ func (j *Journal) room(size int) *chunk {
 		tail = nil
 	}
 	c := chunk{file: j.cur, off: j.cur.size.Load() - int64(len(tail)), lead: len(tail)}
-	c.buf = append(j.buffer(len(tail)+size+int(j.cur.frames.HeaderSize())), tail...)
+	c.buf = append(j.buffers.Take(), tail...)
 	if rotate {
 		c.buf = j.cur.frames.AppendHeader(c.buf)
 	}
@@ -285,15 +278,16 @@ func (j *Journal) room(size int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-func (j *Journal) buffer(size int) []byte {
-	if n := len(j.spare); n > 0 && size <= 2*chunkSize {
-		b := j.spare[n-1]
-		if j.spare[n-1], j.spare = nil, j.spare[:n-1]; size <= cap(b) {
-			return b
+// gather copies p to the end of the batch.
+func (j *Journal) gather(p []byte) {
+	for {
+		c := &j.chunks[len(j.chunks)-1]
+		n := min(len(p), cap(c.buf)-len(c.buf))
+		if c.buf, p = append(c.buf, p[:n]...), p[n:]; len(p) == 0 {
+			return
 		}
-		size = 2 * chunkSize // it takes the place of the small one, and fits the next large record
+		j.chunks = append(j.chunks, chunk{file: c.file, off: c.end(), buf: j.buffers.Take()})
 	}
-	return vfs.Buffer(max(size, chunkSize))
 }
 
 func (j *Journal) addFile(f *File) {
@@ -409,8 +403,11 @@ func (j *Journal) Close() error {
 	j.Retry()
 	<-j.done
 	j.endDigest()
-	return errors.Join(j.Err(), j.closeFiles())
+	j.mu.Lock()
+	err := errors.Join(j.err, j.buffers.Close())
+	j.mu.Unlock()
+	return errors.Join(err, j.closeFiles())
 }
 
 // Abandon closes a journal that was loaded and never started.
-func (j *Journal) Abandon() error { return j.closeFiles() }
+func (j *Journal) Abandon() error { return errors.Join(j.buffers.Close(), j.closeFiles()) }

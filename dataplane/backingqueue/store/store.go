@@ -92,7 +92,7 @@ type Store struct {
 // a newer build wrote it. It takes time in proportion to what is alive, not to what ever was.
 func Open(o Options) (*Store, error) {
 	if o.FS == nil {
-		o.FS = vfs.NewOS()
+		o.FS = vfs.OS{}
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

@@ -48,7 +48,7 @@ func Or(m Machine) Machine {
 type Real struct{}
 
 // Files implements Machine.
-func (Real) Files() vfs.FS { return vfs.NewOS() }
+func (Real) Files() vfs.FS { return vfs.OS{} }
 
 // OpenMetadata implements Machine.
 func (Real) OpenMetadata(dir string, log hclog.Logger) (raftstore.Disk, error) {

@@ -13,7 +13,7 @@ func (j *Journal) commits() {
 	defer close(j.done)
 	for {
 		j.mu.Lock()
-		for !j.kicked && !j.closing && j.err == nil {
+		for !j.kicked && !j.closing && j.err == nil && len(j.lanes) == 0 {
 			j.wake.Wait()
 		}
 		if j.err != nil {
@@ -21,7 +21,7 @@ func (j *Journal) commits() {
 			return
 		}
 		j.kicked = false
-		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0
+		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.leaving = nil, nil, 0, j.pending
 		for _, s := range streams {
@@ -30,7 +30,7 @@ func (j *Journal) commits() {
 		if n := len(chunks); n > 0 {
 			j.tail = append(j.tail[:0], chunks[n-1].rest()...)
 		}
-		news := j.news(chunks)
+		news, step := j.news(chunks), j.takeStep()
 		gen := j.gen
 		j.gen++
 		j.mu.Unlock()
@@ -38,23 +38,22 @@ func (j *Journal) commits() {
 			j.finish()
 			return
 		}
-		if err := j.persist(chunks); err != nil {
+		err := j.persist(func() error { return j.write(chunks) })
+		if err == nil {
+			j.announce(gen, chunks, streams, news)
+			err = j.commitStep(step)
+		}
+		if err != nil {
 			j.Fail(err)
 			return
 		}
-		j.announce(gen, chunks, streams, news)
 	}
 }
 
 // announce tells the streams that a batch is durable.
 func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news []news) {
 	for _, s := range streams {
-		if s.commit > s.durable.Load() {
-			s.durable.Store(s.commit)
-			if s.onDurable != nil {
-				s.onDurable(s.commit)
-			}
-		}
+		s.reach(s.commit)
 	}
 	j.tell(news)
 	j.mu.Lock()
@@ -112,9 +111,8 @@ func (j *Journal) writeFile(chunks []chunk) error {
 		c := &chunks[i]
 		bytes += len(c.buf) - c.lead
 		whole := c.buf[:len(c.buf)-len(c.rest())]
-		if i+1 == len(chunks) && len(whole) < len(c.buf) {
-			whole = c.buf[:len(whole)+vfs.Block]
-			clear(whole[len(c.buf):])
+		if i+1 == len(chunks) {
+			whole = padded(c.buf)
 		}
 		if len(whole) > 0 {
 			parts = append(parts, whole)
@@ -122,8 +120,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	last := &chunks[len(chunks)-1]
 	j.reserve(file, (last.end()+vfs.Block-1)&^(vfs.Block-1))
-	cached := j.o.Keep != nil && j.o.Keep()
-	if err := vfs.WriteSync(file.f, chunks[0].off, cached, parts...); err != nil {
+	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
 	j.metrics.bytes.Add(uint64(bytes))
@@ -133,6 +130,15 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	return nil
 }
+
+// padded fills the last block of b with zeroes.
+func padded(b []byte) []byte {
+	whole := b[:(len(b)+vfs.Block-1)&^(vfs.Block-1)]
+	clear(whole[len(b):])
+	return whole
+}
+
+func (j *Journal) keep() bool { return j.o.Keep != nil && j.o.Keep() }
 
 // reserve allocates the file ahead, up to its bound. Where that fails the file is written as it is: a disk that has no room for
 // what is written says so itself.
@@ -202,7 +208,8 @@ func (j *Journal) finish() {
 func (j *Journal) end(file *File) error {
 	off, lead := file.size.Load(), len(j.tail)
 	buf := file.frames.AppendMark(append(vfs.Buffer(0), j.tail...), off)
-	if err := j.persist([]chunk{{file: file, off: off - int64(lead), lead: lead, buf: buf}}); err != nil {
+	mark := []chunk{{file: file, off: off - int64(lead), lead: lead, buf: buf}}
+	if err := j.persist(func() error { return j.write(mark) }); err != nil {
 		return err
 	}
 	file.size.Add(int64(len(buf) - lead))

@@ -101,6 +101,19 @@ func (j *Journal) tell(all []news) {
 	d.timer = startTimer(d.timer, tellWithin, j.FlushDigest)
 }
 
+// tellWhole writes the digest of a complete file that has none.
+func (j *Journal) tellWhole(file *File, end int64, items []byte) {
+	if j.o.Digests == "" {
+		return
+	}
+	var d digest
+	err := d.begin(j.o.FS, j.digestPaths(file.ID), file)
+	d.items, d.end = items, end
+	if err := errors.Join(err, d.write(), d.close()); err != nil {
+		j.o.Log.Warn("could not write the journal's digest", "file", j.path(file.ID), "error", err)
+	}
+}
+
 // FlushDigest writes the digest out at once; it does so by itself a moment after each commit.
 func (j *Journal) FlushDigest() {
 	d := &j.digest

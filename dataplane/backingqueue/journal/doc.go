@@ -14,6 +14,11 @@
 // caller has moved what is still alive in them elsewhere, renamed to NAME.dropped and given back to the
 // file system in steps. Load reads the files at start, and removes what is left of dropped ones.
 //
+// # Large entries
+//
+// An entry of 16 MiB or more gets a file of its own, which is written a MiB at a time between the batches (lane.go). It is never copied
+// as a whole, and only its own stream waits for it.
+//
 // # Digests
 //
 // Each file has a digest in another directory (digest.go): which messages it holds, by queue and position, and a second copy of all

@@ -33,6 +33,8 @@ type FileInfo struct {
 	Size    int64
 	Live    int64 // entries in it that were not freed
 	Entries int64 // that were put, or there when the journal was loaded
+
+	unfinished bool
 }
 
 // worthwhile is the size from which on a file is worth giving back early, in bytes.
@@ -47,7 +49,7 @@ func (j *Journal) Files() []FileInfo {
 	defer j.files.RUnlock()
 	is := make([]FileInfo, len(j.files.order))
 	for i, f := range j.files.order {
-		is[i] = FileInfo{ID: f.ID, Size: f.size.Load(), Live: f.live.Load(), Entries: f.entries.Load()}
+		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), Entries: f.entries.Load()}
 	}
 	return is
 }
@@ -69,7 +71,12 @@ func (j *Journal) Free(id uint32, n int) {
 
 // Written says whether the record at the place is on disk.
 func (j *Journal) Written(id, off uint32) bool {
-	return uint64(id)<<32|uint64(off) < j.committed.Load()
+	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)
+}
+
+func (j *Journal) unfinished(id uint32) bool {
+	f := j.file(id)
+	return f != nil && f.unfinished.Load()
 }
 
 // ReadAt fills b from a file, and gives what tells its records. fs.ErrNotExist or fs.ErrClosed if it was dropped meanwhile: look the
@@ -89,12 +96,12 @@ func (j *Journal) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, er
 	return n, file.frames, err
 }
 
-// Complete are the files that nothing more is written to, oldest first: those before the one that was written last.
+// Complete are the files that nothing more is written to, oldest first: those before the one that was written last, and before all lanes.
 func (j *Journal) Complete() []FileInfo {
-	files := j.Files()
 	current := uint32(j.committed.Load() >> 32)
+	files := j.Files()
 	for i, f := range files {
-		if f.ID >= current {
+		if f.ID >= current || f.unfinished {
 			return files[:i]
 		}
 	}

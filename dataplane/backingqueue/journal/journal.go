@@ -17,6 +17,8 @@ import (
 const (
 	// DefaultFileSize bounds a file, one record that is larger excepted.
 	DefaultFileSize = 64 << 20
+	// DefaultLarge is the size from which on an entry is written beside the batches.
+	DefaultLarge = 16 << 20
 	// allocate is how much of a file is allocated ahead of what is written.
 	allocate = 1 << 20
 	// soonWithin bounds the wait of SyncSoon.
@@ -32,6 +34,7 @@ type Options struct {
 	Digests  string    // directory of the digests, must exist; empty: there are none
 	By       Ownership // whose the files are
 	FileSize int64     // 0: DefaultFileSize
+	Large    int       // 0: DefaultLarge
 	Version  int       // of the format of new files (package record); 0: the newest
 	Log      *slog.Logger
 	// Kept: everything that the last process wrote is there, as the machine has not failed since.
@@ -57,6 +60,7 @@ type Stream struct {
 	logged  uint64 // the newest change put
 	commit  uint64 // what the batch being written brings
 	batched bool   // is in the batch being gathered
+	lane    *lane  // takes its records; nil: the batch does
 }
 
 // NewStream returns a stream; onDurable may be nil. It is called from the committer and must not block.
@@ -64,6 +68,16 @@ func NewStream(onDurable func(uint64)) *Stream { return &Stream{onDurable: onDur
 
 // Durable is the newest change that is on disk with everything before it.
 func (s *Stream) Durable() uint64 { return s.durable.Load() }
+
+// reach tells the stream that a change is durable.
+func (s *Stream) reach(lsn uint64) {
+	if lsn > s.durable.Load() {
+		s.durable.Store(lsn)
+		if s.onDurable != nil {
+			s.onDurable(lsn)
+		}
+	}
+}
 
 // Pos is where a record is.
 type Pos struct{ File, Off, Size uint32 }
@@ -76,7 +90,9 @@ type File struct {
 	live   atomic.Int64 // entries that some queue still has here
 	// entries is how many there ever were, as far as is known.
 	entries atomic.Int64
-	f       vfs.File // nil until the committer made it; guarded by Journal.files
+	// unfinished: it is empty on disk, and a lane will replace it.
+	unfinished atomic.Bool
+	f          vfs.File // nil until the committer made it; guarded by Journal.files
 
 	digester record.Digester // guarded by Journal.mu
 
@@ -121,6 +137,7 @@ type Journal struct {
 	streams  []*Stream // in it
 	pending  int64     // bytes in it
 	leaving  int64     // bytes in the batch that is being written
+	lanes    []*lane   // unfinished, oldest first
 	buffers  vfs.Buffers
 	tail     []byte // rest of the newest chunk that is not in chunks
 	cur      *File  // records go here; nil before the first
@@ -163,6 +180,9 @@ func newJournal(o Options) *Journal {
 	if o.FileSize == 0 {
 		o.FileSize = DefaultFileSize
 	}
+	if o.Large == 0 {
+		o.Large = DefaultLarge
+	}
 	if o.Version == 0 {
 		o.Version = record.Version2
 	}
@@ -172,9 +192,9 @@ func newJournal(o Options) *Journal {
 	return j
 }
 
-// Put adds a record, made of head and body, as part of the stream's change lsn; both are copied. entry says that the
-// record is one that Free will be called for; while the disk is full it is refused with backingqueue.ErrFull. It never waits for the
-// disk.
+// Put adds a record, made of head and body, as part of the stream's change lsn. The body must not change afterwards. entry says
+// that the record is one that Free will be called for; while the disk is full it is refused with backingqueue.ErrFull. It never
+// waits for the disk.
 func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos, error) {
 	sum := record.Checksum(head, body)
 	length := len(head) + len(body)
@@ -186,27 +206,41 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	if entry && j.full != nil {
 		return Pos{}, j.full
 	}
-	c := j.room(length + record.MaxOverhead)
-	file, off := c.file, c.end()
-	size := file.frames.FrameSize() + length
-	pos := Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}
-	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
-	j.gather(head)
-	j.gather(body)
-	file.size.Add(int64(size))
+	if entry && length >= j.o.Large || s.lane != nil && s.lane.size > s.lane.limit {
+		j.beginLane(s, length)
+	}
+	var pos Pos
+	var file *File
+	if s.lane != nil {
+		pos, file = s.lane.put(head, body, sum), s.lane.file
+	} else {
+		pos, file = j.batch(head, body, sum)
+	}
 	if entry {
 		file.live.Add(1)
 		file.entries.Add(1)
 	}
+	j.touch(s, lsn)
+	return pos, nil
+}
+
+// batch copies a record into the batch that is being gathered.
+func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
+	length := len(head) + len(body)
+	c := j.room(length + record.MaxOverhead)
+	file, off := c.file, c.end()
+	size := file.frames.FrameSize() + length
+	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
+	j.gather(head)
+	j.gather(body)
+	file.size.Add(int64(size))
 	if j.o.Digests != "" {
 		file.digester.Add(head)
 	}
-	j.pending += int64(size)
-	j.touch(s, lsn)
-	if j.pending >= pushAt {
+	if j.pending += int64(size); j.pending >= pushAt {
 		j.kick()
 	}
-	return pos, nil
+	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file
 }
 
 // Touch says that the stream's change lsn needs no record: it is durable with what was put before it.
@@ -231,6 +265,10 @@ func (j *Journal) usable() error {
 }
 
 func (j *Journal) touch(s *Stream, lsn uint64) {
+	if s.lane != nil {
+		s.lane.logged = lsn
+		return
+	}
 	s.logged = lsn
 	if !s.batched {
 		s.batched = true
@@ -348,18 +386,18 @@ func (j *Journal) Rotate(version int) {
 func (j *Journal) Flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.err == nil && len(j.chunks) == 0 && len(j.streams) == 0 && j.doneGen+1 == j.gen {
-		return nil
-	}
-	gen := j.gen
+	gen, later := j.gen, j.nextFile
 	if len(j.chunks) == 0 && len(j.streams) == 0 {
 		gen--
 	}
-	j.kick()
-	for j.doneGen < gen && j.err == nil && j.full == nil {
+	done := func() bool { return j.doneGen >= gen && (len(j.lanes) == 0 || j.lanes[0].file.ID >= later) }
+	if !done() {
+		j.kick()
+	}
+	for !done() && j.err == nil && j.full == nil {
 		j.flushed.Wait()
 	}
-	if j.err == nil && j.doneGen < gen {
+	if j.err == nil && !done() {
 		return j.full
 	}
 	return j.err
@@ -369,7 +407,11 @@ func (j *Journal) Flush() error {
 func (j *Journal) Pending() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.pending + j.leaving
+	n := j.pending + j.leaving
+	for _, l := range j.lanes {
+		n += l.size - l.written
+	}
+	return n
 }
 
 // Ahead is how many bytes of the disk the journal has allocated and not written yet.
@@ -404,7 +446,7 @@ func (j *Journal) Close() error {
 	<-j.done
 	j.endDigest()
 	j.mu.Lock()
-	err := errors.Join(j.err, j.buffers.Close())
+	err := errors.Join(j.err, j.closeLanes(), j.buffers.Close())
 	j.mu.Unlock()
 	return errors.Join(err, j.closeFiles())
 }

@@ -16,11 +16,11 @@ const retryFull = 100 * time.Millisecond
 // noRoom says whether a write failed because the disk is full. Then it was not done, and may be tried again.
 func noRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// persist makes a batch durable. While the disk is full it waits for room: the batch is in memory and complete, so nothing is
+// persist repeats a write until it is done. While the disk is full it waits for room: the batch is in memory and complete, so nothing is
 // lost, and nobody is told that it is on disk.
-func (j *Journal) persist(chunks []chunk) error {
+func (j *Journal) persist(write func() error) error {
 	for {
-		err := j.write(chunks)
+		err := write()
 		if err == nil || !noRoom(err) {
 			j.setFull(nil)
 			return err

@@ -129,7 +129,16 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 		return nil, 0, err
 	}
 	off = s.bufOff + int64(len(s.buf))
-	s.buf = f.frames.Append(s.buf, off, head, body)
+	s.buf = f.frames.AppendFrame(s.buf, off, len(head)+len(body), record.Checksum(head, body))
+	for _, p := range [][]byte{head, body} {
+		for ; len(p) > 2*Buffered; p = p[Buffered:] {
+			s.buf = append(s.buf, p[:Buffered]...)
+			if err := s.flush(f); err != nil {
+				return nil, 0, err
+			}
+		}
+		s.buf = append(s.buf, p...)
+	}
 	return f, off, nil
 }
 
@@ -230,9 +239,6 @@ func (s *Set) write(f *file) error {
 	}
 	s.bufOff += int64(len(s.buf))
 	s.buf = s.buf[:0]
-	s.mu.Lock()
-	f.Size = s.bufOff
-	s.mu.Unlock()
 	return nil
 }
 
@@ -262,9 +268,7 @@ func (s *Set) Commit() error {
 	if err := s.write(f); err != nil {
 		return err
 	}
-	if cap(s.buf) > 0 {
-		s.buf = nil
-	}
+	s.buf = nil
 	if !s.o.Volatile {
 		if err := f.f.Sync(); err != nil {
 			return fmt.Errorf("sync %s: %w", s.path(f.ID), err)
@@ -275,6 +279,9 @@ func (s *Set) Commit() error {
 			}
 		}
 	}
+	s.mu.Lock()
+	f.Size = s.bufOff
+	s.mu.Unlock()
 	s.synced, s.newName, s.before = true, false, nil
 	return nil
 }

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 }
 
 func crashOptions(dir string) Options {
-	return Options{Dir: dir, JournalFileSize: 128 << 10, JournalFiles: 2, Budget: 64 << 10}
+	return Options{Dir: dir, JournalFileSize: 128 << 10, JournalFiles: 2, Budget: 64 << 10, LargeMessage: 910}
 }
 
 func crashEntry(id backingqueue.ID, seq uint64) backingqueue.Entry {

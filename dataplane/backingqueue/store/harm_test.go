@@ -37,6 +37,7 @@ func newHarmed(t *testing.T, rng *rand.Rand) *harmed {
 		t.Fatal(err)
 	}
 	r.o = Options{Dir: "data", FS: r.fs, JournalFileSize: 3000, JournalFiles: 2, Log: slog.New(slog.NewTextHandler(r.log, nil)), OnFatal: func(err error) { r.fatal <- err }}
+	r.o.LargeMessage = rng.IntN(2) * 220
 	r.start()
 	return &harmed{
 		rig: r, rng: rng, live: map[backingqueue.ID]map[uint64]int{}, older: map[string][]byte{}, hit: map[string]bool{},

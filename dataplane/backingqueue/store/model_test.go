@@ -54,7 +54,7 @@ func (p *pair) openStore() {
 	}
 	s, err := Open(Options{
 		Dir: "data", FS: p.fs, Format: p.format, JournalFileSize: 3000, JournalFiles: 1 + p.r.IntN(3), Budget: 1 + int64(p.r.IntN(20000)),
-		OnFatal: func(error) {},
+		LargeMessage: p.r.IntN(3) * 72, OnFatal: func(error) {},
 	})
 	if err != nil {
 		p.fatalf("open the store: %v", err)

@@ -87,7 +87,7 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 		onDurable = func(lsn uint64) { f(backingqueue.LSN(lsn)) }
 	}
 	q.durable, q.lsn, q.onDamage = o.Durable, 0, o.OnDamage
-	q.stream = journal.NewStream(onDurable)
+	q.stream = q.st.j.Continue(q.stream, onDurable)
 	q.h = &handle{q: q, stream: q.stream}
 	if fresh && q.durable {
 		if err := q.putState(); err != nil {

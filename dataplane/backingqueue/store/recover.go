@@ -47,7 +47,8 @@ func (s *Store) start() error {
 	j, damages, err := journal.Load(journal.Options{
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
 		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.MakeRoom, Spare: s.space.left.Load,
-		Keep: func() bool { return s.cached.Load() > s.o.Cache }, // memory has no room for it
+		Large: s.o.LargeMessage,
+		Keep:  func() bool { return s.cached.Load() > s.o.Cache }, // memory has no room for it
 	}, survey{r})
 	if err != nil {
 		return err

@@ -32,6 +32,8 @@ type Options struct {
 	Cache int64
 	// JournalFileSize bounds a journal file and a segment file, in bytes; 0: journal.DefaultFileSize, less on a small disk.
 	JournalFileSize int64
+	// LargeMessage is the size from which on other queues do not wait while a message is written, in bytes; 0: journal.DefaultLarge.
+	LargeMessage int
 	// Format is the version of the format that new files are written in (package record), unless there are files in a newer one;
 	// 0: the newest. See Upgrade.
 	Format int

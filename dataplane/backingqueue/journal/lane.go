@@ -1,0 +1,177 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+
+	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/vfs"
+)
+
+// lane is a file with one large entry, and with what its stream puts while that is written. The committer writes one buffer of it after
+// each batch, so other streams never wait for the whole.
+//
+// An empty file keeps its place in the row of files. The lane is written under a name that Load removes, and replaces the empty file when
+// it is complete. After a crash a stream therefore has all of its lane, or neither the lane nor anything later.
+type lane struct {
+	file *File
+
+	// Guarded by Journal.mu until the last step is taken.
+	stream   *Stream
+	logged   uint64   // the stream's newest change in it
+	parts    [][]byte // not taken yet
+	size     int64    // as put
+	limit    int64    // size at which the stream needs another lane
+	taken    int64
+	written  int64
+	digester record.Digester
+
+	f vfs.File // of the committer
+}
+
+// step is the part of a lane that one commit writes.
+type step struct {
+	lane *lane // nil: there is none
+	off  int64
+	buf  []byte
+	last bool
+}
+
+// beginLane gives a stream a new lane for a record of that length; j.mu is held.
+func (j *Journal) beginLane(s *Stream, length int) {
+	j.rotate = true
+	file := j.room(0).file
+	j.rotate = true
+	j.room(0) // the others go on behind it
+	file.unfinished.Store(true)
+	start := file.frames.AppendMark(file.frames.AppendHeader(nil), file.frames.HeaderSize())
+	s.lane = &lane{file: file, stream: s, limit: int64(length) + j.o.FileSize}
+	s.lane.add(start)
+	j.lanes = append(j.lanes, s.lane)
+	j.kick()
+}
+
+func (l *lane) add(p []byte) {
+	l.parts = append(l.parts, p)
+	l.size += int64(len(p))
+}
+
+// put adds a record. It copies the head and keeps the body.
+func (l *lane) put(head, body []byte, sum uint32) Pos {
+	off := l.size
+	l.add(append(l.file.frames.AppendFrame(nil, off, len(head)+len(body), sum), head...))
+	l.add(body)
+	l.digester.Add(head)
+	return Pos{File: l.file.ID, Off: uint32(off), Size: uint32(l.size - off)}
+}
+
+// takeStep takes the next buffer of the oldest lane, together with a batch; j.mu is held. After the last step the stream's records go into
+// the next batch, which is written after the lane is durable.
+func (j *Journal) takeStep() step {
+	if len(j.lanes) == 0 {
+		return step{}
+	}
+	l := j.lanes[0]
+	st := step{lane: l, off: l.taken, buf: j.buffers.Take()}
+	for len(l.parts) > 0 && len(st.buf) < cap(st.buf) {
+		p := l.parts[0]
+		n := min(len(p), cap(st.buf)-len(st.buf))
+		if st.buf, l.parts[0] = append(st.buf, p[:n]...), p[n:]; n == len(p) {
+			l.parts[0], l.parts = nil, l.parts[1:]
+		}
+	}
+	l.taken += int64(len(st.buf))
+	if st.last = l.taken == l.size; st.last && l.stream.lane == l {
+		l.stream.lane = nil
+	}
+	return st
+}
+
+// commitStep writes a step, and after the last one tells the stream.
+func (j *Journal) commitStep(st step) error {
+	l := st.lane
+	if l == nil {
+		return nil
+	}
+	err := j.persist(func() error { return j.writeStep(st) })
+	if err == nil && st.last {
+		err = j.endLane(l)
+	}
+	if err != nil {
+		return fmt.Errorf("write a large message to journal file %d: %w", l.file.ID, err)
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.buffers.Return(st.buf)
+	if l.written = l.taken; st.last {
+		j.lanes[0], j.lanes = nil, j.lanes[1:]
+		j.flushed.Broadcast()
+	}
+	return nil
+}
+
+func (j *Journal) writeStep(st step) (err error) {
+	l := st.lane
+	if l.f == nil {
+		if l.f, err = j.o.FS.Create(j.path(l.file.ID) + droppedSuffix); err != nil {
+			return err
+		}
+	}
+	if err := vfs.WriteSync(l.f, st.off, j.keep(), padded(st.buf)); err != nil {
+		return err
+	}
+	j.metrics.bytes.Add(uint64(len(st.buf)))
+	j.metrics.syncs.Add(1)
+	return nil
+}
+
+// endLane puts a complete lane in the place of its empty file.
+func (j *Journal) endLane(l *lane) error {
+	file, path := l.file, j.path(l.file.ID)
+	for _, do := range []func() error{
+		func() error { return errors.Join(l.f.Truncate(l.size), l.f.Sync()) },
+		func() error { return j.removeDigest(file.ID) }, // it says that the file is empty
+		func() error { return j.o.FS.Rename(path+droppedSuffix, path) },
+		func() error { return j.o.FS.SyncDir(j.o.Dir) },
+	} {
+		if err := j.persist(do); err != nil {
+			return err
+		}
+	}
+	j.tellWhole(file, l.size, l.digester.Take(nil))
+	j.files.Lock()
+	empty := file.f
+	file.f, l.f = l.f, nil
+	j.files.Unlock()
+	file.size.Store(l.size)
+	file.unfinished.Store(false)
+	l.stream.reach(l.logged)
+	if j.o.OnCommit != nil {
+		j.o.OnCommit(true)
+	}
+	return empty.Close()
+}
+
+// closeLanes closes what a failure has left unfinished; j.mu is held, and the committer has ended.
+func (j *Journal) closeLanes() (err error) {
+	for _, l := range j.lanes {
+		if l.f != nil {
+			err = errors.Join(err, l.f.Close())
+		}
+	}
+	j.lanes = nil
+	return err
+}
+
+// Continue returns a stream that takes the place of an old one, and counts its changes anew. What it puts comes after all that the old one
+// has put. The old one must not be used again. For onDurable see NewStream.
+func (j *Journal) Continue(old *Stream, onDurable func(uint64)) *Stream {
+	s := NewStream(onDurable)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if l := old.lane; l != nil {
+		l.stream, l.logged = s, 0
+		s.lane, old.lane = l, nil
+	}
+	return s
+}

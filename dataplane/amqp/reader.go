@@ -364,7 +364,7 @@ func (a *assembly) allocate(n int) {
 	}
 }
 
-// grow moves the message to a buffer in which the body has room for n octets, or twice that where as many are to come. The
+// grow moves the message to a buffer in which the body has room for n octets, and for some of those that are to come. The
 // properties go along: they would keep the whole old buffer.
 func (a *assembly) grow(n int) {
 	m := &a.cmd.msg
@@ -377,7 +377,7 @@ func (a *assembly) grow(n int) {
 
 // room is how large the buffer is made for a body that has n octets by now.
 func (a *assembly) room(n int) int64 {
-	return min(int64(len(a.cmd.msg.Body))+a.remaining, int64(2*n))
+	return large.Room(int64(n), int64(len(a.cmd.msg.Body))+a.remaining)
 }
 
 func (c *conn) bodyFrame(f frame, s *slot) error {

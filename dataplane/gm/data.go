@@ -21,14 +21,20 @@ func (g *Group) Broadcast(payload []byte, c Class) (uint64, error) {
 	case len(payload) > g.cfg.MaxMessage:
 		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", len(payload), g.cfg.MaxMessage, ErrTooLarge)
 	case g.succ == nil:
-	case c == Bulk && (!g.out.started || g.unstable >= int64(g.cfg.Window)),
-		c != Bulk && g.control >= int64(g.cfg.ControlWindow):
+	case c == Bulk && g.Full(), c != Bulk && g.control >= int64(g.cfg.ControlWindow):
 		g.wantOpen = true
 		return 0, ErrWindowFull
 	}
 	n := g.broadcast(payload, c)
 	g.check()
 	return n, nil
+}
+
+// Full says whether the window has no room for Bulk now, so that a payload need not be made. WindowOpen follows if so.
+func (g *Group) Full() bool {
+	full := !g.expelled && !g.fresh && g.succ != nil && (!g.out.started || g.unstable >= int64(g.cfg.Window))
+	g.wantOpen = g.wantOpen || full
+	return full
 }
 
 // Lazy says that nobody waits for the own message number, the newest, so that the frame that carries it, if it carries no other,
@@ -222,7 +228,7 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 		return nil, "fragments do not fit together"
 	}
 	if need := len(f.body) + len(p.body); need > cap(f.body) {
-		grown := make([]byte, 0, min(f.total, uint64(max(need, 2*cap(f.body), partialBuffer))))
+		grown := make([]byte, 0, large.Room(int64(max(need, partialBuffer)), int64(f.total)))
 		f.body = large.Append(grown, f.body)
 	}
 	f.body = append(f.body, p.body...)
@@ -232,9 +238,9 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 	return f.body, ""
 }
 
-// partialBuffer is the memory taken at most for a message of which the first fragment is here. It holds a body of 1 MiB with what belongs to
-// it, so that such a message is not copied again.
-const partialBuffer = 2 << 20
+// partialBuffer is the least memory for a larger message of which the first fragment is here. A message of up to eight times as much
+// (large.Room) gets its final buffer at once.
+const partialBuffer = 256 << 10
 
 // dropStable removes the messages of s that are stable from the log, save those that still wait for the successor's credit:
 // a successor that the sender did not count when they became stable gets them nevertheless, or it would see a gap.

@@ -28,3 +28,15 @@ func appendPieces(b, p []byte) []byte {
 //
 //go:noinline
 func appendPiece(b, p []byte) []byte { return append(b, p...) }
+
+// growth is by how much a buffer grows at a time.
+const growth = 8
+
+// Room is the size of the next buffer for total bytes, of which need have arrived. It is at most eight times need, so an announcement alone
+// takes no memory. The buffers before the last one take a seventh of total together.
+func Room(need, total int64) int64 {
+	for total > growth*max(need, 1) {
+		total = (total + growth - 1) / growth
+	}
+	return total
+}

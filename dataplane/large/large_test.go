@@ -50,3 +50,18 @@ func TestAppendIsInterrupted(t *testing.T) {
 		}
 	}
 }
+
+func TestRoom(t *testing.T) {
+	for total := int64(1); total < 1<<30; total = total*3 + 1 {
+		sum := int64(0)
+		for have := int64(0); have < total; sum += have {
+			need := have + 1
+			if have = Room(need, total); have < need || have > min(total, 8*need) {
+				t.Fatalf("Room(%d, %d) = %d", need, total, have)
+			}
+		}
+		if sum > total+total/7+10 {
+			t.Errorf("the buffers for %d bytes take %d", total, sum)
+		}
+	}
+}

@@ -180,6 +180,9 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	}
 	w := waiting{origin: s, n: e.Number, persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
+		if r.ring.Full() { // before the body is copied
+			return queue.TakenFull, 0, nil
+		}
 		if w.number, err = r.bulk(encodePublish(&e)); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
 				return queue.TakenFull, 0, nil

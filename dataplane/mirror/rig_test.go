@@ -110,6 +110,8 @@ func (g *rig) IncarnationUp(node string, _ uint64) bool { return !g.down[node] }
 func (g *rig) Report(e Event)                           { g.reports = append(g.reports, e) }
 func (g *rig) Resigned(w Resignation)                   { g.resigned = append(g.resigned, w) }
 
+func (g *rig) Full() bool { return g.full }
+
 func (g *rig) Broadcast(c gm.Class, p []byte) (uint64, error) {
 	if g.full {
 		return 0, fmt.Errorf("rig: %w", gm.ErrWindowFull)

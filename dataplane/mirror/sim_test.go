@@ -244,6 +244,8 @@ func (r simRing) Install(v gm.View) error {
 	return nil
 }
 
+func (r simRing) Full() bool { return r.g.Full() }
+
 func (r simRing) Broadcast(c gm.Class, p []byte) (uint64, error) {
 	n, err := r.g.Broadcast(p, c)
 	r.n.pump()

@@ -87,6 +87,9 @@ func (m *Member) Broadcast(class gm.Class, payload []byte) (uint64, error) {
 	return m.group.Broadcast(payload, class)
 }
 
+// Full says whether the window has no room for bulk now (gm.Group.Full).
+func (m *Member) Full() bool { return !m.left && m.group.Full() }
+
 // Lazy says that nobody waits for the newest own message (gm.Group.Lazy).
 func (m *Member) Lazy(number uint64) {
 	if !m.left {

@@ -205,12 +205,19 @@ func (a *Attachment) CloseChannel(key Channel) {
 		ids = append(ids, id)
 	}
 	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
-	a.settle(ch, ids, protocol.Requeued)
 	cs := make([]*consumer, 0, len(ch.tags))
 	for _, c := range ch.tags {
 		cs = append(cs, c)
 	}
 	sort.Slice(cs, func(i, j int) bool { return cs[i].id < cs[j].id })
+	// The master may deliver between any two messages. What goes back must neither come here again, which counts towards a delivery
+	// limit, nor be overtaken at the next single active consumer.
+	if len(ids) > 0 && a.state == open {
+		for _, c := range cs {
+			a.grant(c, protocol.Credit{})
+		}
+	}
+	a.settle(ch, ids, protocol.Requeued)
 	for _, c := range cs {
 		a.dropConsumer(c)
 	}
@@ -283,12 +290,16 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	if a.state != open || (c.taken.Count*2 < a.window.Count && c.taken.Bytes*2 < a.window.Bytes) {
 		return
 	}
+	a.grant(c, c.taken)
+	c.taken = protocol.Credit{}
+}
+
+func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
 	if a.openGrant == nil || len(a.openGrant.Items) >= protocol.MaxItems {
 		a.openGrant = &protocol.CreditGrant{Header: a.head()}
 		a.send(a.openGrant)
 	}
-	a.openGrant.Items = append(a.openGrant.Items, protocol.ConsumerCredit{Consumer: c.id, Credit: c.taken})
-	c.taken = protocol.Credit{}
+	a.openGrant.Items = append(a.openGrant.Items, protocol.ConsumerCredit{Consumer: c.id, Credit: credit})
 }
 
 // Ack ends deliveries of the channel for good; unknown IDs are ignored. It is kept until its removal is stable.

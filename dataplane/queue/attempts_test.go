@@ -2,9 +2,11 @@ package queue_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"warren/dataplane/message"
+	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 )
 
@@ -35,4 +37,20 @@ func TestDeliveryLimit(t *testing.T) {
 		}
 		r.want(want...)
 	}
+}
+
+// A channel that closes gives its messages back once and in order, also if the master delivers after each thing that it hears of that.
+func TestClosingCountsOnce(t *testing.T) {
+	r := newRig(t, queue.Options{Attempts: inBody{}, SingleActive: true})
+	r.pub("b", 1, "m", "n")
+	r.stable()
+	r.consume("b", 2, origin.Consume{Tag: "first", Prefetch: 1})
+	r.consume("c", 1, origin.Consume{Tag: "next ", Prefetch: 1})
+	r.seen = nil
+	r.atts["b"].CloseChannel(ch(2))
+	for _, o := range slices.Clone(r.atts["b"].Outputs()) {
+		r.must(r.proc.Handle(nid("b"), o.Message))
+		r.run()
+	}
+	r.want("c1 next m-1 again")
 }

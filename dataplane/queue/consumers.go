@@ -224,6 +224,9 @@ func (p *Process) nextConsumer() *consumer {
 func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 	for _, g := range m.Items {
 		if c := n.consumers[g.Consumer]; c != nil && g.Count >= 0 && g.Bytes >= 0 {
+			if g.Credit == (protocol.Credit{}) {
+				c.credit = g.Credit
+			}
 			c.credit.Count += g.Count
 			c.credit.Bytes += g.Bytes
 			p.activate(c)

@@ -158,7 +158,8 @@ type CreditGrant struct {
 	Items []ConsumerCredit
 }
 
-// ConsumerCredit is the credit that goes back to one consumer.
+// ConsumerCredit is the credit that goes back to one consumer. None at all takes away what it has, because its channel is closing; masters
+// of earlier versions ignore that.
 type ConsumerCredit struct {
 	Consumer uint64
 	Credit

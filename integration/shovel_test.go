@@ -61,8 +61,9 @@ func TestShovelCountsAgain(t *testing.T) {
 	}
 	c.Ctl(1, "set_parameter", "shovel", "all",
 		`{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"from","dest-queue":"to","src-delete-after":"queue-length","reconnect-delay":0.1}`)
-	cluster.Eventually(t, hang, "the shovel is interrupted", func() bool { return strings.Contains(c.Log(1), "the destination refused") })
+	cluster.Eventually(t, hang, "the shovel has counted, and waits", func() bool { return strings.Contains(c.Log(1), "the destination refused") })
 	_ = holder.Close()
+	c.Ctl(1, "restart_shovel", "all")
 	c.Ctl(1, "clear_policy", "full")
 	cluster.Eventually(t, hang, "the shovel is done", func() bool { return !strings.Contains(c.Ctl(1, "-q", "list_parameters"), "shovel") })
 	_, ch = channelTo(t, c.URI(1))

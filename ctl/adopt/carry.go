@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -67,6 +66,21 @@ func (l *looker) look(name string) (q amqp.Queue, err error) {
 	return l.ch.QueueDeclarePassive(name, false, false, false, false, nil)
 }
 
+// open returns a channel whose messages go to one queue; in the old cluster, through the exchange inlet.
+func (l *looker) open(queue, inlet string) (*amqp.Channel, error) {
+	if _, err := l.look(queue); err != nil { // this also tells Warren which queue the channel's messages are for
+		return nil, fmt.Errorf("find it in the other cluster: %w", err)
+	}
+	if l.conn.URI.Local {
+		return l.ch, nil
+	}
+	err := cmp.Or(l.ch.ExchangeDeclare(inlet, "fanout", false, true, false, false, nil), l.ch.QueueBind(queue, "", inlet, false, nil))
+	if err != nil {
+		return nil, fmt.Errorf("bind it to exchange '%s' in the old cluster: %w", inlet, err)
+	}
+	return l.ch, nil
+}
+
 func (l *looker) close() {
 	if l.ch != nil {
 		_ = l.ch.Close() // whatever was not confirmed on it is moved again
@@ -79,7 +93,9 @@ type carrier struct {
 	// impersonates: the old cluster takes messages with any user_id.
 	impersonates bool
 	moved        func(int)
-	windows      map[string]int // by queue, where the size of the messages is known
+	// refused is told why a round does not end, and nil when it goes on. It says whether to keep waiting.
+	refused func(error) (wait bool)
+	windows map[string]int // by queue, where the size of the messages is known
 }
 
 // weigh fits the windows to the average size of each queue's messages.
@@ -99,44 +115,23 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-var errConsumers = errors.New("it still has consumers in the cluster that its messages are to leave: point them to Warren")
-
-// round moves what the queues hold now, and returns how many messages it found.
-func (c *carrier) round(ctx context.Context, queues []string) (int64, error) {
-	var found atomic.Int64
-	err := eachQueue(ctx, c.from, queues, func(q amqp.Queue) error {
-		// A consumer may hold older messages than the ready ones. So does the mover of a node that has died, until the source has noticed.
-		if q.Consumers > 0 {
-			return errConsumers
-		}
-		if found.Add(int64(q.Messages)); q.Messages == 0 {
-			return nil
-		}
-		return c.carry(ctx, q)
-	})
-	return found.Load(), err
-}
-
-func (c *carrier) carry(ctx context.Context, q amqp.Queue) (err error) {
+// carry moves the messages that were counted in a queue. It goes on through refusals, and tells of them.
+func (c *carrier) carry(ctx context.Context, q amqp.Queue, refused func(error)) (err error) {
 	to := looker{conn: c.to}
 	defer to.close()
-	if _, err := to.look(q.Name); err != nil { // this also tells Warren which queue the channel's messages are for
-		return fmt.Errorf("find it in the other cluster: %w", err)
-	}
+	inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(q.Name)))
 	flow := bridge.Flow{
-		Destination: to.ch, Window: min(cmp.Or(c.windows[q.Name], window), q.Messages),
-		Mode: transfer.OnConfirm, Count: int64(q.Messages), Idle: idle, Moved: c.moved,
+		Reopen: func() (*amqp.Channel, error) { return to.open(q.Name, inlet) }, Window: min(cmp.Or(c.windows[q.Name], window), q.Messages),
+		Mode: transfer.OnConfirm, Count: int64(q.Messages), Idle: idle, Moved: c.moved, Refused: refused,
 		Address: func(d *amqp.Delivery) bridge.Letter {
 			return bridge.Letter{Exchange: d.Exchange, Key: d.RoutingKey, Mandatory: true, Publishing: bridge.Copy(d)}
 		},
 	}
+	if flow.Destination, err = flow.Reopen(); err != nil {
+		return err
+	}
 	if !c.to.URI.Local {
-		inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(q.Name)))
-		err := cmp.Or(to.ch.ExchangeDeclare(inlet, "fanout", false, true, false, false, nil), to.ch.QueueBind(q.Name, "", inlet, false, nil))
-		if err != nil {
-			return fmt.Errorf("bind it to exchange '%s' in the old cluster: %w", inlet, err)
-		}
-		defer func() { _ = to.ch.ExchangeDelete(inlet, false, false) }() // or the next attempt does
+		defer func() { _ = flow.Destination.ExchangeDelete(inlet, false, false) }() // or the next attempt does
 		flow.Address = func(d *amqp.Delivery) bridge.Letter { return c.backward(d, q.Name, inlet) }
 	}
 	if flow.Source, err = c.from.Channel(); err != nil {

@@ -96,7 +96,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		pause(ctx, rest)
 	}
 	next, err := j.work(ctx, r)
-	if err != nil && ctx.Err() == nil && r.Phase == parameter.Cutting && time.Since(j.since) > cutPatience {
+	if err != nil && ctx.Err() == nil && j.overdue(r) {
 		return errors.Join(err, j.retreat(ctx, r))
 	}
 	if err == nil {
@@ -108,6 +108,11 @@ func (j *job) step(ctx context.Context, r record) error {
 		return nil
 	}
 	return err
+}
+
+// overdue says whether clients have waited long enough for a cut that fails.
+func (j *job) overdue(r record) bool {
+	return r.Phase == parameter.Cutting && time.Since(j.since) > cutPatience
 }
 
 // work carries out a phase and returns the next one.
@@ -129,6 +134,10 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	defer c.close()
+	c.refused = func(why error) bool {
+		j.progress.Refused(why)
+		return !j.overdue(r)
+	}
 	if err := j.obeyed(ctx, r); err != nil {
 		return next, err
 	}

@@ -175,7 +175,7 @@ func notes(vhost string, theirs stock, t topology, settings []entry) (out []stri
 	note("consumers of long queues wait while these are copied", ahead)
 	note("limits of length or time apply while consumers wait; let these queues get short first",
 		names(theirs.queues, func(q queue) bool { return q.limited() && slices.Contains(ahead, q.Name) }))
-	note("each failed attempt to move a message counts towards its delivery limit (20 by default in RabbitMQ 4); raise the limit first",
+	note("a move that is interrupted counts towards the delivery limit of the messages under way; raise a low limit first",
 		names(theirs.queues, func(q queue) bool { return q.Type == "quorum" }))
 	note("delayed messages come over when they are due; finish after the longest delay", byType[state.DelayedExchange])
 	note("the history of exchanges begins anew", byType[state.HistoryExchange])

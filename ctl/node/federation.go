@@ -36,16 +36,10 @@ func (a *adapter) describeLink(s bridge.Status, l federation.Link) info.Federati
 	if s.Reason != "" {
 		out.Status = "error"
 	}
-	there := func(name *string) string {
-		if name != nil && *name != "" {
-			return *name
-		}
-		return l.Name
-	}
 	if l.Kind == state.KindExchange {
-		out.Exchange, out.UpstreamExchange = l.Name, there(l.Upstream.Exchange)
+		out.Exchange, out.UpstreamExchange = l.Name, l.Source()
 	} else {
-		out.Queue, out.UpstreamQueue, out.ConsumerTag = l.Name, there(l.Upstream.Queue), l.Upstream.ConsumerTag
+		out.Queue, out.UpstreamQueue, out.ConsumerTag = l.Name, l.Source(), l.Upstream.ConsumerTag
 	}
 	return out
 }

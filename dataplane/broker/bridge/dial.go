@@ -123,7 +123,8 @@ func explain(err error, to parameter.URI) error {
 	text := err.Error()
 	for _, secret := range []string{to.Secret(), to.Password(), url.QueryEscape(to.Password())} {
 		if secret != "" && strings.Contains(text, secret) {
-			err = errors.New(strings.ReplaceAll(text, secret, "…"))
+			text = strings.ReplaceAll(text, secret, "…")
+			err = errors.New(text)
 		}
 	}
 	var refused *amqp.Error

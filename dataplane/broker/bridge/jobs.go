@@ -52,8 +52,10 @@ type Status struct {
 
 // Progress is how an attempt tells what it does. Its methods may be called from any goroutine.
 type Progress struct {
+	log    *slog.Logger
 	mu     sync.Mutex
 	status Status
+	logged string // the last refusal
 }
 
 // Set changes the state.
@@ -62,6 +64,20 @@ func (p *Progress) Set(state string) { p.change(func(s *Status) { s.State = stat
 // Connected says that both ends are open.
 func (p *Progress) Connected(from, to string) {
 	p.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Running, "", from, to })
+}
+
+// Refused says why messages wait although both ends are open; nil: they move again.
+func (p *Progress) Refused(why error) {
+	p.change(func(s *Status) {
+		if why == nil {
+			s.State, s.Reason = Running, ""
+			return
+		}
+		if s.State, s.Reason = Blocked, why.Error(); s.Reason != p.logged {
+			p.logged = s.Reason
+			p.log.Warn("messages wait for their destination", "error", why)
+		}
+	})
 }
 
 // Recount has the count of messages begin anew.
@@ -143,6 +159,7 @@ func (r *Runner) start(j Job) {
 	before, ended := r.last[j.Key], make(chan struct{})
 	r.last[j.Key] = ended
 	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
+	now.progress.log = r.log.With("component", j.Key.Kind, "vhost", j.Key.VHost, "name", j.Key.Name)
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
 		defer r.ended(j.Key, ended)
@@ -180,8 +197,7 @@ func pause(ctx context.Context, d time.Duration, again <-chan struct{}) bool {
 }
 
 func (r *Runner) work(ctx context.Context, now *running) {
-	log := r.log.With("component", now.Key.Kind, "vhost", now.Key.VHost, "name", now.Key.Name)
-	last := ""
+	log, last := now.progress.log, ""
 	for {
 		attempt, cancel := context.WithCancel(ctx)
 		anew := make(chan bool, 1)

@@ -3,8 +3,10 @@ package bridge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,6 +150,69 @@ func TestNewVersionWaitsForTheOld(t *testing.T) {
 		}
 		if want := []string{"1 5s", "3 11s"}; !slices.Equal(log, want) {
 			t.Errorf("%v, want %v", log, want)
+		}
+	})
+}
+
+// Operators see each refusal while it lasts. A queue that is full again and again does not fill the log.
+func TestRefusalsAreLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	p := &Progress{log: slog.New(slog.NewTextHandler(&log, nil))}
+	for _, why := range []error{errRefused, errRefused, errUnroutable} {
+		if p.Refused(why); p.read().State != Blocked || p.read().Reason != why.Error() {
+			t.Errorf("refused: %+v", p.read())
+		}
+		if p.Refused(nil); p.read().State != Running || p.read().Reason != "" {
+			t.Errorf("taken: %+v", p.read())
+		}
+	}
+	if strings.Count(log.String(), "\n") != 2 {
+		t.Errorf("logged:\n%s", &log)
+	}
+}
+
+// A job that has become another node's is given up, whatever it waits for.
+func TestWaitingJobsEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		wait time.Duration
+		ends []error
+	}{"the node before": {wait: time.Hour}, "the next attempt": {ends: []error{errAway}}, "its removal": {ends: []error{nil}}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, s := NewRunner(slog.New(slog.DiscardHandler)), &script{ends: c.ends}
+			defer r.Close()
+			job := s.job("1", time.Hour)
+			job.Wait = c.wait
+			r.Set([]Job{job})
+			synctest.Wait()
+			r.Set(nil)
+			time.Sleep(2 * time.Hour)
+			if len(s.times) != len(c.ends) || s.done > 1 || len(r.Statuses("shovel")) > 0 {
+				t.Errorf("waiting for %s: %d attempts, %d removals, %v", name, len(s.times), s.done, r.Statuses("shovel"))
+			}
+		})
+	}
+}
+
+// Jobs of one name in two virtual hosts have nothing in common. Each counts over its attempts, and logs a failure that repeats itself once.
+func TestStatusesOfSeveralJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		r := NewRunner(slog.New(slog.NewTextHandler(&log, nil)))
+		defer r.Close()
+		var jobs []Job
+		for i, key := range []Key{{"shovel", "w", "a"}, {"shovel", "v", "b"}, {"shovel", "v", "a"}} {
+			jobs = append(jobs, (&script{ends: slices.Repeat([]error{errAway}, i)}).job("1", time.Second))
+			jobs[i].Key = key
+		}
+		r.Set(jobs)
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		var got []string
+		for _, s := range r.Statuses("shovel") {
+			got = append(got, fmt.Sprint(s.Key.VHost, s.Key.Name, s.Moved))
+		}
+		if want := []string{"va6", "vb4", "wa2"}; !slices.Equal(got, want) || strings.Count(log.String(), "\n") != 2 {
+			t.Errorf("%v, want %v; logged:\n%s", got, want, &log)
 		}
 	})
 }

@@ -1,52 +1,318 @@
 package bridge
 
 import (
+	"context"
 	"errors"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/transfer"
 )
 
-// However many confirms wait, none is passed over.
-func TestEveryConfirmCounts(t *testing.T) {
-	const messages = 3*batch + 7
-	r := &run{transfer: transfer.New(transfer.OnConfirm, -1), confirms: make(chan amqp.Confirmation, messages), returns: make(chan amqp.Return, 1)}
-	for n := uint64(1); n <= messages; n++ {
-		r.transfer.Take(n)
-		r.confirms <- amqp.Confirmation{DeliveryTag: n, Ack: true}
-	}
-	for len(r.confirms) > 0 {
-		if err := r.confirmed(<-r.confirms); err != nil {
-			t.Fatal(err)
+// move is a flow from the queue q of one broker, which drops what it gets back twice, to that of another.
+type move struct {
+	Flow
+	t        *testing.T
+	from, to *bt.Broker
+	stop     func()
+	ended    chan error
+
+	mu       sync.Mutex
+	moved    int
+	refusals []error
+}
+
+func withMove(t *testing.T, destination amqp.Table, test func(*testing.T, *move)) {
+	brokertest.Run(t, func(t *testing.T) {
+		m := &move{t: t, from: bt.New(t, "from"), to: bt.New(t, "to"), ended: make(chan error, 1)}
+		m.from.Declare("q", bt.Limited(1))
+		m.to.Declare("q", destination)
+		in, _ := m.from.Channel()
+		out, conn := m.to.Channel()
+		m.Flow = Flow{
+			Source: in, Destination: out, Reopen: conn.Channel, Window: 4, Count: -1,
+			Address: func(d *amqp.Delivery) Letter {
+				return Letter{Key: "q", Drop: string(d.Body) == "-", Publishing: Copy(d)}
+			},
+			Moved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
+			Refused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
 		}
+		test(t, m)
+	})
+}
+
+// start begins the run when the source has these messages.
+func (m *move) start(bodies string) {
+	m.from.Publish("", "q", bodies)
+	bt.Check(m.t, m.Source.Qos(m.Window, 0, false))
+	var err error
+	m.Deliveries, err = m.Source.Consume("q", "", false, false, false, false, nil)
+	bt.Check(m.t, err)
+	ctx, cancel := context.WithCancel(m.t.Context())
+	m.stop = cancel
+	var running sync.WaitGroup
+	m.t.Cleanup(running.Wait)
+	running.Go(func() {
+		m.ended <- m.Run(ctx)
+		_ = m.Source.Close()
+	})
+	bt.Settle()
+}
+
+func (m *move) hold(source, destination string) {
+	m.t.Helper()
+	m.from.Holds("q", source)
+	m.to.Holds("q", destination)
+}
+
+func (m *move) end() error {
+	m.t.Helper()
+	if bt.Settle(); len(m.ended) == 0 {
+		m.t.Fatal("the run goes on")
 	}
-	if tag, _ := r.transfer.Acknowledge(); tag != messages {
-		t.Errorf("acknowledged up to %d of %d", tag, messages)
+	return <-m.ended
+}
+
+// told returns how often Refused was called, and with what last.
+func (m *move) told() (int, error) {
+	m.t.Helper()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.refusals) == 0 || len(m.ended) > 0 {
+		m.t.Fatalf("the run has ended, or has not told of a refusal: %v", m.refusals)
 	}
-	r.transfer.Take(messages + 1)
-	r.returns <- amqp.Return{}
-	if err := r.confirmed(amqp.Confirmation{DeliveryTag: messages + 1, Ack: true}); !errors.Is(err, ErrUnroutable) {
-		t.Errorf("a message that came back: %v", err)
-	}
-	if err := r.confirmed(amqp.Confirmation{DeliveryTag: messages + 1}); !errors.Is(err, ErrRefused) {
-		t.Errorf("a message that was refused: %v", err)
-	}
-	if r.transfer.UnderWay() != 1 {
-		t.Error("a message that is not safe counts as such")
+	return len(m.refusals), m.refusals[len(m.refusals)-1]
+}
+
+func (m *move) waitsFor(reason string) {
+	m.t.Helper()
+	_, why := m.told()
+	bt.Says(m.t, why, reason)
+}
+
+func (m *move) through(exchange string) {
+	m.Address = func(d *amqp.Delivery) Letter { return Letter{Exchange: exchange, Publishing: Copy(d)} }
+}
+
+func TestCountIsMovedInOrder(t *testing.T) {
+	for _, mode := range []transfer.Mode{transfer.OnConfirm, transfer.OnPublish, transfer.NoAck} {
+		withMove(t, nil, func(t *testing.T, m *move) {
+			many := strings.Repeat("abcdefg", 100)
+			m.Mode, m.Count, m.Window = mode, int64(len(many)), 100
+			m.start(many + "xyz")
+			bt.Check(t, m.end())
+			if m.hold("xyz", many); m.moved != len(many) {
+				t.Errorf("mode %d: %d of %d were counted", mode, m.moved, len(many))
+			}
+		})
 	}
 }
 
-type verdict bool
+// The source keeps what is not confirmed, and what is to be dropped behind it. No more than a window is under way.
+func TestSourceWaitsForConfirms(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("-a-bcde")
+		m.from.Holds("q", "a-bcde")
+		if n := m.to.Queues.Len(m.to.ID("q")); n != 3 {
+			t.Errorf("%d messages were published, want 3", n)
+		}
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Settle()
+		m.hold("", "abcde")
+	})
+}
 
-func (v verdict) Acked() bool { return bool(v) }
+// However long a queue is full, the source gets nothing back and the destination is not flooded. Then each message arrives once, in order.
+func TestFullDestination(t *testing.T) {
+	withMove(t, bt.Full(2), func(t *testing.T, m *move) {
+		m.start("abcdefgh")
+		bt.Pass(100 * lastRetry)
+		m.hold("cdefgh", "ab")
+		if n, why := m.told(); n < 100 || n > 110 || !errors.Is(why, errRefused) {
+			t.Errorf("%d attempts, the last: %v", n, why)
+		}
+		for _, want := range "abcdefgh" {
+			bt.Says(t, string(m.to.Get("q").Body), string(want))
+			bt.Pass(lastRetry)
+		}
+		m.hold("", "")
+		_, why := m.told()
+		bt.Check(t, why)
+	})
+}
 
+// A refusal overtakes the confirms of earlier messages, and one confirm for several follows: that does not make the refused one safe. What
+// was taken behind it does not come twice.
 func TestRefusalUnderALaterConfirm(t *testing.T) {
-	r := &run{transfer: transfer.New(transfer.OnConfirm, -1)}
-	r.verdicts = append(r.verdicts, verdict(true), verdict(false))
-	first, second := r.note(amqp.Confirmation{DeliveryTag: 1, Ack: true}), r.note(amqp.Confirmation{DeliveryTag: 2, Ack: true})
-	if first != nil || !errors.Is(second, ErrRefused) {
-		t.Errorf("the confirmed message: %v; the refused one: %v", first, second)
+	withMove(t, amqp.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
+		m.Address = func(d *amqp.Delivery) Letter {
+			d.Body = []byte(strings.ReplaceAll(string(d.Body), "b", "bbbb"))
+			return Letter{Key: "q", Publishing: Copy(d)}
+		}
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("abcd")
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Settle()
+		m.hold("bcd", "acd")
+		for range 3 {
+			m.to.Get("q")
+		}
+		bt.Pass(lastRetry)
+		m.hold("", "bbbb")
+	})
+}
+
+// A message that is returned is confirmed, too, but has not arrived.
+func TestMissingQueue(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.to.Delete("q")
+		m.start("abcdef")
+		bt.Pass(time.Minute)
+		m.waitsFor(errUnroutable.Error())
+		m.to.Declare("q", nil)
+		bt.Pass(lastRetry)
+		m.hold("", "abcdef")
+	})
+}
+
+func TestRefusalThatClosesTheChannel(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		many := strings.Repeat("abcdefg", 30) // so that the channel closes while they are published
+		m.Window = len(many)
+		m.through("x")
+		m.start(many)
+		bt.Pass(time.Minute)
+		m.waitsFor("no exchange 'x'")
+		m.to.Bind("q", "x", "#")
+		bt.Pass(lastRetry)
+		m.hold("", many)
+	})
+}
+
+func TestMessageThatCannotBeSent(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Address = func(*amqp.Delivery) Letter {
+			return Letter{Key: "q", Publishing: amqp.Publishing{Headers: amqp.Table{"odd": t}}}
+		}
+		m.start("ab")
+		bt.Pass(time.Minute)
+		m.waitsFor("odd")
+		m.hold("ab", "")
+	})
+}
+
+func TestExchangeWithoutBindings(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.through("amq.topic")
+		m.start("abc")
+		m.hold("", "")
+	})
+}
+
+// Without confirms nobody knows what to publish again.
+func TestClosedChannelEndsOtherModes(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Mode = transfer.OnPublish
+		m.through("x")
+		m.start("abc")
+		bt.Says(t, m.end(), "no exchange 'x'")
+	})
+}
+
+// A source takes its messages back after consumer_timeout. The run does not make way for one that would take them again, until there is room.
+func TestSourceLosesPatience(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.start("abc")
+		m.from.Disconnect()
+		bt.Pass(time.Minute)
+		m.waitsFor(errRefused.Error())
+		m.to.Get("q")
+		bt.Pass(lastRetry)
+		bt.Says(t, m.end(), "the source closed")
+		m.hold("bc", "b")
+	})
+}
+
+// The error names the end and its reason, and the source keeps what was not confirmed.
+func TestLostEnds(t *testing.T) {
+	for _, bodies := range []string{"", "abc"} {
+		for _, end := range []string{"source", "destination"} {
+			withMove(t, nil, func(t *testing.T, m *move) {
+				m.to.Queues.Hold(m.to.ID("q"))
+				m.start(bodies)
+				map[string]*bt.Broker{"source": m.from, "destination": m.to}[end].Disconnect()
+				bt.Pass(time.Minute)
+				err := m.end()
+				bt.Says(t, err, "the "+end+" closed")
+				bt.Says(t, err, "thrown out")
+				m.from.Holds("q", bodies)
+				m.to.Queues.Release(m.to.ID("q"))
+			})
+		}
 	}
+}
+
+func TestDestinationLostWhileItRefuses(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.start("abc")
+		m.to.Disconnect()
+		bt.Pass(2 * lastRetry)
+		bt.Says(t, m.end(), "thrown out")
+		m.hold("bc", "a")
+	})
+}
+
+func TestDeletedSource(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.start("a")
+		m.from.Delete("q")
+		bt.Says(t, m.end(), errCancelled.Error())
+	})
+}
+
+// A run that is stopped takes nothing new. It waits for what is under way, so that this does not come twice, but not for ever.
+func TestStop(t *testing.T) {
+	for wait, left := range map[time.Duration]string{finishTimeout - time.Second: "ef", finishTimeout + time.Second: "abcdef"} {
+		withMove(t, nil, func(t *testing.T, m *move) {
+			m.to.Queues.Hold(m.to.ID("q"))
+			m.start("abcdef")
+			m.stop()
+			bt.Pass(wait)
+			m.to.Queues.Release(m.to.ID("q"))
+			bt.Says(t, m.end(), context.Canceled.Error())
+			m.hold(left, "abcd")
+		})
+	}
+}
+
+func TestStopWhileRefused(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.start("abc")
+		bt.Pass(time.Minute)
+		m.stop()
+		bt.Says(t, m.end(), context.Canceled.Error())
+		m.hold("bc", "a")
+	})
+}
+
+// A run is not idle while it waits for a confirm or for room.
+func TestIdle(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.Idle, m.Count = time.Millisecond*100, 5
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("ab")
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Pass(time.Minute)
+		m.to.Get("q")
+		bt.Pass(lastRetry)
+		bt.Check(t, m.end())
+		m.hold("", "b")
+	})
 }

@@ -194,6 +194,7 @@ func (q *Queues) assign(r *state.Queue) {
 	}
 	m := &master{self: self, q: r, process: queue.New(declare.OptionsOf(r, args))}
 	m.store = newStore(m.process, r.Epoch)
+	m.process.SetTime(time.Now().UnixMilli())
 	m.process.Configure(declare.SettingsOf(r, args).Settings)
 	q.masters[id] = m
 	q.check(m.process.SetNodes([]protocol.NodeID{{Name: Self, Incarnation: 1}}))

@@ -1,9 +1,11 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -18,10 +20,7 @@ const bindingsEvery = 250 * time.Millisecond
 
 // followExchange keeps a queue at the upstream with the bindings that the exchange has here, and publishes its messages to the exchange.
 func (l *link) followExchange(ctx context.Context) error {
-	exchange := l.Name
-	if l.Upstream.Exchange != nil && *l.Upstream.Exchange != "" {
-		exchange = *l.Upstream.Exchange
-	}
+	exchange := l.Source()
 	ch, err := l.up.Channel()
 	if err != nil {
 		return err
@@ -44,7 +43,7 @@ func (l *link) followExchange(ctx context.Context) error {
 	}
 	queue := fmt.Sprintf("federation: %s -> %s:%s:%s", exchange, l.Cluster, l.VHost, l.Name)
 	if _, err := ch.QueueDeclare(queue, true, false, false, false, args); err != nil {
-		return fmt.Errorf("declare queue '%s' at the upstream: %w", queue, err)
+		return fmt.Errorf("declare queue '%s' at the upstream (after a change of expires or message-ttl, delete it there): %w", queue, err)
 	}
 	bound := map[binding]amqp.Table{}
 	if err := l.bind(ch, queue, exchange, bound); err != nil {
@@ -58,15 +57,23 @@ func (l *link) followExchange(ctx context.Context) error {
 		defer stop()
 		following <- l.followBindings(run, ch, queue, exchange, bound)
 	}()
-	err = l.move(run, queue, nil, func(d *amqp.Delivery) bridge.Letter {
-		visits, _ := d.Headers["x-received-from"].([]any)
-		return bridge.Letter{
-			Drop: len(visits) >= l.Upstream.MaxHops, Exchange: l.Name, Key: d.RoutingKey,
-			Publishing: l.copy(d, amqp.Table{"exchange": exchange, "cluster-name": l.Cluster}),
-		}
-	})
+	err = l.move(run, queue, nil, l.forward)
 	stop()
-	return errors.Join(<-following, err)
+	return cmp.Or(<-following, err)
+}
+
+// forward addresses a message to the exchange here, unless it has come far enough or has been here before.
+func (l *link) forward(d *amqp.Delivery) bridge.Letter {
+	visits, _ := d.Headers["x-received-from"].([]any)
+	returns := slices.ContainsFunc(visits, func(v any) bool {
+		visit, _ := v.(amqp.Table)
+		return visit["cluster-name"] == l.Cluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
+	})
+	cluster, _ := l.up.Properties["cluster_name"].(string)
+	return bridge.Letter{
+		Drop: returns || len(visits) >= l.Upstream.MaxHops, Exchange: l.Name, Key: d.RoutingKey,
+		Publishing: l.copy(d, amqp.Table{"exchange": l.Source(), "cluster-name": cluster, "vhost": l.up.Config.Vhost}),
+	}
 }
 
 // ensureExchange declares an exchange like the one here unless there is one.

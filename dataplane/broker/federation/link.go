@@ -36,7 +36,23 @@ func (l Link) key() bridge.Key {
 	if l.Kind == state.KindExchange {
 		kind = ExchangeLink
 	}
-	return bridge.Key{Kind: kind, VHost: l.VHost, Name: l.Name + " from " + l.Upstream.Name}
+	name := l.Name + " from " + l.Upstream.Name
+	if l.Source() != l.Name { // a set may name one upstream several times
+		name += " (" + l.Source() + ")"
+	}
+	return bridge.Key{Kind: kind, VHost: l.VHost, Name: name}
+}
+
+// Source is the name of the queue or exchange at the upstream.
+func (l Link) Source() string {
+	name := l.Upstream.Queue
+	if l.Kind == state.KindExchange {
+		name = l.Upstream.Exchange
+	}
+	if name == nil || *name == "" {
+		return l.Name
+	}
+	return *name
 }
 
 // Job runs a link until it is not wanted any more.
@@ -69,11 +85,7 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 		return err
 	}
 	defer l.up.Close()
-	local, err := parameter.ParseURI("amqp://")
-	if err != nil {
-		return err
-	}
-	if l.here, err = l.Dialer.Dial(ctx, local, l.VHost, name); err != nil {
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, name); err != nil {
 		return err
 	}
 	defer l.here.Close()
@@ -90,21 +102,20 @@ func (l *link) move(ctx context.Context, queue string, args amqp.Table, address 
 		return err
 	}
 	defer in.Close() // returns what is not acknowledged
-	out, err := l.here.Channel()
-	if err != nil {
+	flow := bridge.Flow{
+		Source: in, Reopen: l.here.Channel, Window: l.Upstream.Prefetch, Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1,
+		Address: address, Moved: l.progress.Moved, Refused: l.progress.Refused,
+	}
+	if flow.Destination, err = l.here.Channel(); err != nil {
 		return err
 	}
-	defer out.Close() // nothing is under way in it
+	defer func() { _ = flow.Destination.Close() }() // nothing is under way in it
 	if err := in.Qos(l.Upstream.Prefetch, 0, false); err != nil {
 		return err
 	}
-	deliveries, err := in.Consume(queue, l.Upstream.ConsumerTag, false, false, false, false, args)
-	if err != nil {
+	if flow.Deliveries, err = in.Consume(queue, l.Upstream.ConsumerTag, false, false, false, false, args); err != nil {
 		return fmt.Errorf("consume queue '%s' at the upstream: %w", queue, err)
 	}
-	mode := map[string]transfer.Mode{"on-publish": transfer.OnPublish, "no-ack": transfer.NoAck}[l.Upstream.AckMode]
-	flow := bridge.Flow{Source: in, Destination: out, Deliveries: deliveries, Window: l.Upstream.Prefetch, Mode: mode, Count: -1,
-		Address: address, Moved: l.progress.Moved}
 	return flow.Run(ctx)
 }
 

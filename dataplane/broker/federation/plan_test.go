@@ -10,7 +10,9 @@ import (
 )
 
 // One node runs each link: the master's that of a queue, and the upstream's runner that of an exchange. The policy says from which upstreams.
-func TestPlan(t *testing.T) {
+func TestPlan(t *testing.T) { brokertest.Run(t, testPlan) }
+
+func testPlan(t *testing.T) {
 	m := brokertest.NewMetadata(t, "rabbit@b")
 	for name, value := range map[string]string{"u1": `{"uri":"amqp://h1","max-hops":3}`, "u2": `{"uri":"amqp://h2"}`} {
 		m.Must(&state.SetParameter{Vhost: "/", Component: "federation-upstream", Name: name, Value: value})

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,10 +23,7 @@ const upstreamPriority = -1
 
 // followQueue takes messages from the upstream while the queue here has consumers and no messages for them.
 func (l *link) followQueue(ctx context.Context) error {
-	queue := l.Name
-	if l.Upstream.Queue != nil && *l.Upstream.Queue != "" {
-		queue = *l.Upstream.Queue
-	}
+	queue, closed := l.Source(), l.up.NotifyClose(make(chan *amqp.Error, 1))
 	if _, err := bridge.EnsureQueue(l.up.Connection, queue, false, nil); err != nil {
 		return fmt.Errorf("upstream: %w", err)
 	}
@@ -43,10 +41,13 @@ func (l *link) followQueue(ctx context.Context) error {
 			if err := l.drain(ctx, look, queue); err != nil {
 				return err
 			}
+			l.progress.Refused(nil) // whatever waited is back at the upstream
 			wait = soonest
 		}
 		select {
 		case <-time.After(wait):
+		case why := <-closed:
+			return fmt.Errorf("the upstream closed the connection: %w", cmp.Or(why, amqp.ErrClosed))
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -19,7 +19,7 @@ func opened(t *testing.T, value string) *shovel {
 		t.Fatal(err)
 	}
 	s := &shovel{Config: Config{Cluster: "warren@here"}, Shovel: settings, key: bridge.Key{VHost: "/", Name: "s"}}
-	s.from, s.to = &bridge.Connection{URI: pick(settings.Source.URIs, 0)}, &bridge.Connection{URI: pick(settings.Destination.URIs, 1)}
+	s.from, s.to = &bridge.Connection{URI: settings.Source.URIs[0]}, &bridge.Connection{URI: settings.Destination.URIs[1]}
 	s.forward = s.entry()
 	return s
 }

@@ -82,12 +82,11 @@ type shovel struct {
 }
 
 func (s *shovel) run(ctx context.Context) (err error) {
-	name := fmt.Sprintf("Shovel %s", s.key.Name)
-	if s.from, err = s.Dialer.Dial(ctx, pick(s.Source.URIs, s.attempt), "/", name); err != nil {
+	if s.from, err = s.dial(ctx, s.Source.URIs); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer s.from.Close()
-	if s.to, err = s.Dialer.Dial(ctx, pick(s.Destination.URIs, s.attempt), "/", name); err != nil {
+	if s.to, err = s.dial(ctx, s.Destination.URIs); err != nil {
 		return fmt.Errorf("destination: %w", err)
 	}
 	defer s.to.Close()
@@ -116,8 +115,8 @@ func (s *shovel) run(ctx context.Context) (err error) {
 	}
 	s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())
 	defer s.watchAlarms()()
-	flow := bridge.Flow{Source: in, Destination: out, Deliveries: deliveries, Window: window, Mode: mode(s.AckMode), Count: s.count.left,
-		Address: s.address, Moved: s.moved}
+	flow := bridge.Flow{Source: in, Destination: out, Deliveries: deliveries, Window: window, Mode: transfer.ModeOf(s.AckMode), Count: s.count.left,
+		Address: s.address, Moved: s.moved, Reopen: s.openDestination, Refused: s.progress.Refused}
 	return flow.Run(ctx)
 }
 
@@ -144,11 +143,14 @@ func (s *shovel) watchAlarms() (stop func()) {
 	return func() { s.to.Close(); <-ended }
 }
 
-// pick takes the next address with each attempt.
-func pick(all []parameter.URI, attempt int) parameter.URI { return all[attempt%len(all)] }
-
-func mode(word string) transfer.Mode {
-	return map[string]transfer.Mode{"on-publish": transfer.OnPublish, "no-ack": transfer.NoAck}[word]
+// dial connects to the first of an end's addresses that answers. Each attempt begins with the next one.
+func (s *shovel) dial(ctx context.Context, all []parameter.URI) (c *bridge.Connection, err error) {
+	for i := range all {
+		if c, err = s.Dialer.Dial(ctx, all[(s.attempt+i)%len(all)], "/", "Shovel "+s.key.Name); err == nil {
+			break
+		}
+	}
+	return c, err
 }
 
 func (s *shovel) openDestination() (*amqp.Channel, error) {

@@ -2,11 +2,6 @@
 // the source and when, and when all is done. It is pure: package bridge reads, publishes and acknowledges.
 package transfer
 
-import (
-	"cmp"
-	"slices"
-)
-
 // Mode is when a message is acknowledged at its source.
 type Mode uint8
 
@@ -19,62 +14,90 @@ const (
 	NoAck
 )
 
-// Transfer is one run, from the opening of both ends to the loss of one. Messages are published and acknowledged in the order in which they
-// were delivered.
-type Transfer struct {
-	mode  Mode
-	left  int64 // messages that may still be taken; negative: no limit
-	under []message
-	taken uint64 // publishes
-	acked uint64 // delivery tag up to which the source was told
+// ModeOf is the mode that the setting ack-mode names.
+func ModeOf(word string) Mode { return map[string]Mode{"on-publish": OnPublish, "no-ack": NoAck}[word] }
+
+// Transfer is one run, from the opening of both ends to the loss of one. Messages of type M are published and acknowledged in the order in
+// which they were delivered. What the destination refuses is kept and published again.
+type Transfer[M any] struct {
+	mode   Mode
+	window int
+	left   int64         // messages that may still be taken; negative: no limit
+	under  []*message[M] // taken, and not acknowledged
+	next   int           // those before under[next] are safe or sent
+	sent   []*message[M] // wait for the destination's answer
+	// careful is for how many more confirms messages go one at a time: a full queue may refuse one and take the next.
+	careful int
 }
 
-type message struct {
-	tag    uint64
-	number uint64 // of its publish; of one that is skipped, that of the publish before it
-	safe   bool
+type message[M any] struct {
+	tag     uint64
+	content M
+	safe    bool
 }
 
-// New makes a run that moves so many messages, or with a negative limit goes on for ever.
-func New(mode Mode, limit int64) *Transfer { return &Transfer{mode: mode, left: limit} }
+// New makes a run that moves so many messages, or with a negative limit goes on for ever. After a refusal, window messages go one at a time.
+func New[M any](mode Mode, limit int64, window int) *Transfer[M] {
+	return &Transfer[M]{mode: mode, left: limit, window: window}
+}
 
-// Take decides about the next delivery: it is to be published, as the next by number, or left alone because the limit is reached.
-func (t *Transfer) Take(tag uint64) (publish bool) {
+// Take adds the next delivery, unless the limit is reached.
+func (t *Transfer[M]) Take(tag uint64, content M) {
 	if t.left == 0 {
-		return false
+		return
 	}
 	if t.left > 0 {
 		t.left--
 	}
-	t.taken++
-	t.under = append(t.under, message{tag, t.taken, t.mode != OnConfirm})
-	return true
+	t.under = append(t.under, &message[M]{tag: tag, content: content})
 }
 
 // Skip passes over the next delivery: it is acknowledged in its turn, and not published.
-func (t *Transfer) Skip(tag uint64) { t.under = append(t.under, message{tag, t.taken, true}) }
-
-// Confirmed notes that the destination is responsible for the publish with a number. Numbers that it does not know are ignored.
-func (t *Transfer) Confirmed(number uint64) {
-	i, ok := slices.BinarySearchFunc(t.under, number, func(m message, n uint64) int { return cmp.Compare(m.number, n) })
-	if ok {
-		t.under[i].safe = true
+func (t *Transfer[M]) Skip(tag uint64) {
+	if t.left != 0 { // or its acknowledgement would include those that were not taken
+		t.under = append(t.under, &message[M]{tag: tag, safe: true})
 	}
 }
 
-// Acknowledge returns the delivery tag up to which the source may forget its messages; ok is false if there is nothing new to say.
-func (t *Transfer) Acknowledge() (tag uint64, ok bool) {
-	n := 0
+// Next returns what is to be published now, if anything is. With OnConfirm, Confirmed or Refused follows for each, in the same order.
+func (t *Transfer[M]) Next() (content M, ok bool) {
+	for t.next < len(t.under) && t.under[t.next].safe {
+		t.next++
+	}
+	if t.next == len(t.under) || t.careful > 0 && len(t.sent) > 0 {
+		return content, false
+	}
+	m := t.under[t.next]
+	t.next++
+	if m.safe = t.mode != OnConfirm; !m.safe {
+		t.sent = append(t.sent, m)
+	}
+	return m.content, true
+}
+
+// Confirmed notes that the destination is responsible for the oldest publish that it had not answered.
+func (t *Transfer[M]) Confirmed() {
+	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true}
+	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+}
+
+// Refused notes that the destination has not taken that publish, or will never say.
+func (t *Transfer[M]) Refused() {
+	t.sent, t.next, t.careful = t.sent[1:], 0, len(t.sent)+t.window
+}
+
+// Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are.
+func (t *Transfer[M]) Acknowledge() (tag uint64, n int) {
 	for n < len(t.under) && t.under[n].safe {
-		t.acked = t.under[n].tag
+		tag, t.under[n] = t.under[n].tag, nil
 		n++
 	}
-	t.under = t.under[n:]
-	return t.acked, n > 0
+	t.under, t.next = t.under[n:], max(t.next-n, 0)
+	return tag, n
 }
 
 // UnderWay is how many messages were taken and are not acknowledged.
-func (t *Transfer) UnderWay() int { return len(t.under) }
+func (t *Transfer[M]) UnderWay() int { return len(t.under) }
 
 // Done says whether the limit is reached and everything is acknowledged.
-func (t *Transfer) Done() bool { return t.left == 0 && len(t.under) == 0 }
+func (t *Transfer[M]) Done() bool { return t.left == 0 && len(t.under) == 0 }

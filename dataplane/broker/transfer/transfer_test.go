@@ -2,68 +2,103 @@ package transfer
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
-// Whatever the order of the confirms: the source is told of a message only when it and all before it are safe, exactly the limit is moved,
-// and the run is done when the last is acknowledged.
+func published(run *Transfer[uint64]) (tags []uint64) {
+	for tag, ok := run.Next(); ok; tag, ok = run.Next() {
+		tags = append(tags, tag)
+	}
+	return tags
+}
+
+// Whatever the destination refuses: it takes each message once, the source is told of a message only when it and all before it are safe, and
+// exactly the limit is moved. Nothing is published while an older message waits.
 func TestAcknowledgedAfterConfirmed(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		limit := int64(random.IntN(40))
-		run := New(OnConfirm, limit)
-		confirmed, published, acked := map[uint64]bool{}, uint64(0), uint64(0)
+		limit := random.IntN(40)
+		run := New[uint64](OnConfirm, int64(limit), random.IntN(5))
+		confirmed := map[uint64]bool{}
 		var open []uint64
-		for tag := uint64(1); !run.Done(); {
-			if random.IntN(2) == 0 || len(open) == 0 {
-				if run.Take(tag) {
-					published++
-					open = append(open, published)
-				} else if int64(published) != limit {
-					t.Fatalf("seed %d: %d of %d taken", seed, published, limit)
-				}
-				tag++
-			} else {
-				i := random.IntN(len(open))
-				run.Confirmed(open[i])
-				confirmed[open[i]] = true
-				open = append(open[:i], open[i+1:]...)
+		var delivered, acked uint64
+		for !run.Done() {
+			switch {
+			case len(open) == 0 || random.IntN(2) == 0:
+				delivered++
+				run.Take(delivered, delivered)
+			case random.IntN(4) == 0:
+				run.Refused()
+				open = open[1:]
+			default:
+				run.Confirmed()
+				confirmed[open[0]], open = true, open[1:]
 			}
-			if up, ok := run.Acknowledge(); ok {
-				for ; acked < up; acked++ {
-					if !confirmed[acked+1] {
-						t.Fatalf("seed %d: message %d acknowledged before it was confirmed", seed, acked+1)
+			for _, tag := range published(run) {
+				for n := uint64(1); n <= tag; n++ {
+					if sent := confirmed[n] || slices.Contains(open, n); sent != (n < tag) {
+						t.Fatalf("seed %d: %d is published; %d was sent: %t", seed, tag, n, sent)
 					}
+				}
+				open = append(open, tag)
+			}
+			for up, _ := run.Acknowledge(); acked < up; acked++ {
+				if !confirmed[acked+1] {
+					t.Fatalf("seed %d: message %d acknowledged before it was confirmed", seed, acked+1)
 				}
 			}
 		}
-		if int64(acked) != limit || run.UnderWay() != 0 {
-			t.Fatalf("seed %d: %d of %d acknowledged", seed, acked, limit)
+		if int(acked) != limit || len(confirmed) != limit {
+			t.Fatalf("seed %d: of %d, %d confirmed and %d acknowledged", seed, limit, len(confirmed), acked)
 		}
 	}
 }
 
+// After a refusal, the message and a window of others go one at a time, and then all at once again.
+func TestCareAfterRefusal(t *testing.T) {
+	run := New[uint64](OnConfirm, -1, 2)
+	for tag := uint64(1); tag <= 6; tag++ {
+		run.Take(tag, tag)
+	}
+	for range published(run) {
+		run.Refused()
+	}
+	for _, want := range [][]uint64{{1}, {2}, {3}, {4, 5, 6}} {
+		if got := published(run); !slices.Equal(got, want) {
+			t.Fatalf("published %v, want %v", got, want)
+		}
+		run.Confirmed()
+	}
+}
+
 func TestSkipped(t *testing.T) {
-	run := New(OnConfirm, -1)
+	run := New[uint64](OnConfirm, 2, 10)
 	run.Skip(1)
-	run.Take(2)
+	run.Take(2, 2)
 	run.Skip(3)
-	run.Take(4)
+	run.Take(4, 4)
+	run.Take(5, 5) // beyond the limit
+	run.Skip(6)
+	published(run)
 	for i, want := range []uint64{1, 3, 4} {
-		run.Confirmed(uint64(i))
-		if tag, ok := run.Acknowledge(); tag != want || !ok {
-			t.Errorf("after confirm %d: acknowledged up to %d, %t; want %d", i, tag, ok, want)
+		if i > 0 {
+			run.Confirmed()
+		}
+		if tag, _ := run.Acknowledge(); tag != want {
+			t.Errorf("after %d confirms: acknowledged up to %d, want %d", i, tag, want)
 		}
 	}
 }
 
 func TestOtherModesDoNotWait(t *testing.T) {
-	for _, mode := range []Mode{OnPublish, NoAck} {
-		run := New(mode, -1)
-		run.Take(5)
-		run.Take(6)
-		if tag, ok := run.Acknowledge(); tag != 6 || !ok || run.UnderWay() != 0 || run.Done() {
-			t.Errorf("mode %d: acknowledged up to %d, %t", mode, tag, ok)
+	for _, mode := range []string{"on-publish", "no-ack"} {
+		run := New[uint64](ModeOf(mode), -1, 10)
+		run.Take(5, 5)
+		run.Take(6, 6)
+		published(run)
+		if tag, n := run.Acknowledge(); tag != 6 || n != 2 || run.UnderWay() != 0 || run.Done() {
+			t.Errorf("%s: acknowledged %d, up to %d", mode, n, tag)
 		}
 	}
 }

@@ -34,5 +34,5 @@
 // An empty barrier after each commit would cost a disk write on every node. So the leader nudges: after a commit it sends each
 // follower what hashicorp/raft itself would send after CommitTimeout, an empty AppendEntries that names the committed
 // entry, its term and the commit index. It is sent under the term of that entry, in which this node was leader, so a follower in a
-// newer term refuses it; one that lacks the entry refuses it too, and hears of the commit later.
+// newer term refuses it; one that lacks the entry refuses it too, and is nudged again.
 package raftstore

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -53,15 +54,19 @@ func (s *Store) nudgeLoop() {
 
 // nudgePeer has at most one message to a follower under way.
 type nudgePeer struct {
-	mu   sync.Mutex
-	busy bool
-	next nudge
+	mu     sync.Mutex
+	busy   bool
+	next   nudge
+	newest uint64 // index
 }
 
 func (p *nudgePeer) send(s *Store, srv raft.Server, n nudge, wg *sync.WaitGroup) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.next = n
+	if n.index <= p.newest {
+		return
+	}
+	p.next, p.newest = n, n.index
 	if p.busy {
 		return
 	}
@@ -77,19 +82,38 @@ func (p *nudgePeer) send(s *Store, srv raft.Server, n nudge, wg *sync.WaitGroup)
 				return
 			}
 			p.mu.Unlock()
-			s.sendNudge(srv, n)
+			s.repeatNudge(srv, n)
 		}
 	})
 }
 
+// The pauses between the attempts of a nudge double from firstPause to lastPause. After that Raft's own message is due.
+const (
+	firstPause = 500 * time.Microsecond
+	lastPause  = 32 * time.Millisecond
+)
+
+// repeatNudge sends a nudge until the follower has the entry. A majority commits, so the others may get it a moment later.
+func (s *Store) repeatNudge(srv raft.Server, n nudge) {
+	for pause := firstPause; s.sendNudge(srv, n) && pause <= lastPause; pause *= 2 {
+		select {
+		case <-time.After(pause):
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
 // sendNudge is what hashicorp/raft would send after CommitTimeout. An error does no harm: then it will.
-func (s *Store) sendNudge(srv raft.Server, n nudge) {
+func (s *Store) sendNudge(srv raft.Server, n nudge) (tooEarly bool) {
 	req := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: n.term,
 		PrevLogEntry: n.index, PrevLogTerm: n.term, LeaderCommitIndex: n.index}
 	var resp raft.AppendEntriesResponse
 	if err := s.trans.NetworkTransport.AppendEntries(srv.ID, srv.Address, req, &resp); err != nil {
 		s.log.Debug("commit notice not delivered", "node", string(srv.ID), "error", err)
+		return false
 	}
+	return !resp.Success && resp.Term == n.term
 }
 
 // committed is called by the leader when its entry at index is committed.

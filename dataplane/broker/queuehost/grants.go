@@ -17,8 +17,9 @@ const leasePause = 20 * time.Millisecond
 type grants struct {
 	cfg *Config
 
-	mu    sync.Mutex
-	nodes map[protocol.NodeID]*granter
+	mu     sync.Mutex
+	nodes  map[protocol.NodeID]*granter
+	newest uint64 // index that anybody has waited for
 }
 
 type granter struct {
@@ -28,9 +29,18 @@ type granter struct {
 
 func newGrants(cfg *Config) *grants { return &grants{cfg: cfg, nodes: map[protocol.NodeID]*granter{}} }
 
-func (g *grants) node(id protocol.NodeID) *granter {
+// wanted is the index to ask about: the answer then serves all who wait.
+func (g *grants) wanted() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.newest
+}
+
+// want notes that somebody waits for a node's answer as of index.
+func (g *grants) want(id protocol.NodeID, index uint64) *granter {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.newest = max(g.newest, index)
 	n := g.nodes[id]
 	if n == nil {
 		n = &granter{turn: make(chan struct{}, 1)}
@@ -41,7 +51,7 @@ func (g *grants) node(id protocol.NodeID) *granter {
 
 // wait returns true once the node has said that no grant is left as of index, false when ctx ended before.
 func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) bool {
-	n := g.node(id)
+	n := g.want(id, index)
 	select {
 	case n.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -52,8 +62,8 @@ func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) boo
 		if ctx.Err() != nil {
 			return false
 		}
-		if g.ask(ctx, id, index) == nil {
-			n.clear = index
+		if wanted := g.wanted(); g.ask(ctx, id, wanted) == nil {
+			n.clear = wanted
 			continue
 		}
 		select {

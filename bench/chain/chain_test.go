@@ -28,7 +28,7 @@ func TestChain(t *testing.T) {
 		})
 		next = ln.Addr().String()
 	}
-	l, err := Begin(next, 100, 10)
+	l, err := Begin(next, 100, 10, 5000)
 	if err != nil {
 		t.Fatal(err)
 	}

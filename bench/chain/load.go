@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"warren/bench/hist"
 )
 
@@ -20,6 +22,7 @@ type Load struct {
 	conn   net.Conn
 	size   int
 	window int
+	rate   float64
 	work   sync.WaitGroup
 
 	mu      sync.Mutex
@@ -31,12 +34,13 @@ type Load struct {
 }
 
 // Begin connects to the first node and begins to send messages of size bytes, of which at most window are not acknowledged.
-func Begin(addr string, size, window int) (*Load, error) {
+// rate is how many per second; 0: as many as the window allows.
+func Begin(addr string, size, window int, rate float64) (*Load, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the chain: %w", err)
 	}
-	l := &Load{conn: conn, size: size, window: window, latency: &hist.Hist{}}
+	l := &Load{conn: conn, size: size, window: window, rate: rate, latency: &hist.Hist{}}
 	l.room.L = &l.mu
 	l.work.Go(func() { l.end(l.send()) })
 	l.work.Go(func() { l.end(l.receive()) })
@@ -68,13 +72,21 @@ func (l *Load) end(err error) {
 }
 
 func (l *Load) send() error {
+	due := time.Now()
 	for b := make([]byte, min(l.window, batch)*l.size); ; {
+		if l.rate > 0 {
+			due = due.Add(time.Duration(float64(time.Second) / l.rate))
+			sleepUntil(due)
+		}
 		l.mu.Lock()
 		for len(l.sent) >= l.window && l.err == nil {
 			l.room.Wait()
 		}
 		n := min(l.window-len(l.sent), batch)
 		now := time.Now()
+		if l.rate > 0 {
+			n, now = 1, due
+		}
 		for range n {
 			l.sent = append(l.sent, now)
 		}
@@ -86,6 +98,14 @@ func (l *Load) send() error {
 		if _, err := l.conn.Write(b[:n*l.size]); err != nil {
 			return fmt.Errorf("send to the chain: %w", err)
 		}
+	}
+}
+
+// sleepUntil asks the kernel itself: Go's timers wake an idle process up to a millisecond late.
+func sleepUntil(t time.Time) {
+	for d := time.Until(t); d > 0; d = time.Until(t) {
+		ts := unix.NsecToTimespec(d.Nanoseconds())
+		_ = unix.Nanosleep(&ts, nil) // the loop continues an interrupted sleep
 	}
 }
 

@@ -23,7 +23,7 @@ func (s *session) growth(ctx context.Context) (err error) {
 		return len(s.o.inputs) > 0 && !slices.Contains(s.o.inputs, c.Name)
 	})
 	if len(curves) < len(s.o.inputs) {
-		return fmt.Errorf("%w: the curves are queues, connections, consumers, bindings, priorities and messages", errUsage)
+		return fmt.Errorf("%w: the curves are queues, connections, consumers, bindings, vhosts, priorities, messages and mebibytes", errUsage)
 	}
 	var steps []measure.Step
 	for _, c := range curves {

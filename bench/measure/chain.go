@@ -19,7 +19,7 @@ import (
 // Bare is the kind of "queue" that a bare chain is.
 const Bare Kind = "chain"
 
-// Chain measures a chain of that many bare nodes (package chain) with the message size and the window of p, as Throughput measures a queue.
+// Chain measures a chain of that many bare nodes (package chain) with the message size, window and rate of p, as Throughput measures a queue.
 // command starts a node: "--next ADDR --file PATH" is added, and the node writes its address to its standard output. dir, which is made, is
 // for the logs; they are removed.
 func Chain(ctx context.Context, command []string, dir string, nodes int, p Params) (_ *Result, err error) {
@@ -33,10 +33,10 @@ func Chain(ctx context.Context, command []string, dir string, nodes int, p Param
 		return nil, err
 	}
 	r := &Result{Measurement: "throughput", Peer: "bare", Queue: Bare, Start: time.Now(), Params: p}
-	if p.Window == 1 {
+	if p.Window == 1 || p.Rate > 0 {
 		r.Measurement = "latency"
 	}
-	load, err := chain.Begin(c.first, p.Size, p.Window)
+	load, err := chain.Begin(c.first, p.Size, p.Window, p.Rate)
 	if err != nil {
 		return nil, err
 	}

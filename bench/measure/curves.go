@@ -2,8 +2,10 @@ package measure
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -26,8 +28,11 @@ func Curves() []Curve {
 		{"connections", "Each has one channel and is idle.", sizes, (*scene).addConnections, false},
 		{"consumers", "All consume from the one queue, with a prefetch of 10.", sizes, (*scene).addConsumers, false},
 		{"bindings", "Patterns of one topic exchange, of which one matches the messages.", sizes, (*scene).addBindings, false},
+		{"vhosts", "Empty; one client imports them as definitions.", sizes, (*scene).addVhosts, false},
 		{"priorities", "Of one queue.", []int{1, 10, 100, 255}, (*scene).addPriorities, false},
 		{"messages", "The depth of one queue, which the measured messages pass.", append(sizes, 100_000, 1_000_000), (*scene).addMessages, false},
+		{"mebibytes", "The size of one more message in another mirrored queue. Small messages are published one at a time meanwhile.",
+			[]int{1, 10, 30, 100}, (*scene).addLarge, false},
 	}
 }
 
@@ -67,4 +72,44 @@ func (s *scene) addPriorities(_ context.Context, _, to int) error {
 
 func (s *scene) addMessages(ctx context.Context, from, to int) error {
 	return s.publish(ctx, func(sent int) bool { return from+sent < to })
+}
+
+func (s *scene) addVhosts(ctx context.Context, from, to int) error {
+	var names []string
+	for i := from; i < to; i++ {
+		names = append(names, fmt.Sprint("growth-", i))
+	}
+	return s.t.Cluster.AddVhosts(ctx, names)
+}
+
+// addLarge publishes one message of so many MiB, and notes how long small ones wait until it is confirmed.
+func (s *scene) addLarge(ctx context.Context, _, mebibytes int) error {
+	small, large := s.channels[0], s.channels[len(s.t.Cluster.Nodes())%growers] // on one node
+	q, err := large.QueueDeclare(s.queue+".large", true, false, false, false, nil)
+	if err = errors.Join(err, small.Confirm(false), large.Confirm(false)); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { done <- publishOne(ctx, large, q.Name, mebibytes<<20) }()
+	for s.waited = 0; len(done) == 0 && err == nil; {
+		began := time.Now()
+		err = publishOne(ctx, small, s.queue, s.p.Size)
+		s.waited = max(s.waited, time.Since(began))
+	}
+	return errors.Join(err, <-done)
+}
+
+func publishOne(ctx context.Context, ch *amqp.Channel, queue string, size int) error {
+	confirm, err := ch.PublishWithDeferredConfirm("", queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, size)})
+	if err != nil {
+		return fmt.Errorf("publish %d bytes: %w", size, err)
+	}
+	return awaitConfirm(ctx, confirm)
+}
+
+func awaitConfirm(ctx context.Context, c *amqp.DeferredConfirmation) error {
+	if ok, err := c.WaitContext(ctx); !ok {
+		return errors.Join(errors.New("a message was not confirmed"), err)
+	}
+	return nil
 }

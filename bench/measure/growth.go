@@ -20,6 +20,7 @@ type Step struct {
 	IdlePercent float64 // of one processor, all nodes together, while no message moves
 	PerSecond   float64 // messages that are confirmed and delivered
 	FailoverMS  float64 // from the death of a master's node to the next confirm; 0: not measured
+	WaitMS      float64 // the longest for the confirm of a small message while they were made; 0: not measured
 }
 
 // growers is how many clients make things at the same time.
@@ -36,6 +37,7 @@ type scene struct {
 	channels  []*amqp.Channel // one for each grower, on all nodes
 	consumers sync.WaitGroup
 	delivered atomic.Int64
+	waited    time.Duration // see Step.WaitMS
 
 	mu    sync.Mutex
 	conns []*amqp.Connection
@@ -76,6 +78,7 @@ func (s *scene) step(ctx context.Context, c Curve, step *Step, size int) (err er
 		return err
 	}
 	step.Size, step.Seconds = size, step.Seconds+time.Since(began).Seconds()
+	step.WaitMS = 1000 * s.waited.Seconds()
 	if err := s.rest(ctx, step); err != nil {
 		return err
 	}
@@ -180,8 +183,8 @@ func (s *scene) publish(ctx context.Context, more func(sent int) bool) error {
 	var open []*amqp.DeferredConfirmation
 	await := func(keep int) error {
 		for ; len(open) > keep; open = open[1:] {
-			if ok, err := open[0].WaitContext(ctx); !ok {
-				return errors.Join(errors.New("a message was not confirmed"), err)
+			if err := awaitConfirm(ctx, open[0]); err != nil {
+				return err
 			}
 		}
 		return nil

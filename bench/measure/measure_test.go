@@ -38,6 +38,7 @@ func (c *fakeCluster) Nodes() []peer.Node {
 func (c *fakeCluster) PIDs() ([]int, error)                                    { return []int{os.Getpid()}, nil }
 func (c *fakeCluster) SetPolicy(context.Context, string, string, string) error { return nil }
 func (c *fakeCluster) ClearPolicy(context.Context, string) error               { return nil }
+func (c *fakeCluster) AddVhosts(context.Context, []string) error               { return nil }
 func (c *fakeCluster) Queue(_ context.Context, name string) (peer.Queue, error) {
 	return c.queue(name), nil
 }

@@ -2,8 +2,10 @@ package peer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -28,6 +30,7 @@ type Cluster interface {
 	PIDs() ([]int, error)
 	SetPolicy(ctx context.Context, name, pattern, definition string) error
 	ClearPolicy(ctx context.Context, name string) error
+	AddVhosts(ctx context.Context, names []string) error
 	Queue(ctx context.Context, name string) (Queue, error)
 	Queues(ctx context.Context, names []string) (map[string]Queue, error)
 	// Sync synchronises a queue's mirrors and returns when the broker says that it is done. Error: ErrUnsupported.
@@ -91,6 +94,26 @@ func lastLines(s string) string {
 	const most = 600
 	s = strings.TrimSpace(s)
 	return s[max(0, len(s)-most):]
+}
+
+// AddVhosts implements Cluster. It imports them, since a command for each would measure how fast the tool starts.
+func (c ctl) AddVhosts(ctx context.Context, names []string) error {
+	var vhosts []map[string]string
+	for _, name := range names {
+		vhosts = append(vhosts, map[string]string{"name": name})
+	}
+	f, err := os.CreateTemp("", "vhosts-*.json")
+	if err != nil {
+		return fmt.Errorf("write definitions: %w", err)
+	}
+	defer os.Remove(f.Name())
+	if err := errors.Join(json.NewEncoder(f).Encode(map[string]any{"vhosts": vhosts}), f.Chmod(0o644), f.Close()); err != nil {
+		return fmt.Errorf("write definitions: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, commandLimit)
+	defer cancel()
+	_, err = c.run(ctx, "import_definitions", f.Name())
+	return err
 }
 
 // SetPolicy implements Cluster.

@@ -15,7 +15,7 @@ import (
 
 const growthHead = `# Growth
 
-What a cluster costs as it gets more queues, connections, consumers, bindings, priorities and messages. Written by
+What a cluster costs as it gets more queues, connections, consumers, bindings, vhosts, priorities and messages, and larger ones. Written by
 ` + "`%s`" + ` on %s; one run each.
 
 Each curve has a new cluster, with all nodes and the clients on that one machine. Fifteen clients make the things at the same time. Then the
@@ -37,6 +37,7 @@ var figures = []figure{
 	{"per cent of a processor at rest", "", 0, func(s measure.Step) float64 { return s.IdlePercent }},
 	{"messages per second", "rate", 100, func(s measure.Step) float64 { return s.PerSecond }},
 	{"ms from a node's death to the next confirm", "failover", 1, func(s measure.Step) float64 { return s.FailoverMS }},
+	{"ms that a small message waited at most", "wait", 1, func(s measure.Step) float64 { return s.WaitMS }},
 }
 
 // Growth writes the page of the curves that have steps. Their pictures go into the directory pictures, which is to stand beside the page;
@@ -48,7 +49,7 @@ func Growth(w io.Writer, pictures, command, machine string, all []measure.Step) 
 		if len(steps) == 0 {
 			continue
 		}
-		measured := slices.DeleteFunc(slices.Clone(figures), func(f figure) bool { return f.file == "failover" && f.of(steps[0]) == 0 })
+		measured := slices.DeleteFunc(slices.Clone(figures), func(f figure) bool { return (f.file == "failover" || f.file == "wait") && f.of(steps[0]) == 0 })
 		page += fmt.Sprintf("\n## %s%s\n\n%s\n\n%s", strings.ToUpper(c.Name[:1]), c.Name[1:], c.About, growthTable(steps, measured))
 		for _, f := range measured {
 			if pictures == "" || f.file == "" {

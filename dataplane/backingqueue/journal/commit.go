@@ -119,7 +119,11 @@ func (j *Journal) writeFile(chunks []chunk) error {
 		}
 	}
 	last := &chunks[len(chunks)-1]
-	j.reserve(file, (last.end()+vfs.Block-1)&^(vfs.Block-1))
+	end := (last.end() + vfs.Block - 1) &^ (vfs.Block - 1)
+	j.reserve(file, end)
+	if bytes <= smallBatch {
+		parts[len(parts)-1] = file.zeroAhead(parts[len(parts)-1], end)
+	}
 	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
@@ -129,6 +133,17 @@ func (j *Journal) writeFile(chunks []chunk) error {
 		j.ahead.Store(file.allocated - last.end())
 	}
 	return nil
+}
+
+// zeroAhead adds zeroes to a write that is the first to reach end. A block's first write changes the file's metadata, allocated or not,
+// and the sync waits for that, too. So one batch pays it for many.
+func (f *File) zeroAhead(b []byte, end int64) []byte {
+	if end <= f.zeroed || f.refused {
+		return b
+	}
+	n := min(zeroAtOnce, f.allocated-end, int64(cap(b)-len(b))) &^ (vfs.Block - 1)
+	f.zeroed = end + n
+	return append(b, make([]byte, n)...)
 }
 
 // padded fills the last block of b with zeroes.

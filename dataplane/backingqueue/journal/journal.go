@@ -21,6 +21,9 @@ const (
 	DefaultLarge = 16 << 20
 	// allocate is how much of a file is allocated ahead of what is written.
 	allocate = 1 << 20
+	// zeroAtOnce is how much of that is written ahead with a batch of at most smallBatch.
+	zeroAtOnce = 128 << 10
+	smallBatch = 16 << 10
 	// soonWithin bounds the wait of SyncSoon.
 	soonWithin = 5 * time.Millisecond
 	// pushAt is how much unsynced content starts a commit that nobody asked for.
@@ -99,6 +102,7 @@ type File struct {
 	// Of the committer: what was allocated, 0 if nothing was; whether the file system refused.
 	allocated int64
 	refused   bool
+	zeroed    int64 // up to here its blocks have been written
 }
 
 // chunk is a part of a batch: a piece of one file. It begins with a whole block (vfs.Block), of which the first bytes may have been

@@ -109,6 +109,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureParameters: "Runtime parameters of virtual hosts: shovels and federation",
 		state.FeatureAdoption:   "Virtual hosts can be taken over from another cluster; exchanges of type x-recent-history",
 		state.FeatureProtection: "Queues and virtual hosts can be protected from deletion",
+		state.FeatureTransient:  "A transient queue without a mirror that may be promoted is deleted with its master",
 		state.FeatureImport:     "Definitions are imported as a whole or not at all",
 		state.FeatureOperators:  "Limits, topic permissions, global parameters, promotion by hand",
 	}

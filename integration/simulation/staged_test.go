@@ -185,3 +185,21 @@ func TestStagedRingIsBrokenInTheMiddle(t *testing.T) {
 		leader.takes("0", true)
 	})
 }
+
+// A transient queue whose only mirror may not be promoted ends with its master, and can be declared again.
+func TestStagedTransientQueueLosesItsMaster(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, _ := c.roles()
+		ch := master.channel()
+		_, err := ch.QueueDeclare("q", false, false, false, false, nil)
+		must(t, err)
+		publish(t, ch, "q", 0, 1)
+		must(t, setPolicy(leader, `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`))
+		time.Sleep(time.Second)
+		master.Kill()
+		c.Eventually(10*time.Second, "the queue can be declared", func() bool {
+			_, err := leader.channel().QueueDeclare("q", false, false, false, false, nil)
+			return err == nil
+		})
+	})
+}

@@ -73,7 +73,12 @@ func (s *State) assign(q *Queue) {
 	}
 }
 
-// publish puts a changed queue, raising the view version if the view is another one.
+// lostForGood says whether a queue is down and has nothing to wait for: a copy of a transient queue ends when it leaves the view.
+func (s *State) lostForGood(q *Queue) bool {
+	return q.Status == QueueDown && !q.Durable && s.FeatureEnabled(FeatureTransient)
+}
+
+// publish puts a changed queue, raising the view version if the view is another one. It deletes one that is lost for good.
 func (s *State) publish(index uint64, q *Queue) {
 	slices.SortFunc(q.Members, func(a, b Member) int {
 		if (a.State == MemberUp) != (b.State == MemberUp) {
@@ -88,6 +93,10 @@ func (s *State) publish(index uint64, q *Queue) {
 		return cmp.Compare(a.Node, b.Node)
 	})
 	was, ok := s.queues.get(q.ID)
+	if ok && s.lostForGood(q) {
+		s.dropQueue(was)
+		return
+	}
 	if !ok || !slices.Equal(was.View(), q.View()) {
 		q.ViewVersion = index
 	}

@@ -65,11 +65,16 @@ const (
 	FeatureImport = "warren_import"
 	// FeatureAdoption: virtual hosts that are taken over from another cluster; exchanges of type x-recent-history.
 	FeatureAdoption = "warren_adoption"
+	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
+	FeatureTransient = "warren_transient"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
 func SupportedFeatures() []string {
-	return []string{FeatureAdoption, FeatureIdentity, FeatureImport, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters, FeatureProtection, FeatureQuorum, FeatureStorage}
+	return []string{
+		FeatureAdoption, FeatureIdentity, FeatureImport, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters, FeatureProtection,
+		FeatureQuorum, FeatureStorage, FeatureTransient,
+	}
 }
 
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature needs
@@ -145,6 +150,11 @@ func (s *State) enableFeature(c *EnableFeature) Result {
 		}
 	}
 	s.addFeatures(c.Names)
+	for _, q := range s.queues.all() {
+		if s.lostForGood(q) {
+			s.dropQueue(q)
+		}
+	}
 	return Result{}
 }
 

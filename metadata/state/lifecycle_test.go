@@ -106,3 +106,34 @@ func TestFeaturesAreChecked(t *testing.T) {
 		t.Errorf("after a snapshot %v, %v", s.Features(), err)
 	}
 }
+
+// A transient queue that goes down is deleted, however that comes. Before the feature flag it stays, as it does on older nodes.
+func TestTransientQueueIsNeverDown(t *testing.T) {
+	for name, lose := range map[string]func(m *machine, id uint64){
+		"failure":  func(m *machine, _ uint64) { m.down(ReasonFailure, "a") },
+		"shutdown": func(m *machine, _ uint64) { m.down(ReasonShutdown, "a") },
+		"damage": func(m *machine, id uint64) {
+			m.ok(&MirrorUnsynchronised{Queue: id, Node: "a", Incarnation: 1, JoinIndex: id})
+		},
+	} {
+		for _, enabled := range []bool{true, false} {
+			m, enable := newMachine(t), &EnableFeature{Names: []string{FeatureTransient}}
+			for _, node := range []string{"a", "b"} {
+				m.ok(&NodeUp{Node: node, Incarnation: 1, Versions: Versions{Features: SupportedFeatures()}})
+			}
+			if enabled {
+				m.ok(enable)
+			}
+			id := m.ok(&DeclareQueue{Vhost: "/", Name: "q", Node: "a"}).Queue
+			m.policy("ha", "^", `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`)
+			m.ready(id, "b")
+			lose(m, id)
+			if _, there := m.s.QueueByID(id); there == enabled {
+				t.Errorf("%s: the flag is enabled: %t, the queue is there: %t", name, enabled, there)
+			}
+			if m.ok(enable); len(m.s.Queues()) > 0 {
+				t.Errorf("%s: the queue stays when the flag is enabled", name)
+			}
+		}
+	}
+}

@@ -18,6 +18,9 @@ func (a *adapter) queueHandlers() []admin.Handler {
 }
 
 func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint64, error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return 0, refusal(err)
+	}
 	q, err := a.queue(d.VHost, d.Name)
 	if err != nil {
 		return 0, err

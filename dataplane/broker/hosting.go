@@ -146,6 +146,9 @@ func (s sessionNode) Propose(ctx context.Context, cmd state.Command) (state.Resu
 	return s.inc.node.Propose(ctx, cmd)
 }
 
+// CatchUp implements session.Node.
+func (s sessionNode) CatchUp(ctx context.Context) error { return s.inc.node.CatchUp(ctx) }
+
 // Calm implements session.Node.
 func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }
 

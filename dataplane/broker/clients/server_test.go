@@ -141,6 +141,8 @@ func (n node) View(f func(*state.State)) { n.meta.View(f) }
 func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	return n.meta.Propose(ctx, cmd)
 }
+func (n node) CatchUp(context.Context) error { return nil }
+
 func (n node) Calm() <-chan struct{}   { return nil }
 func (n node) Up(protocol.NodeID) bool { return true }
 func (n node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) {

@@ -26,6 +26,7 @@ const readyPoll = 10 * time.Millisecond
 type Metadata interface {
 	View(func(*state.State))
 	Up() bool
+	CatchUp(context.Context) error
 	Propose(context.Context, state.Command) (state.Result, error)
 	AwaitEverywhere(context.Context)
 }
@@ -59,6 +60,9 @@ type Maintenance struct {
 func (m *Maintenance) Forget(ctx context.Context, name string) error {
 	if !m.Metadata.Up() {
 		return proposer.ErrNotUp
+	}
+	if err := m.Metadata.CatchUp(ctx); err != nil { // the node may have joined, or be up again
+		return err
 	}
 	members, err := m.Group.Members()
 	if err != nil {

@@ -30,6 +30,7 @@ var ErrNotUp = errors.New("the node is not up in its cluster at present")
 type Metadata interface {
 	View(func(*state.State))
 	Propose(context.Context, state.Command) (state.Result, error)
+	CatchUp(context.Context) error
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
@@ -84,6 +85,17 @@ func (p *Proposer) during(ctx context.Context) (context.Context, context.CancelF
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	stop := context.AfterFunc(up, cancel)
 	return ctx, func() { stop(); cancel() }, nil
+}
+
+// CatchUp returns when this node has applied every change that was answered before, through whichever node. A request for a change needs
+// it before it is answered from what this node knows. Errors: ErrNotUp, or that no leader answers.
+func (p *Proposer) CatchUp(ctx context.Context) error {
+	ctx, cancel, err := p.during(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return p.cfg.Metadata.CatchUp(ctx)
 }
 
 // Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;

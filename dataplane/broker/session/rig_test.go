@@ -77,6 +77,8 @@ func (n node) View(f func(*state.State)) { n.meta.View(f) }
 func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	return n.meta.Propose(ctx, cmd)
 }
+func (n node) CatchUp(context.Context) error { return nil }
+
 func (n node) Calm() <-chan struct{} { return n.calm }
 func (n node) Up(id protocol.NodeID) (up bool) {
 	n.meta.View(func(s *state.State) {

@@ -26,6 +26,8 @@ type Node interface {
 	// Propose has a command executed, and returns when every node that can be reached has applied it: a client that goes on through another
 	// node finds what it made. The error is a *state.Error if the command was refused.
 	Propose(context.Context, state.Command) (state.Result, error)
+	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
+	CatchUp(context.Context) error
 	// Calm is closed when the node's store can take more messages; nil: it can.
 	Calm() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.

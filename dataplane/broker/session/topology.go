@@ -184,17 +184,26 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 	return amqp.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, nil
 }
 
+// mayDeclare says what is wrong with a declaration, as far as this node knows the queue.
+func (c *topology) mayDeclare(d amqp.QueueDeclare) error {
+	if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok {
+		return refusal(declare.SameQueue(q, d, c.sess.owner()))
+	}
+	return c.access.targets(state.KindQueue, d.Name, d.Arguments["x-dead-letter-exchange"])
+}
+
 // createQueue proposes the queue; one that is the same already is fine.
 func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 	if err := c.access.configure(d.Name); err != nil {
 		return err
 	}
-	if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok {
-		if err := declare.SameQueue(q, d, c.sess.owner()); err != nil {
-			return refusal(err)
+	if c.mayDeclare(d) != nil { // the queue that is in the way may have been deleted through another node
+		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+			return err
 		}
-	} else if err := c.access.targets(state.KindQueue, d.Name, d.Arguments["x-dead-letter-exchange"]); err != nil {
-		return err
+		if err := c.mayDeclare(d); err != nil {
+			return err
+		}
 	}
 	cmd, err := c.service.QueueCommand(c.vhost, d, c.sess.owner())
 	if err != nil {
@@ -221,6 +230,9 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 // QueueDelete implements amqp.ChannelBackend.
 func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32, error) {
 	if err := c.access.configure(d.Name); err != nil {
+		return 0, err
+	}
+	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // the queue may have been declared through another node
 		return 0, err
 	}
 	q, err := c.sess.queue(d.Name)

@@ -101,8 +101,8 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 	return nil
 }
 
-// Admit lets a node in that is empty: as a member without a vote, which it gets once it is up. What the group knew
-// of a member of that name before, its vote above all, ends.
+// Admit lets a node in that is empty: as a member without a vote, which it gets once it is up. A member of that name
+// loses its vote until then.
 func (s *Store) Admit(ctx context.Context, p Peer) error {
 	if _, err := s.ask(ctx, request{Kind: kindAdmit, Name: p.Name, Addr: p.Addr}); err != nil {
 		return fmt.Errorf("let %s into the metadata group: %w", p.Name, err)
@@ -121,7 +121,8 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 	}
 	if slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name }) {
 		s.log.Warn("member of the metadata group has lost its disk; adding it again", "node", req.Name)
-		if err := s.await(ctx, func() raft.Future { return s.raft.RemoveServer(id, 0, enqueueTimeout) }); err != nil {
+		// It stays a member: one that is none for a moment may be forgotten, with the queues that only it had.
+		if err := s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(id, 0, enqueueTimeout) }); err != nil {
 			return configured(err)
 		}
 	}
@@ -138,12 +139,14 @@ func (s *Store) KnowsMember(ctx context.Context, name string) (bool, error) {
 }
 
 func (s *Store) knows(ctx context.Context, req request) reply {
-	if err := s.await(ctx, s.verify); err != nil {
-		return reply{Retry: true}
-	}
+	term := s.raft.CurrentTerm()
 	ms, err := s.Members()
 	if err != nil {
 		return reply{Failed: err.Error()}
+	}
+	// Raft shows a change of the members before it is committed, and the next leader may drop it.
+	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil || s.raft.CurrentTerm() != term {
+		return reply{Retry: true}
 	}
 	return reply{Yes: slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })}
 }

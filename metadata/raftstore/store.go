@@ -333,12 +333,9 @@ func (s *Store) Voters() (names []string) {
 
 // ServerAddr implements raft.ServerAddressProvider: where a member is reached now, with its name.
 func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	members, err := s.Members()
-	if err != nil {
-		return "", err
-	}
-	for _, m := range members {
-		if m.Name == string(id) {
+	for _, srv := range s.raft.GetConfiguration().Configuration().Servers { // Members costs too much for every heartbeat
+		if srv.ID == id {
+			m := Member{Peer: Peer{string(id), string(srv.Address)}}
 			return raft.ServerAddress(m.Name + nameMark + s.addressOf(m)), nil
 		}
 	}

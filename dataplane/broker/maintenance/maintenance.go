@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"warren/dataplane/broker/proposer"
-	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -33,7 +32,7 @@ type Metadata interface {
 
 // Group is the Raft group of the metadata; see raftstore.Store.
 type Group interface {
-	Members() ([]raftstore.Member, error)
+	KnowsMember(ctx context.Context, name string) (bool, error)
 	RemoveMember(ctx context.Context, name string) error
 }
 
@@ -61,10 +60,10 @@ func (m *Maintenance) Forget(ctx context.Context, name string) error {
 	if !m.Metadata.Up() {
 		return proposer.ErrNotUp
 	}
-	if err := m.Metadata.CatchUp(ctx); err != nil { // the node may have joined, or be up again
+	if err := m.Metadata.CatchUp(ctx); err != nil { // the node may be up again
 		return err
 	}
-	members, err := m.Group.Members()
+	member, err := m.Group.KnowsMember(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -74,7 +73,6 @@ func (m *Maintenance) Forget(ctx context.Context, name string) error {
 		record, known = s.Node(name)
 		enabled = s.FeatureEnabled(state.FeatureLifecycle)
 	})
-	member := slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == name })
 	switch {
 	case !known && !member:
 		return ErrNotMember

@@ -10,7 +10,6 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/proposer"
-	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -32,11 +31,8 @@ func (c *cluster) Ready() bool                     { return c.ready() }
 func (c *cluster) CloseClients()                   { c.steps = append(c.steps, "close clients") }
 func (c *cluster) HandOverMasters(context.Context) { c.steps = append(c.steps, "hand over") }
 
-func (c *cluster) Members() (out []raftstore.Member, err error) {
-	for _, name := range c.members {
-		out = append(out, raftstore.Member{Peer: raftstore.Peer{Name: name}})
-	}
-	return out, nil
+func (c *cluster) KnowsMember(_ context.Context, name string) (bool, error) {
+	return slices.Contains(c.members, name), nil
 }
 
 func (c *cluster) RemoveMember(_ context.Context, name string) error {

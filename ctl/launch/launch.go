@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/machine"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Recover and Machine are set.
+// Config is what a node is started with. All fields but ConfigFile, Recover, Machine and Features are set.
 type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
@@ -31,6 +31,8 @@ type Config struct {
 	Version   string
 	// Machine is what the node runs on; nil: this computer.
 	Machine machine.Machine
+	// Features are the feature flags that the node says it supports; nil: all of this version.
+	Features []string
 	// Recover asks for the recovery of a node instead of running it; nil: run it.
 	Recover *Recovery
 }

@@ -27,7 +27,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	cfg.Machine = machine.Or(cfg.Machine)
 	settings := broker.Config{
 		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
-		RecoverCommand: recoverCommand(cfg),
+		RecoverCommand: recoverCommand(cfg), Features: cfg.Features,
 	}
 	if cfg.Recover != nil {
 		offlineConfig, err := settings.Offline()

@@ -101,6 +101,7 @@ func (c *computer) format() {
 }
 
 func (c *computer) Files() vfs.FS               { return sparse{c.disk} }
+func (c *computer) Now() time.Time              { return time.Now() }
 func (c *computer) BootTime() time.Duration     { return time.Since(time.Unix(0, 0)) }
 func (c *computer) MemoryUsed() (uint64, error) { return c.memory.Load(), nil }
 func (c *computer) ReturnMemory()               {}

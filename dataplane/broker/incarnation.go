@@ -120,7 +120,9 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	if err := n.data.SetUp(inc.self.Incarnation); err != nil {
 		return &storage.DiskError{Err: err}
 	}
-	inc.load()
+	for _, id := range inc.load() { // this waits for the disk, which the metadata must not
+		inc.setAside(id)
+	}
 	amqp, amqps := n.listeners.Addresses()
 	r, err := n.meta.Propose(starting, &state.NodeUp{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Before: n.data.Before(), Witness: n.cfg.Witness,
@@ -128,7 +130,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 			AMQP: amqp, AMQPS: amqps, Internode: n.cfg.internodeAddress(),
 		},
 		Versions: state.Versions{
-			Software: n.cfg.Version, ProtocolMin: link.MinProtocol, ProtocolMax: link.MaxProtocol, Features: state.SupportedFeatures(),
+			Software: n.cfg.Version, ProtocolMin: link.MinProtocol, ProtocolMax: link.MaxProtocol, Features: n.cfg.features(),
 		},
 	})
 	switch {
@@ -185,22 +187,23 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 	}
 }
 
-// load takes the whole state and follows its changes from there on.
-func (inc *incarnation) load() {
+// load takes the whole state and follows its changes from there on. unknown are the queues on disk that the state lacks.
+func (inc *incarnation) load() (unknown []backingqueue.ID) {
 	n := inc.node
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	n.caughtUp.Store(true)
 	n.following = inc
 	n.current.Store(inc)
-	n.meta.View(inc.takeOver)
+	n.meta.View(func(s *state.State) { unknown = inc.takeOver(s) })
 	for _, p := range n.links.Connected() {
 		inc.linkUp(protocol.NodeID{Name: p.ID.Node, Incarnation: p.ID.Incarnation})
 	}
+	return unknown
 }
 
 // takeOver takes the state with which the incarnation begins.
-func (inc *incarnation) takeOver(s *state.State) {
+func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	inc.loaded.Store(s.Index())
 	inc.routes.Reload(s)
 	for _, node := range s.Nodes() {
@@ -213,9 +216,10 @@ func (inc *incarnation) takeOver(s *state.State) {
 	}
 	for _, id := range inc.node.storage.Store().IDs() {
 		if !known[id] {
-			inc.setAside(id)
+			unknown = append(unknown, id)
 		}
 	}
+	return unknown
 }
 
 // setAside moves what an unknown queue left on disk out of the way: the metadata say that it does not exist, but a lost

@@ -12,7 +12,6 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/raftstore"
-	"warren/metadata/state"
 )
 
 // Kinds of frames on the links between nodes. The rings have those up to 31.
@@ -37,7 +36,7 @@ const (
 func (n *Node) hello() link.Hello {
 	id := n.data.Identity()
 	return link.Hello{
-		Cluster: id.Cluster, Node: n.cfg.Node, Incarnation: id.Incarnation, Features: state.SupportedFeatures(), Addr: n.cfg.internodeAddress(),
+		Cluster: id.Cluster, Node: n.cfg.Node, Incarnation: id.Incarnation, Features: n.cfg.features(), Addr: n.cfg.internodeAddress(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
@@ -138,7 +139,7 @@ func TestDamagedMetadata(t *testing.T) {
 	if _, err := Start(cfg); err == nil || !strings.Contains(err.Error(), "No other node has them: restore the data directory from a backup") {
 		t.Fatalf("a node without others starts on damaged metadata: %v", err)
 	}
-	data, err := datadir.Open(vfs.OS{}, cfg.DataDir, cfg.Node)
+	data, err := datadir.Open(vfs.OS{}, time.Now, cfg.DataDir, cfg.Node)
 	if err == nil {
 		err = data.SetMembers([]datadir.Member{{Node: cfg.Node, Address: cfg.internodeAddress()}, {Node: "rabbit@x", Address: "127.0.0.1:1"}})
 		data.Close()

@@ -37,7 +37,7 @@ func (n *Node) open() (err error) {
 	if err := store.Release(n.files, messages); err != nil {
 		return err
 	}
-	if n.data, err = datadir.Open(n.files, n.cfg.DataDir, n.cfg.Node); err != nil {
+	if n.data, err = datadir.Open(n.files, n.machine.Now, n.cfg.DataDir, n.cfg.Node); err != nil {
 		return err
 	}
 	if _, err := n.data.NextIncarnation(); err != nil {
@@ -103,7 +103,7 @@ func (n *Node) openMetadata() (err error) {
 	group := new(struct{ *raftstore.Store }) // the metadata, once they are open
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
-		Time: time.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
+		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Unfit: func() string { return n.storage.Unfit(group.Stalled()) },
 	})
 	n.peers.Serve(n.detector)

@@ -42,6 +42,16 @@ type Config struct {
 	Observe raftstore.Subscriber
 	// Machine is what the node runs on. Default: machine.Real.
 	Machine machine.Machine
+	// Features are the feature flags that the node says it supports, sorted. With fewer than all, which is the default, it stands for an older
+	// version.
+	Features []string
+}
+
+func (c Config) features() []string {
+	if c.Features == nil {
+		return state.SupportedFeatures()
+	}
+	return c.Features
 }
 
 func (c Config) machine() machine.Machine {
@@ -77,7 +87,7 @@ func (c Config) initCluster() (*state.InitCluster, error) {
 	}
 	return &state.InitCluster{
 		ID: hex.EncodeToString(b[4:]), Name: name, User: c.DefaultUser,
-		PasswordHash: state.HashPassword([4]byte(b[:4]), string(c.DefaultPassword)), Features: state.SupportedFeatures(),
+		PasswordHash: state.HashPassword([4]byte(b[:4]), string(c.DefaultPassword)), Features: c.features(),
 		Default: initialData(c.Config),
 	}, nil
 }

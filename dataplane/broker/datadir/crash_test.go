@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/dataplane/vfs"
 )
@@ -97,7 +98,7 @@ func TestFormatOne(t *testing.T) {
 	must(t, vfs.WriteFile(files, "/d/node", []byte(`{"format":1,"node":"a","incarnation":9,"up":8,"above":7,"cluster":"c","time_ahead":-6,
 		"joining":true,"identified":true,"closed":true,"shunned":["b"],"later":1}`)))
 	must(t, vfs.WriteFile(files, "/d/members", []byte(`{"format":1,"members":[{"node":"a","address":"a:1","voter":true,"incarnation":8}]}`)))
-	d, err := Open(files, "/d", "a")
+	d, err := Open(files, time.Now, "/d", "a")
 	must(t, err)
 	if want := (Identity{1, "a", 9, 8, 7, "c", -6, true, true, true, []string{"b"}}); !reflect.DeepEqual(d.Identity(), want) {
 		t.Errorf("identity %+v", d.Identity())

@@ -52,6 +52,7 @@ var ErrInUse = errors.New("data directory is in use by another process, which ha
 // Dir is a node's data directory, held while it is open. Its methods may be called from any goroutine.
 type Dir struct {
 	files vfs.FS
+	now   func() time.Time
 	path  string
 	lock  io.Closer
 	found uint64
@@ -63,8 +64,8 @@ type Dir struct {
 	id      Identity
 }
 
-// Open creates or opens a data directory for the node called name. Error: ErrInUse.
-func Open(files vfs.FS, path, name string) (*Dir, error) {
+// Open creates or opens a data directory for the node called name; now is the machine's clock. Error: ErrInUse.
+func Open(files vfs.FS, now func() time.Time, path, name string) (*Dir, error) {
 	if err := files.MkdirAll(path); err != nil {
 		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
@@ -78,7 +79,7 @@ func Open(files vfs.FS, path, name string) (*Dir, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", path, err)
 	}
-	d := &Dir{files: files, path: path, lock: lock}
+	d := &Dir{files: files, now: now, path: path, lock: lock}
 	if err := d.load(name); err != nil {
 		d.Close()
 		return nil, err
@@ -149,7 +150,7 @@ func (d *Dir) update(change func(*Identity)) (Identity, error) {
 func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
 	id, err := d.update(func(id *Identity) {
-		id.Incarnation = max(id.Incarnation+1, id.Above+1, uint64(time.Now().Unix()))
+		id.Incarnation = max(id.Incarnation+1, id.Above+1, uint64(d.now().Unix()))
 		id.Closed = false
 	})
 	if err != nil {
@@ -220,7 +221,7 @@ const timeStep = time.Second
 // SetTime remembers how far the cluster's time (detector.Time, Unix milliseconds) is from this machine's clock. Small changes, as they
 // happen all the time, are not written.
 func (d *Dir) SetTime(cluster int64) error {
-	ahead := cluster - time.Now().UnixMilli()
+	ahead := cluster - d.now().UnixMilli()
 	if known := d.Identity().TimeAhead; max(ahead-known, known-ahead) < timeStep.Milliseconds() {
 		return nil
 	}

@@ -20,7 +20,7 @@ const name = "rabbit@a"
 
 func open(t *testing.T, files vfs.FS) *Dir {
 	t.Helper()
-	d, err := Open(files, "/data", name)
+	d, err := Open(files, time.Now, "/data", name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestRefusedDirectories(t *testing.T) {
 	} {
 		files := vfs.NewMem()
 		must(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
-		d, err := Open(files, "/data", name)
+		d, err := Open(files, time.Now, "/data", name)
 		if tc.want == "" {
 			if err != nil || d.Identity().Up != 5 || d.Found() != 5 {
 				t.Errorf("%s: %v, %v", what, d, err)
@@ -111,7 +111,7 @@ func TestRefusedDirectories(t *testing.T) {
 	}
 	files := vfs.NewMem()
 	d := open(t, files)
-	if _, err := Open(files, "/data", name); !errors.Is(err, ErrInUse) {
+	if _, err := Open(files, time.Now, "/data", name); !errors.Is(err, ErrInUse) {
 		t.Errorf("opened twice: %v", err)
 	}
 	must(t, vfs.ReplaceFile(files, "/data/members", []byte("[")))
@@ -193,7 +193,7 @@ func TestParent(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := Open(files, "/data", name); (err == nil) != usable {
+		if _, err := Open(files, time.Now, "/data", name); (err == nil) != usable {
 			t.Errorf("%v: %v", failure, err)
 		}
 	}

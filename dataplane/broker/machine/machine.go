@@ -25,6 +25,8 @@ type Machine interface {
 	OpenMetadata(dir string, log hclog.Logger) (raftstore.Disk, error)
 	Listen(ctx context.Context, options net.ListenConfig, network, address string) (net.Listener, error)
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
+	// Now is what the computer's clock shows. It may be wrong, and be set at any time.
+	Now() time.Time
 	// BootTime is the time since the computer was started. It goes on while the process is stopped and while the computer
 	// sleeps, which time.Now's monotonic reading does not (metadata.md, never two masters).
 	BootTime() time.Duration
@@ -65,6 +67,9 @@ func (Real) Dial(ctx context.Context, network, address string) (net.Conn, error)
 	var d net.Dialer
 	return d.DialContext(ctx, network, address)
 }
+
+// Now implements Machine.
+func (Real) Now() time.Time { return time.Now() }
 
 // BootTime implements Machine.
 func (Real) BootTime() time.Duration {

@@ -23,7 +23,7 @@ import (
 func three(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		w, files := &network{nodes: map[string]*node{}}, vfs.NewMem()
-		d, err := datadir.Open(files, "/data", "a")
+		d, err := datadir.Open(files, time.Now, "/data", "a")
 		if err != nil {
 			t.Fatal(err)
 		}

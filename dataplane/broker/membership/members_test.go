@@ -118,7 +118,7 @@ func (w *network) start(t *testing.T, name string, files vfs.FS, peers ...config
 		Metadata: brokertest.NewMetadata(t, "b", "c"), net: w, name: name, standing: raftstore.Settled, linked: map[string]bool{},
 		frames: map[link.FrameKind]func(link.PeerID, []byte){}, calls: map[string]link.CallHandler{},
 	}
-	d, err := datadir.Open(files, "/data", name)
+	d, err := datadir.Open(files, time.Now, "/data", name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +274,7 @@ func TestDisowned(t *testing.T) {
 func TestOldDisk(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
 	files := vfs.NewMem()
-	d, err := datadir.Open(files, "/data", "a")
+	d, err := datadir.Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -442,7 +442,7 @@ func TestChoose(t *testing.T) {
 // A node that was let into a cluster by join_cluster has nothing that the others could contradict.
 func TestJoiningNodeAsksNobody(t *testing.T) {
 	files := vfs.NewMem()
-	d, err := datadir.Open(files, "/data", "a")
+	d, err := datadir.Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)
 	}

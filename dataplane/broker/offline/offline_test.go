@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
@@ -51,7 +52,7 @@ func newCluster(t *testing.T, node string) *cluster {
 	c := &cluster{Metadata: brokertest.NewMetadata(t), links: brokertest.NewLink(t, node)}
 	c.peer = raftstore.Peer{Name: node, Addr: c.links.Addr().String()}
 	c.members = []raftstore.Member{{Peer: c.peer, Voter: true}}
-	data, err := datadir.Open(vfs.NewMem(), "/data", node)
+	data, err := datadir.Open(vfs.NewMem(), time.Now, "/data", node)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +227,7 @@ func TestRecover(t *testing.T) {
 	if r, err := Recover(t.Context(), cfg, []string{"b"}); err != nil || !slices.Equal(r.Gone, []string{"b"}) || r.Queues != nil {
 		t.Fatalf("gave up %+v, %v", r, err)
 	}
-	data, err := datadir.Open(cfg.Files, cfg.DataDir, "a")
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, "a")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
@@ -38,7 +39,7 @@ type Recovered struct {
 // had, begins a new cluster this way. It is refused, with a *RefusedError, while another member answers that has data, and
 // unless those that are named leave no majority: then starting the others is the way.
 func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
-	data, err := datadir.Open(cfg.Files, cfg.DataDir, cfg.Node)
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node)
 	if err != nil {
 		return r, err
 	}

@@ -70,7 +70,7 @@ func (e *UnreachableError) Unwrap() error { return e.Err }
 // Start opens the data directory and the inter-node listener. admin serves operators' connections.
 func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
 	s = &Stopped{cfg: cfg, asked: make(chan struct{})}
-	if s.data, err = datadir.Open(cfg.Files, cfg.DataDir, cfg.Node); err != nil {
+	if s.data, err = datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node); err != nil {
 		return nil, err
 	}
 	id := s.data.Identity()

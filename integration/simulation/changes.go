@@ -1,16 +1,22 @@
 package simulation
 
 import (
-	"context"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/anishathalye/porcupine"
+)
 
-	"warren/ctl/admin"
-	"warren/dataplane/info"
+// Verb is what a Change asks for.
+type Verb uint8
+
+const (
+	Clear   Verb = iota // Done if the object was there, otherwise Absent
+	Remove              // as Clear, but it may be Done for an object that is gone already
+	Set                 // always Done
+	Declare             // Differs if the object is there with another Value, otherwise Done
+	Find                // changes nothing: Done or Absent
 )
 
 // Outcome is the answer to a Change.
@@ -19,59 +25,66 @@ type Outcome uint8
 const (
 	Unknown Outcome = iota // it may take effect at any later time, or never
 	Done
-	Absent // there was no policy to clear
+	Absent
+	Differs
+	unsent // no node was reached
 )
 
-// Change is an operator's request to set or to clear a policy.
+// Change is a request about one object of the metadata: a policy, a queue or a member of the cluster.
 type Change struct {
-	Policy   string
-	Set      bool
+	Name     string
+	Verb     Verb
+	Value    int
 	From, To time.Duration
 	Outcome  Outcome
 }
 
-// contend sets and clears policies through any node, as another operator does at the same time. The name changes now and then, since each
-// request without an answer doubles the orders to be tried.
-func (s *clients) contend(rng *rand.Rand) {
-	for sleep(s.ctx, upTo(rng, 4*time.Second)) == nil && s.pace.rest(s.ctx, rng) == nil {
-		c := Change{Policy: fmt.Sprint("contended ", len(s.h.Changes())/20), Set: rng.IntN(3) == 0}
-		_ = oneOf(rng, s.c.Nodes...).Ask(func(ctx context.Context, n admin.Node) (err error) {
-			if c.From = time.Since(s.h.began); c.Set {
-				err = admin.SetPolicy.Do(ctx, n, info.Policy{VHost: "/", Name: c.Policy, Pattern: "^$", ApplyTo: "queues", Definition: `{"max-length":1}`})
-			} else {
-				err = admin.ClearPolicy.Do(ctx, n, admin.Named{VHost: "/", Name: c.Policy})
-			}
-			if c.To = time.Since(s.h.began); err == nil {
-				c.Outcome = Done
-			} else if admin.CodeOf(err) == admin.CodeNotFound {
-				c.Outcome = Absent
-			}
-			s.h.change(c)
-			return err
-		})
-	}
+// object is what changes work on. The zero value is one that is not there.
+type object struct {
+	there bool
+	value int
 }
 
-// Unordered lists the policies whose changes are not linearisable: no single order explains their answers.
+// apply returns the answer that the change must have, and what it makes of the object.
+func (c Change) apply(o object) (Outcome, object) {
+	switch {
+	case c.Verb == Declare && o.there && o.value != c.Value:
+		return Differs, o
+	case c.Verb == Declare, c.Verb == Set:
+		return Done, object{true, c.Value}
+	case !o.there:
+		return Absent, o
+	case c.Verb == Find:
+		return Done, o
+	}
+	return Done, object{}
+}
+
+// Unordered lists the objects whose changes are not linearisable: no single order explains their answers.
 func Unordered(changes []Change) (wrong []string) {
 	model := porcupine.Model{
-		Init: func() any { return false },
-		Step: func(exists, input, _ any) (bool, any) {
+		Init: func() any { return object{} },
+		Step: func(was, input, _ any) (bool, any) {
 			c := input.(Change)
-			return c.Set || c.Outcome == Unknown || exists == (c.Outcome == Done), c.Set
+			want, now := c.apply(was.(object))
+			return c.Outcome == want || c.Outcome == Unknown || c.Verb == Remove && c.Outcome == Done, now
 		},
 	}
-	policies := map[string][]porcupine.Operation{}
+	objects := map[string][]porcupine.Operation{}
 	for _, c := range changes {
 		op := porcupine.Operation{Input: c, Call: int64(c.From), Return: int64(c.To)}
 		if c.Outcome == Unknown {
 			op.Return = math.MaxInt64
 		}
-		policies[c.Policy] = append(policies[c.Policy], op)
+		objects[c.Name] = append(objects[c.Name], op)
 	}
-	for name, ops := range policies {
+	for name, ops := range objects {
 		if !porcupine.CheckOperations(model, ops) {
-			wrong = append(wrong, fmt.Sprintf("changes of policy %q have no order: %+v", name, ops))
+			text := fmt.Sprintf("changes of %s have no order:", name)
+			for _, op := range ops {
+				text += fmt.Sprintf("\n  %+v", op.Input)
+			}
+			wrong = append(wrong, text)
 		}
 	}
 	return wrong

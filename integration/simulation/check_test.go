@@ -140,8 +140,10 @@ func TestChecksBesideDeliveries(t *testing.T) {
 }
 
 func TestChecksOfChanges(t *testing.T) {
-	set, cleared := Change{Set: true, From: 1, To: 2, Outcome: Done}, Change{From: 5, To: 6, Outcome: Done}
-	absent, unanswered := Change{From: 3, To: 4, Outcome: Absent}, Change{Set: true, From: 1, To: 2}
+	set, cleared := Change{Verb: Set, From: 1, To: 2, Outcome: Done}, Change{From: 5, To: 6, Outcome: Done}
+	declared, other := Change{Verb: Declare, Outcome: Done}, Change{Verb: Declare, Value: 1, Outcome: Done}
+	differs, removed, found := Change{Verb: Declare, Value: 1, Outcome: Differs}, Change{Verb: Remove, Outcome: Done}, Change{Verb: Find, Outcome: Done}
+	absent, unanswered := Change{From: 3, To: 4, Outcome: Absent}, Change{Verb: Set, From: 1, To: 2}
 	for name, c := range map[string]struct {
 		changes []Change
 		wrong   int
@@ -150,9 +152,35 @@ func TestChecksOfChanges(t *testing.T) {
 		"a late effect":       {[]Change{unanswered, absent, cleared}, 0},
 		"a lost change":       {[]Change{set, absent}, 1},
 		"cleared twice":       {[]Change{set, cleared, cleared}, 1},
+
+		"a queue is declared anew":   {inTurn(declared, differs, removed, removed, other), 0},
+		"two declarations win":       {inTurn(declared, other), 1},
+		"a deletion does nothing":    {inTurn(declared, removed, differs), 1},
+		"a member comes and goes":    {inTurn(set, found, removed, Change{Verb: Find, Outcome: Absent}), 0},
+		"a forgotten member returns": {inTurn(set, removed, found), 1},
+		"a new member is not known":  {inTurn(set, Change{Verb: Remove, Outcome: Absent}), 1},
 	} {
 		if got := Unordered(c.changes); len(got) != c.wrong {
 			t.Errorf("%s: the check says %q", name, got)
+		}
+	}
+}
+
+// inTurn has each change begin after the one before has ended.
+func inTurn(changes ...Change) []Change {
+	for i := range changes {
+		changes[i].From, changes[i].To = time.Duration(2*i), time.Duration(2*i+1)
+	}
+	return changes
+}
+
+func TestChecksOfLimits(t *testing.T) {
+	if got := Unblocked(forge().sound[1:4]); len(got) != 1 || !strings.HasPrefix(got[0], "p0.1/2 ") {
+		t.Errorf("one message was published before the alarm, one during it: the check says %q", got)
+	}
+	for _, use := range []Use{atRest, {Heap: atRest.Heap + 1}, {Disk: atRest.Disk + 1}, {Goroutines: atRest.Goroutines + 1}} {
+		if use.Exceeds(atRest) == (use == atRest) {
+			t.Errorf("%+v is judged wrongly", use)
 		}
 	}
 }

@@ -277,7 +277,7 @@ func (s *clients) private(rng *rand.Rand) {
 		if err != nil {
 			return
 		}
-		own, err := ch.QueueDeclare("", false, false, true, false, nil)
+		own, err := ch.QueueDeclare("", rng.IntN(2) == 0, false, true, false, nil)
 		if err != nil {
 			return
 		}

@@ -62,6 +62,8 @@ type Node struct {
 	c    *Cluster
 	conf *config.Config
 	run  *run // nil: the process was stopped or killed
+
+	features []string // the feature flags of the version that is installed; nil: all
 }
 
 // run is a process of a node.
@@ -122,7 +124,7 @@ func (n *Node) Start() {
 	tail := logtail.New(voice{r.p, n.c.log})
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
-		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cookie), Version: "simulation", Machine: r.p,
+		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cookie), Version: "simulation", Machine: r.p, Features: n.features,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {
@@ -197,7 +199,7 @@ func (n *Node) Connect() (conn *rabbit.Connection) {
 func (n *Node) Ask(do func(context.Context, admin.Node) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	conn, err := link.Dialer(n.c.client.Dial).Authenticated(ctx, n.Machine.Name+":25672", link.ProtoAdmin, []byte(cookie), nil)
+	conn, err := outsider{n.c.client}.Dial(ctx, n.Machine.Name+":25672", link.ProtoAdmin)
 	if err != nil {
 		return err
 	}

@@ -187,6 +187,7 @@ type conn struct {
 
 	reading, writing chan struct{} // one at a time each; channels, so that a wait for them does not stop the time
 	readBy, writeBy  deadline
+	arrives          *time.Timer // the reader's, for the next packet
 	closed           chan struct{}
 	once             sync.Once
 	abrupt           atomic.Bool
@@ -195,6 +196,7 @@ type conn struct {
 func newConn(of *process, in, out *pipe, local, remote address) *conn {
 	return &conn{
 		of: of, in: in, out: out, local: local, remote: remote,
+		readBy: deadline{wakes: in.ready}, writeBy: deadline{wakes: out.room}, arrives: time.NewTimer(0),
 		reading: make(chan struct{}, 1), writing: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 }
@@ -208,14 +210,7 @@ func (c *conn) wrap(op string, err error) error {
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
-	late := c.readBy.wait()
-	select {
-	case c.reading <- struct{}{}:
-	case <-c.closed:
-		return 0, c.wrap("read", net.ErrClosed)
-	case <-late:
-		return 0, c.wrap("read", os.ErrDeadlineExceeded)
-	}
+	c.reading <- struct{}{}
 	defer func() { <-c.reading }()
 	if len(b) == 0 {
 		return 0, nil
@@ -224,7 +219,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		if isDone(c.closed) {
 			return 0, c.wrap("read", net.ErrClosed)
 		}
-		if isDone(late) {
+		if c.readBy.over() {
 			return 0, c.wrap("read", os.ErrDeadlineExceeded)
 		}
 		n, wait, err := c.in.receive(b)
@@ -234,22 +229,14 @@ func (c *conn) Read(b []byte) (int, error) {
 		if n > 0 {
 			return n, nil
 		}
-		var arrives <-chan time.Time
-		var timer *time.Timer
-		if wait > 0 {
-			timer = time.NewTimer(wait)
-			arrives = timer.C
+		if wait == 0 {
+			<-c.in.ready
+			continue
 		}
+		c.arrives.Reset(wait)
 		select {
 		case <-c.in.ready:
-		case <-arrives:
-		case <-c.closed:
-		case <-late:
-		case <-c.readBy.changed():
-			late = c.readBy.wait()
-		}
-		if timer != nil {
-			timer.Stop()
+		case <-c.arrives.C:
 		}
 	}
 }
@@ -268,20 +255,13 @@ const packetSize = 64 << 10
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (written int, err error) {
-	late := c.writeBy.wait()
-	select {
-	case c.writing <- struct{}{}:
-	case <-c.closed:
-		return 0, c.wrap("write", net.ErrClosed)
-	case <-late:
-		return 0, c.wrap("write", os.ErrDeadlineExceeded)
-	}
+	c.writing <- struct{}{}
 	defer func() { <-c.writing }()
 	for len(b) > 0 {
 		if isDone(c.closed) {
 			return written, c.wrap("write", net.ErrClosed)
 		}
-		if isDone(late) {
+		if c.writeBy.over() {
 			return written, c.wrap("write", os.ErrDeadlineExceeded)
 		}
 		part := b[:min(len(b), packetSize)]
@@ -293,13 +273,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			written, b = written+len(part), b[len(part):]
 			continue
 		}
-		select {
-		case <-c.out.room:
-		case <-c.closed:
-		case <-late:
-		case <-c.writeBy.changed():
-			late = c.writeBy.wait()
-		}
+		<-c.out.room
 	}
 	return written, nil
 }
@@ -322,6 +296,8 @@ func (c *conn) Close() error {
 // end tells the other end why this one is gone; nil: it is not told.
 func (c *conn) end(why error) {
 	close(c.closed)
+	wake(c.in.ready)
+	wake(c.out.room)
 	c.readBy.set(time.Time{})
 	c.writeBy.set(time.Time{})
 	if why != nil {
@@ -382,49 +358,31 @@ func (c *conn) setDeadline(d *deadline, t time.Time) error {
 	return nil
 }
 
-// deadline is a time limit that may change while somebody waits for it. The zero value is none.
+// deadline is a time limit that may change while somebody waits for it. Raft moves it for every message, so that allocates nothing.
 type deadline struct {
+	wakes chan struct{} // whoever waits
+
 	mu    sync.Mutex
+	at    time.Time // zero: there is none
 	timer *time.Timer
-	late  chan struct{} // closed when it is over
-	moved chan struct{} // closed when there is another one
 }
 
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.timer != nil {
+	switch d.at = t; {
+	case d.timer == nil && t.IsZero():
+	case d.timer == nil:
+		d.timer = time.AfterFunc(time.Until(t), func() { wake(d.wakes) })
+	case t.IsZero():
 		d.timer.Stop()
-	}
-	d.timer, d.late = nil, nil
-	if !t.IsZero() {
-		late := make(chan struct{})
-		d.late = late
-		if wait := time.Until(t); wait <= 0 {
-			close(late)
-		} else {
-			d.timer = time.AfterFunc(wait, func() { close(late) })
-		}
-	}
-	if d.moved != nil {
-		close(d.moved)
-		d.moved = nil
+	default:
+		d.timer.Reset(time.Until(t))
 	}
 }
 
-// wait is closed when the present limit is over; nil if there is none.
-func (d *deadline) wait() <-chan struct{} {
+func (d *deadline) over() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.late
-}
-
-// changed is closed at the next set.
-func (d *deadline) changed() <-chan struct{} {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.moved == nil {
-		d.moved = make(chan struct{})
-	}
-	return d.moved
+	return !d.at.IsZero() && !time.Now().Before(d.at)
 }

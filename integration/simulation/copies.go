@@ -143,15 +143,10 @@ func (n *Node) stored() (map[backingqueue.ID][]string, error) {
 	return content, nil
 }
 
-// equalCopies kills all nodes and compares what their disks hold.
+// equalCopies compares what the disks of nodes hold that have ended.
 func (c *Cluster) equalCopies() {
 	c.t.Helper()
-	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	var stored []map[backingqueue.ID][]string
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	time.Sleep(time.Second)
 	for _, n := range c.Nodes {
 		s, err := n.stored()
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ type Speed struct {
 type Disk struct {
 	mem     *vfs.Mem
 	foreign atomic.Int64 // bytes of other programs; mem is smaller by them
+	// astray, if set, says where the next write of messages lands instead.
+	astray atomic.Pointer[func(path string, off int64, size int) int64]
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -160,7 +163,7 @@ func (f files) open(open func(string) (vfs.File, error), path string) (vfs.File,
 	if err != nil {
 		return nil, err
 	}
-	return file{opened, f}, nil
+	return file{opened, f, path}, nil
 }
 
 // Boot implements vfs.Booted.
@@ -221,7 +224,8 @@ func (f files) Lock(path string) (io.Closer, error) {
 
 type file struct {
 	vfs.File
-	of files
+	of   files
+	path string
 }
 
 // ReadAt implements vfs.File.
@@ -236,6 +240,11 @@ func (f file) ReadAt(b []byte, off int64) (int, error) {
 func (f file) WriteAt(b []byte, off int64) (int, error) {
 	if err := f.of.d.answer(f.of.p); err != nil {
 		return 0, err
+	}
+	if holdsMessages(f.path) {
+		if to := f.of.d.astray.Swap(nil); to != nil {
+			off = (*to)(f.path, off, len(b))
+		}
 	}
 	return f.File.WriteAt(b, off)
 }
@@ -303,4 +312,8 @@ func below(files vfs.FS, dir string) (all []string) {
 		}
 	}
 	return all
+}
+
+func holdsMessages(path string) bool {
+	return strings.HasSuffix(path, ".journal") || strings.HasSuffix(path, ".segment")
 }

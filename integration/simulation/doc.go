@@ -3,8 +3,9 @@
 //
 //	history.go   clients that publish and consume, and what they saw; check.go judges it
 //	pace.go      when clients are busy
-//	changes.go   operators who contend for policies, and whether their changes have an order
-//	faults.go    what breaks, and how it is mended; operators.go: drains, removals, moves
+//	contend.go   operators who contend for policies, queues and members; changes.go: whether their changes have an order
+//	limits.go    memory and disk space
+//	faults.go    what breaks, and how it is mended; operators.go: drains, removals, moves, upgrades
 //	play_test.go how a seed becomes a history
 //	cluster.go   the nodes and their processes: start, stop, kill, power failure
 //	network.go, conn.go   machines, paths between them, and TCP

@@ -30,6 +30,12 @@ const (
 	Destructive
 	// Operated faults are mended by an operator, who needs a cluster that works.
 	Operated
+	// Corrupting faults alter what a disk holds.
+	Corrupting
+	// Alarming faults block all publishers, if nothing else is broken.
+	Alarming
+	// Planned faults begin only when nothing else is broken.
+	Planned
 )
 
 // Faults are those that histories consist of.
@@ -71,12 +77,14 @@ var Faults = []Fault{
 	}},
 	{"disk hangs", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.hang() }},
 	{"disk fails", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.fail(unix.EIO) }},
-	{"full disk", 0, func(n *Node, rng *rand.Rand) func() { return n.disk.occupy(1 + rng.Int64N(4096)) }},
-	{"memory pressure", 0, func(n *Node, _ *rand.Rand) func() {
+	{"full disk", Alarming, func(n *Node, rng *rand.Rand) func() { return n.disk.occupy(1 + rng.Int64N(4096)) }},
+	{"memory pressure", Alarming, func(n *Node, _ *rand.Rand) func() {
 		n.ballast.Store(memoryLimit)
 		return func() { n.ballast.Store(0) }
 	}},
-	{"bit rot", Bearable | Destructive, rot},
+	{"bit rot", Bearable | Destructive | Corrupting, rot},
+	{"misdirected write", Bearable | Destructive | Corrupting, misdirect},
+	{"clock jump", Bearable | Planned, setClock},
 	{"lost disk", Bearable | Destructive, ending((*Node).wipe)},
 	{"drain", Bearable | Operated, drain},
 	{"forget", Bearable | Destructive, forget},
@@ -134,12 +142,38 @@ func rot(n *Node, rng *rand.Rand) (mend func()) {
 	for _, p := range below(n.disk.mem, dataDir+"/queues") {
 		b, _ := vfs.ReadFile(n.disk.mem, p)
 		written := len(strings.TrimRight(string(b), "\x00"))
-		if written > 0 && (strings.HasSuffix(p, ".journal") || strings.HasSuffix(p, ".segment")) {
+		if written > 0 && holdsMessages(p) {
 			at := rng.IntN(written)
 			n.c.Note(fmt.Sprintf("flip a bit at %d of %d in %s: %v", at, written, p, n.disk.mem.FlipBit(p, int64(at), rng.UintN(8))))
 		}
 	}
 	return func() { ending((*Node).Kill)(n, rng)() }
+}
+
+// misdirect has one write of messages land on earlier sectors of its file, and be reported as done. The mend is that of rot.
+func misdirect(n *Node, rng *rand.Rand) (mend func()) {
+	const sector = 512
+	own := fork(rng)
+	astray := func(path string, off int64, size int) int64 {
+		to := off - own.Int64N(off/sector+1)*sector
+		n.c.Note(fmt.Sprintf("write %d bytes at %d instead of %d in %s", size, to, off, path))
+		return to
+	}
+	n.disk.astray.Store(&astray)
+	time.Sleep(2 * time.Second)
+	n.disk.astray.Store(nil) // after the next fault, this may be the only copy
+	return func() { ending((*Node).Kill)(n, rng)() }
+}
+
+// setClock sets a machine's clock, for good. Its node has the time to store the difference: a cluster that stops as a whole before that can
+// only believe its clocks.
+func setClock(n *Node, rng *rand.Rand) (mend func()) {
+	most := oneOf(rng, time.Minute, 24*time.Hour, 365*24*time.Hour)
+	ahead := oneOf[time.Duration](rng, -1, 1) * upTo(rng, most)
+	n.c.Note(fmt.Sprint("the clock is ahead by ", ahead))
+	n.ahead.Store(int64(ahead))
+	time.Sleep(1200 * time.Millisecond)
+	return func() {}
 }
 
 // wipe ends the node and empties its disk.

@@ -14,12 +14,12 @@ import (
 
 // figures sum up histories.
 type figures struct {
-	histories, faults, messages int
-	virtual, stall              time.Duration
+	histories, faults, messages, changes int
+	virtual, stall                       time.Duration
 }
 
 func (f *figures) add(o figures) {
-	*f = figures{f.histories + o.histories, f.faults + o.faults, f.messages + o.messages, f.virtual + o.virtual, max(f.stall, o.stall)}
+	*f = figures{f.histories + o.histories, f.faults + o.faults, f.messages + o.messages, f.changes + o.changes, f.virtual + o.virtual, max(f.stall, o.stall)}
 }
 
 func number(name string, usual int) int {
@@ -53,6 +53,6 @@ func TestHistories(t *testing.T) {
 			t.Logf("again: make simulate SEED=%d HISTORIES=1 NODES=%d FAULTS=%d MINUTES=%d", seed, p.nodes, p.faults, minutes)
 		}
 	}
-	t.Logf("%d histories, %d faults, %d confirmed messages, longest stall %.1f s, %.0f s of virtual time in %.1f s of processor time",
-		sum.histories, sum.faults, sum.messages, sum.stall.Seconds(), sum.virtual.Seconds(), (proc.Self() - began).Seconds())
+	t.Logf("%d histories, %d faults, %d confirmed messages, %d changes, longest stall %.1f s, %.0f s of virtual time in %.1f s of processor time",
+		sum.histories, sum.faults, sum.messages, sum.changes, sum.stall.Seconds(), sum.virtual.Seconds(), (proc.Self() - began).Seconds())
 }

@@ -27,6 +27,7 @@ type Machine struct {
 
 	on      bool          // guarded by network.mu
 	ballast atomic.Uint64 // memory that its processes use beyond the usual
+	ahead   atomic.Int64  // by how many nanoseconds its clock is wrong
 
 	mu        sync.Mutex
 	listeners map[string]*listener
@@ -199,6 +200,9 @@ func (p *process) Listen(_ context.Context, _ net.ListenConfig, _, at string) (n
 func (p *process) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return p.on.net.dial(ctx, p, addr)
 }
+
+// Now implements machine.Machine.
+func (p *process) Now() time.Time { return time.Now().Add(time.Duration(p.on.ahead.Load())) }
 
 // BootTime implements machine.Machine.
 func (p *process) BootTime() time.Duration { return p.on.clock() }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/metadata/state"
 )
 
 // order gives a node an operator's command and notes the answer.
@@ -55,6 +56,20 @@ func leave(n *Node, rng *rand.Rand) (mend func()) {
 	}
 }
 
+// olderFeatures are those of the version that some clusters begin with: it writes the first format of messages.
+var olderFeatures = []string{state.FeatureLifecycle, state.FeatureOperators}
+
+// upgrade restarts a node with the present version. Before that, the new feature flags cannot be enabled.
+func (n *Node) upgrade() {
+	n.c.Note("upgrade " + n.Name())
+	if enableFeatures(n) == nil {
+		n.c.t.Errorf("feature flags are enabled that %s does not support", n.Name())
+	}
+	_ = n.Stop() // a node that is cut off may have to give up
+	n.features = nil
+	n.Start()
+}
+
 // operate changes the policy or moves masters; it does not matter whether that succeeds.
 func (c *Cluster) operate(t *Topology, policies []string, rng *rand.Rand) {
 	via := oneOf(rng, c.Nodes...)
@@ -65,4 +80,8 @@ func (c *Cluster) operate(t *Topology, policies []string, rng *rand.Rand) {
 	for range 3 {
 		_ = order(via, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: oneOf(rng, t.Queues...).Name, Node: oneOf(rng, c.Nodes...).Name()})
 	}
+}
+
+func enableFeatures(via *Node) error {
+	return order(via, admin.EnableFeature, admin.Named{Name: "all"})
 }

@@ -29,7 +29,8 @@ type stage struct {
 	rng       *rand.Rand
 	faults    []Fault
 	policies  []string
-	brittle   *Node // the only one that loses data
+	brittle   *Node   // the only one that loses data
+	older     []*Node // those that are still to be upgraded
 	operators sync.WaitGroup
 	struck    int           // faults so far
 	stall     time.Duration // the longest wait until all were served
@@ -55,6 +56,12 @@ func newStage(t *testing.T, p plot) *stage {
 	if s.rots() {
 		s.policies = s.policies[:2] // fewer might remove the last copy that is whole
 	}
+	if p.seed%4 == 0 {
+		for _, n := range c.Nodes {
+			n.features = olderFeatures
+		}
+		s.older = c.Nodes
+	}
 	for _, n := range c.Nodes {
 		n.Start()
 	}
@@ -63,7 +70,7 @@ func newStage(t *testing.T, p plot) *stage {
 }
 
 func (s *stage) rots() bool {
-	return slices.ContainsFunc(s.faults, func(f Fault) bool { return f.Name == "bit rot" })
+	return slices.ContainsFunc(s.faults, func(f Fault) bool { return f.Traits&Corrupting != 0 })
 }
 
 // play runs one history: clients work, faults come and go, and afterwards everything must serve again within a bound.
@@ -83,12 +90,15 @@ func play(t *testing.T, p plot) figures {
 	}()
 	for s.struck < p.faults {
 		s.storm()
+		s.upgrade(1 + s.rng.IntN(3))
 		if s.rng.IntN(2) == 0 || s.struck >= p.faults {
 			s.serving("after the faults", s.t.publishers())
 			time.Sleep(time.Until(s.h.began.Add(p.span / time.Duration(p.faults) * time.Duration(s.struck))))
 		}
 	}
+	s.upgrade(len(s.older))
 	s.operators.Wait()
+	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
 	s.senders.Wait()
@@ -99,12 +109,49 @@ func play(t *testing.T, p plot) figures {
 	end()
 	s.all.Wait()
 	s.judge(missing)
+	played := figures{1, s.struck, s.h.Count(Confirmed), len(s.h.Changes()), time.Since(s.h.began), s.stall}
 	if !t.Failed() {
-		s.c.settled(s.t)
-		s.t.fill(s.c)
-		s.c.equalCopies()
+		s.inspect()
 	}
-	return figures{1, s.struck, s.h.Count(Confirmed), time.Since(s.h.began), s.stall}
+	return played
+}
+
+// inspect looks at what a history has left.
+func (s *stage) inspect() {
+	s.tidy()
+	s.c.settled(s.t)
+	s.t.fill(s.c)
+	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
+	s.c.usesAtMost(atRest)
+	s.c.equalCopies()
+}
+
+// upgrade upgrades at most so many nodes. After the last one, an operator enables the feature flags while the next faults come.
+func (s *stage) upgrade(nodes int) {
+	for range min(nodes, len(s.older)) {
+		s.prelude(true)
+		s.older[0].upgrade()
+		if s.older = s.older[1:]; len(s.older) > 0 {
+			continue
+		}
+		rng := fork(s.rng)
+		s.senders.Go(func() {
+			for s.pace.rest(s.ctx, rng) == nil && enableFeatures(oneOf(rng, s.c.Nodes...)) != nil {
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+}
+
+// blocked checks that no publisher is served during an alarm.
+func (s *stage) blocked() {
+	time.Sleep(alarmDelay)
+	from := len(s.h.Events())
+	s.pace.rush(0)
+	time.Sleep(time.Second)
+	for _, wrong := range Unblocked(s.h.Events()[from:]) {
+		s.h.complain("%s", wrong)
+	}
 }
 
 // storm has one fault or several come, and mends them.
@@ -113,12 +160,15 @@ func (s *stage) storm() {
 	for first := true; first || s.rng.IntN(5) < 2; first = false {
 		f, n := oneOf(s.rng, s.faults...), oneOf(s.rng, s.c.Nodes...)
 		borne := first && f.Traits&Bearable != 0 && s.rng.IntN(5) == 0
-		if f.Traits&Destructive != 0 {
-			if n = s.brittle; !first {
-				continue
-			}
+		alarm := first && f.Traits&Alarming != 0 && s.rng.IntN(2) == 0
+		planned := f.Traits&(Destructive|Planned) != 0
+		if planned && !first {
+			continue
 		}
-		s.prelude(borne || f.Traits&Destructive != 0)
+		if f.Traits&Destructive != 0 {
+			n = s.brittle
+		}
+		s.prelude(borne || alarm || planned)
 		what := f.Name + ": " + n.Name()
 		s.c.Note(what)
 		s.struck++
@@ -127,6 +177,9 @@ func (s *stage) storm() {
 			operated = append(operated, mend)
 		} else {
 			mends = append(mends, mend)
+		}
+		if alarm {
+			s.blocked()
 		}
 		if borne {
 			s.serving("in spite of "+what, slices.DeleteFunc(s.t.publishers(), func(p string) bool { return s.t.route(p).Key == "alone" }))

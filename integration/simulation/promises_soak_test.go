@@ -3,13 +3,19 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
 
@@ -225,5 +231,116 @@ func TestStagedCopyFails(t *testing.T) {
 		leader.seesInSync(0)
 		mirror.disk.mem.Limit(c.o.DiskSize)
 		leader.seesInSync(1)
+	})
+}
+
+// An exclusive queue ends with its owner's node, though it is durable.
+func TestStagedExclusiveQueueEndsWithItsNode(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, owner, _ := c.roles()
+		_, err := owner.channel().QueueDeclare("q", true, false, true, false, nil)
+		must(t, err)
+		owner.Kill()
+		c.Eventually(10*time.Second, "its owner can declare it through another node", func() bool {
+			_, err := leader.channel().QueueDeclare("q", true, false, true, false, nil)
+			return err == nil
+		})
+	})
+}
+
+// After a move, the oldest mirror is the last one of the ring. It becomes master only when it has what the others had of the old one.
+func TestStagedHeirIsLastInTheRing(t *testing.T) {
+	stageOn(t, 4, func(t *testing.T, c *Cluster) {
+		heir, master, second := c.roles()
+		third := c.Nodes[(slices.Index(c.Nodes, second)+1)%len(c.Nodes)]
+		c.fill(heir, "q", 1)
+		for ring, i := []*Node{heir, master, second, third}, 1; i < len(ring); i++ {
+			must(t, setPolicy(heir, placed(ring[:i+1]...)))
+			heir.seesInSync(i)
+		}
+		insist(heir, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: "q", Node: master.Name()})
+		second.delay(third, time.Second/2)
+		master.takes("0", false)
+		time.Sleep(50 * time.Millisecond)
+		master.Kill()
+		heir.takes("0", true)
+	})
+}
+
+// A node follows the metadata while its slow disk sets aside a queue that was deleted in its absence. If it does not, this test hangs.
+func TestStagedQueueWasDeletedInAbsence(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, absent, _ := c.roles()
+		c.fill(absent, "q", 1)
+		must(t, absent.Stop())
+		_, err := leader.channel().QueueDelete("q", false, false, false)
+		must(t, err)
+		absent.disk.setSpeed(Speed{Sync: 20 * time.Millisecond})
+		absent.Start()
+		for began := time.Now(); !strings.Contains(c.log.text(), "deleted queue set aside"); {
+			if must(t, setPolicy(leader, mirrored)); time.Since(began) > 20*time.Second {
+				t.Fatal("the queue is not set aside")
+			}
+		}
+	})
+}
+
+// Messages that nobody takes do not stay in memory, transient ones neither, and their disk space is free again when they are gone.
+func TestStagedBacklogWithinLimits(t *testing.T) {
+	const limit, size = 80 << 20, 128 << 10
+	for _, purge := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(t, Options{
+				Nodes: 2, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 4 * limit,
+				Configure: func(c *config.Config) { c.MemoryLimit = config.Limit{Absolute: limit} },
+			})
+			for _, n := range c.Nodes {
+				n.Start()
+			}
+			n, _, _ := c.roles()
+			must(t, setPolicy(n, mirrored))
+			c.fill(n, "q", 0)
+			ch, most := n.channel(), Use{Heap: limit, Disk: 3 * limit, Goroutines: atRest.Goroutines}
+			for range limit / size {
+				must(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: make([]byte, size)}))
+				if !send(t, ch, size)() {
+					t.Fatal("the message is not confirmed")
+				}
+			}
+			if purge {
+				_, err := ch.QueuePurge("q", false)
+				must(t, err)
+				time.Sleep(time.Minute)
+				most.Heap, most.Disk = atRest.Heap, limit/2 // the files of a larger disk are larger
+			}
+			c.usesAtMost(most)
+		})
+	}
+}
+
+// Masters announce themselves to every node, but a node that is behind with the metadata keeps only 65,536 of these announcements. It
+// finds the other masters by itself.
+func TestStagedMoreMastersThanAreRemembered(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, behind, _ := c.roles()
+		must(t, setPolicy(leader, placed(leader)))
+		queues := make([]string, 1<<16)
+		for i := range queues {
+			queues[i] = fmt.Sprintf(`{"vhost":"/","name":"%05d","durable":false,"auto_delete":false,"arguments":{}}`, i)
+		}
+		packed, err := admin.PackDefinitions([]byte(`{"queues":[` + strings.Join(queues, ",") + "]}"))
+		must(t, err)
+		time.AfterFunc(3*time.Second, behind.disk.hang())
+		must(t, leader.Ask(func(ctx context.Context, n admin.Node) error {
+			report, err := admin.ApplyDefinitions.Ask(ctx, n, admin.DefinitionsFile{Packed: packed})
+			if err == nil && report.Created != len(queues) {
+				return fmt.Errorf("%d queues were imported", report.Created)
+			}
+			return err
+		}))
+		c.fill(leader, "q", 0)
+		if !send(t, behind.channel(), 1)() {
+			t.Error("the message is not confirmed")
+		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,7 +85,7 @@ func TestStagedRoomWithAWrongClock(t *testing.T) {
 		n := c.Nodes[0]
 		c.fill(n, "q", 0)
 		must(t, n.Stop())
-		dir, err := datadir.Open(n.disk.mem, dataDir, n.Name())
+		dir, err := datadir.Open(n.disk.mem, time.Now, dataDir, n.Name())
 		must(t, err)
 		must(t, dir.SetTime(time.Now().Add(-time.Hour).UnixMilli()))
 		dir.Close()
@@ -201,5 +202,61 @@ func TestStagedTransientQueueLosesItsMaster(t *testing.T) {
 			_, err := leader.channel().QueueDeclare("q", false, false, false, false, nil)
 			return err == nil
 		})
+	})
+}
+
+// A node that has not heard of a change yet does not answer a request for another change from what it knows.
+func TestStagedNodeIsBehind(t *testing.T) {
+	for name, request := range map[string]func(t *testing.T, leader, behind *Node, lag func()){
+		"delete": func(t *testing.T, leader, behind *Node, lag func()) {
+			lag()
+			leader.c.fill(leader, "q", 0)
+			_, err := behind.channel().QueueDelete("q", false, false, false)
+			if _, queues, _ := leader.view(); err == nil && len(queues) > 0 {
+				t.Error("the queue is there after its deletion")
+			}
+		},
+		"declare": func(t *testing.T, leader, behind *Node, lag func()) {
+			leader.c.fill(leader, "q", 0)
+			lag()
+			_, err := leader.channel().QueueDelete("q", false, false, false)
+			must(t, err)
+			if _, err := behind.channel().QueueDeclare("q", false, false, false, false, nil); err != nil && strings.Contains(err.Error(), "inequivalent") {
+				t.Error(err)
+			}
+		},
+		"forget": func(t *testing.T, leader, behind *Node, lag func()) {
+			lag()
+			if askMember(leader, Change{Name: "new", Verb: Set}) != Done || askMember(behind, Change{Name: "new", Verb: Remove}) == Absent {
+				t.Error("the new member is not known")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, behind, _ := c.roles()
+				request(t, leader, behind, func() { time.AfterFunc(2100*time.Millisecond, c.cut(behind.touches)) })
+				time.Sleep(3 * time.Second)
+			})
+		})
+	}
+}
+
+// A member that is let in again, as after the loss of its disk, is a member all the time.
+func TestStagedMemberEntersAgain(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, _, _ := c.roles()
+		askMember(leader, Change{Name: "new", Verb: Set})
+		var all sync.WaitGroup
+		all.Go(func() { askMember(leader, Change{Name: "new", Verb: Set}) })
+		for range 10 {
+			time.Sleep(time.Millisecond / 2)
+			all.Go(func() {
+				if askMember(leader, Change{Name: "new", Verb: Find}) != Done {
+					t.Error("the member is not known")
+				}
+			})
+		}
+		all.Wait()
 	})
 }

@@ -59,7 +59,7 @@ type Queue interface {
 	// Admit asks for room on the disk for an entry whose Append follows, perhaps after others. ErrFull: there is none now. ErrTooLarge: there
 	// never will be. Insert asks by itself where nobody did. So does Append, but what it adds may use space that is reserved: other copies
 	// have it already, and the removals behind it must be reached.
-	Admit(e *Entry) error
+	Admit(e Entry) error
 	// Append adds an entry at e.Seq ≥ Stats().NextSeq (a gap is a hole that Insert may fill later), and raises the
 	// number of origin e.Ref to e.Number if that is higher. ErrOrder if e.Seq is too low.
 	Append(e Entry) (LSN, error)

@@ -22,7 +22,7 @@ func (h *memHandle) change(what string, c change) (LSN, error) {
 }
 
 // Admit implements Queue: there is room unless Full says otherwise.
-func (h *memHandle) Admit(*Entry) error {
+func (h *memHandle) Admit(Entry) error {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	if h.q.store.full {

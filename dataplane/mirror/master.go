@@ -165,7 +165,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 		return taken, seq, nil
 	}
 	e.Seq, e.Ref = r.next, s.Ref
-	switch err := r.q.Admit(&e); {
+	switch err := r.q.Admit(e); {
 	case errors.Is(err, backingqueue.ErrFull):
 		r.starved = true
 		return queue.TakenFull, 0, nil

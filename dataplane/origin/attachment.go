@@ -68,6 +68,7 @@ type Attachment struct {
 	outs            []Output
 	openPublish     *protocol.Publish // the newest in outs, while it may still grow
 	openBytes       int64
+	openItems       int // of the newest batch: the next one is likely to have as many
 	openAck         *protocol.Ack
 	openLetters     *protocol.Attach
 	openLetterItems *protocol.Publish

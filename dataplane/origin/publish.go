@@ -44,7 +44,7 @@ func (a *Attachment) pump() {
 			a.nack(o, o.base+uint64(o.sent), o.base+uint64(o.sent))
 		}
 		if a.openPublish == nil || len(a.openPublish.Items) >= protocol.MaxItems || a.openBytes >= protocol.BatchBytes {
-			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head()}, 0
+			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head(), Items: make([]protocol.PublishItem, 0, a.openItems)}, 0
 			a.send(a.openPublish)
 		}
 		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), Void: k.void}
@@ -53,6 +53,7 @@ func (a *Attachment) pump() {
 		}
 		o.tried = max(o.tried, item.Number)
 		a.openPublish.Items = append(a.openPublish.Items, item)
+		a.openItems = len(a.openPublish.Items)
 		a.openBytes += k.size
 		a.credit.Count--
 		a.credit.Bytes -= k.size

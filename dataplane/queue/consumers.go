@@ -290,11 +290,13 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	c.credit.Bytes -= size
 	if n.deliver == nil || len(n.deliver.Items) >= protocol.MaxItems || n.deliverBytes >= protocol.BatchBytes {
 		n.deliver, n.deliverBytes, n.deliverRefs = &protocol.Deliver{Header: p.head(n)}, 0, n.deliverRefs[:0]
+		n.deliver.Items = make([]protocol.DeliverItem, 0, n.deliverItems)
 		p.outs = append(p.outs, Output{Kind: ToNode, Node: n.id, Message: n.deliver})
 	}
 	n.deliverBytes += size
 	n.room -= size
 	n.deliver.Items = append(n.deliver.Items, p.item(n, n.deliver, c.args.ID, e))
+	n.deliverItems = len(n.deliver.Items)
 	if c.args.NoAck {
 		p.drops.add(e)
 		return

@@ -193,6 +193,7 @@ type node struct {
 	confirm      *protocol.Confirm // newest in outs, may still grow
 	deliver      *protocol.Deliver
 	deliverBytes int64
+	deliverItems int      // of the newest batch: the next one is likely to have as many
 	deliverRefs  []uint64 // of deliver.Origins
 }
 

@@ -24,14 +24,14 @@ func (h *handle) do(what string, f func(q *queue) error) (backingqueue.LSN, erro
 }
 
 // Admit implements backingqueue.Queue.
-func (h *handle) Admit(e *backingqueue.Entry) error {
+func (h *handle) Admit(e backingqueue.Entry) error {
 	q := h.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.durable || !e.Message.Persistent || h.closed {
 		return nil
 	}
-	return h.admit(cost(e), 0)
+	return h.admit(cost(&e), 0)
 }
 
 // admit takes what is missing of room for n bytes, of which so many may come from the floor; the queue's lock is held.

@@ -216,7 +216,7 @@ func TestFullDisk(t *testing.T) {
 	if err := r.s.j.Flush(); !errors.Is(err, backingqueue.ErrFull) {
 		t.Fatalf("flush: %v", err)
 	}
-	if e := testEntry(211, 1); !errors.Is(q.Admit(&e), backingqueue.ErrFull) {
+	if e := testEntry(211, 1); !errors.Is(q.Admit(e), backingqueue.ErrFull) {
 		t.Fatal("a message was admitted")
 	}
 	if _, err := q.Append(testEntry(211, 1)); !errors.Is(err, backingqueue.ErrFull) {

@@ -88,6 +88,7 @@ type chunkRef struct {
 // index is a queue's content in order: at most 32 bytes per message of a backlog (about 17 for a dense one).
 type index struct {
 	dir    []chunkRef // ascending base
+	recent int        // where locate has searched last: walks ask for one chunk many times
 	count  int
 	bytes  int64      // memory of the chunks
 	sparse []chunkRef // whose messages may soon be alone in the memory that they share (detach.go)
@@ -112,7 +113,10 @@ func (x *index) locate(seq uint64) int {
 		}
 		return n
 	}
-	i, _ := slices.BinarySearchFunc(x.dir, base, func(r chunkRef, b uint64) int {
+	if x.recent < n && x.dir[x.recent].base == base {
+		return x.recent
+	}
+	x.recent, _ = slices.BinarySearchFunc(x.dir, base, func(r chunkRef, b uint64) int {
 		switch {
 		case r.base < b:
 			return -1
@@ -121,7 +125,7 @@ func (x *index) locate(seq uint64) int {
 		}
 		return 0
 	})
-	return i
+	return x.recent
 }
 
 // at returns the chunk and bit of seq, if it is held.
@@ -169,6 +173,9 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	base := seq - uint64(bit)
 	if i == len(x.dir) || x.dir[i].base != base {
 		c := &chunk{}
+		if i > 0 && len(x.dir[i-1].c.slots) == chunkSpan && x.dir[i-1].base == base-chunkSpan { // this one will be full, too
+			c.slots = make([]slot, 0, chunkSpan)
+		}
 		x.dir = slices.Insert(x.dir, i, chunkRef{base: base, c: c})
 		x.bytes += c.mem()
 	}

@@ -144,7 +144,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		t.Fatalf("%+v", rec)
 	}
 	r.check(q, 1, next-1)
-	if e := testEntry(next, 10_000); !errors.Is(q.Admit(&e), backingqueue.ErrFull) {
+	if e := testEntry(next, 10_000); !errors.Is(q.Admit(e), backingqueue.ErrFull) {
 		t.Fatal("a message was admitted")
 	}
 	for seq := uint64(1); seq < next; seq += 50 {

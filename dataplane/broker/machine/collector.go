@@ -13,8 +13,8 @@ const (
 	// leastGarbage is how many bytes may gather however cheap a collection is, up to mostPercent.
 	leastGarbage = 64 << 20
 	leastPercent = 25
-	// mostPercent is twice Go's default, which saves a node with short queues a twentieth of its processor time for some 10 MB.
-	mostPercent = 200
+	// mostPercent is four times Go's default, which saves a node with short queues a tenth of its processor time for some 20 MB.
+	mostPercent = 400
 )
 
 // collectPercent is how much garbage may gather, in per cent of the live bytes, of which a collection reads scanned.

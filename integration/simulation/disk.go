@@ -16,6 +16,7 @@ import (
 // Speed is how fast a disk is.
 type Speed struct {
 	Sync time.Duration // of one sync
+	MiB  time.Duration // that writing a mebibyte takes
 }
 
 // Disk is a machine's disk. It survives processes and, as far as it was synced, power failures.
@@ -112,7 +113,7 @@ func (d *Disk) sync(p *process) error {
 	if err := d.answer(p); err != nil {
 		return err
 	}
-	return d.work(p)
+	return d.work(p, 1, 0)
 }
 
 // syncMetadata is sync for the node's part of the Raft group.
@@ -121,14 +122,14 @@ func (d *Disk) syncMetadata(p *process) error {
 	live, failing := d.raftLive, d.failing
 	d.mu.Unlock()
 	if live {
-		return d.work(p)
+		return d.work(p, 1, 0)
 	}
 	return errors.Join(d.sync(p), failing)
 }
 
-func (d *Disk) work(p *process) error {
+func (d *Disk) work(p *process, syncs, bytes int) error {
 	d.mu.Lock()
-	takes := d.speed.Sync
+	takes := time.Duration(syncs)*d.speed.Sync + time.Duration(bytes)*d.speed.MiB>>20
 	d.mu.Unlock()
 	if takes > 0 {
 		t := time.NewTimer(takes)
@@ -239,6 +240,9 @@ func (f file) ReadAt(b []byte, off int64) (int, error) {
 // WriteAt implements vfs.File.
 func (f file) WriteAt(b []byte, off int64) (int, error) {
 	if err := f.of.d.answer(f.of.p); err != nil {
+		return 0, err
+	}
+	if err := f.of.d.work(f.of.p, 0, len(b)); err != nil {
 		return 0, err
 	}
 	if holdsMessages(f.path) {

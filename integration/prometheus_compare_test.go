@@ -155,7 +155,12 @@ func (p prometheus) fillsRabbitMQsDashboards(c *cluster.Cluster) {
 		"rabbitmq_global_messages_received_confirm_total - rabbitmq_global_messages_confirmed_total",
 		"rabbitmq_global_messages_delivered_consume_auto_ack_total + rabbitmq_global_messages_delivered_consume_manual_ack_total",
 		"rabbitmq_erlang_uptime_seconds * on(instance, job) group_left(rabbitmq_version) rabbitmq_build_info",
-		`rabbitmq_message_size_bytes_bucket{le="50000000"}`,
+		"rabbitmq_process_max_tcp_sockets - rabbitmq_process_open_tcp_sockets", "rabbitmq_channels - rabbitmq_channel_consumers",
+		"rabbitmq_channel_messages_delivered_total + rabbitmq_channel_messages_delivered_ack_total",
+		"rabbitmq_message_size_bytes_sum / rabbitmq_message_size_bytes_count",
+	}
+	for _, bound := range strings.Fields("100 1000 10000 100000 1000000 10000000 50000000 100000000 +Inf") {
+		all = append(all, `increase(rabbitmq_message_size_bytes_bucket{le="`+bound+`"}[1m])`)
 	}
 	for _, name := range strings.Fields(string(names)) {
 		if name = "rabbitmq_" + name; strings.HasSuffix(name, "_total") {

@@ -19,6 +19,7 @@ type NodeActivity struct {
 	// Traffic is what clients did with messages, by virtual host and by exchange.
 	Traffic []info.Traffic `json:"traffic"`
 	Sizes   info.Sizes     `json:"sizes"`
+	Deaths  []info.Deaths  `json:"deaths"`
 }
 
 // EventCount is one of a node's counters.

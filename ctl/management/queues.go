@@ -27,7 +27,6 @@ type queue struct {
 	ExclusiveConsumerTag      *string   `json:"exclusive_consumer_tag"`
 	SingleActiveConsumerTag   *string   `json:"single_active_consumer_tag"`
 	HeadMessageTimestamp      *int64    `json:"head_message_timestamp"`
-	ConsumerCapacity          float64   `json:"consumer_capacity"`
 	ConsumerUtilisation       float64   `json:"consumer_utilisation"`
 	MessagesPagedOut          uint64    `json:"messages_paged_out"`
 	MessageBytesPagedOut      uint64    `json:"message_bytes_paged_out"`
@@ -64,9 +63,7 @@ func describeQueue(q info.Queue) queue {
 	}
 	out.add(q.MessageStats)
 	out.IdleSince = idleSince(q.MessageStats)
-	if q.Consumers > 0 {
-		out.ConsumerCapacity, out.ConsumerUtilisation = 1, 1
-	}
+	out.ConsumerUtilisation = q.ConsumerCapacity
 	if q.Mirrored && q.State != "down" {
 		out.Mirrors, out.InSync, out.Recoverable = nodesOf(q.Mirrors), nodesOf(q.InSync), nodesOf(q.InSync)
 	}

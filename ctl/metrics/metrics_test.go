@@ -20,7 +20,7 @@ import (
 // node answers with fixed facts. It knows the users "monitor" and "other", whose passwords are their names.
 func node() admin.Node {
 	counts := make([]uint64, info.Deeds)
-	counts[info.Published], counts[info.Dropped], counts[info.Acked] = 10, 3, 4
+	counts[info.Published], counts[info.Dropped], counts[info.Acked], counts[info.Enqueued] = 10, 3, 4, 7
 	messages := info.Messages{Counts: counts}
 	churn := make([]uint64, info.Deeds)
 	churn[info.ConnectionCreated] = 9

@@ -1,6 +1,10 @@
 package metrics
 
-import "warren/dataplane/info"
+import (
+	"slices"
+
+	"warren/dataplane/info"
+)
 
 // deeds is a metric that counts what is done with messages.
 type deeds struct {
@@ -13,6 +17,7 @@ var (
 	published = []deeds{
 		{"received_total", "Messages published", []info.Deed{info.Published}},
 		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
+		{"routed_total", routedHelp, []info.Deed{info.Enqueued}},
 		{"confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
 		{"unroutable_dropped_total", "Messages that no queue took", []info.Deed{info.Dropped}},
 		{"unroutable_returned_total", "Messages that no queue took, returned to their publishers", []info.Deed{info.Returned}},
@@ -65,37 +70,31 @@ func (c *collector) global(f figures) {
 	for _, d := range published {
 		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), protocol)
 	}
-	routed := all.Count(info.Published) - min(all.Count(info.Published), all.Count(info.Dropped, info.Returned))
-	c.send("global_messages_routed_total", "Messages that went to a queue", float64(routed), protocol)
 	queues := label("protocol", "amqp091", "queue_type", "rabbit_classic_queue")
 	for _, d := range consumed {
 		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), queues)
 	}
+	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
+	for _, d := range f.Deaths {
+		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", "Messages that queues gave up for this reason"
+		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", "rabbit_classic_queue"))
+		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", "rabbit_classic_queue"))
+	}
 }
+
+const routedHelp = "Messages that went to queues, once for each queue"
 
 // traffic sends what clients did in each virtual host, or in all.
 func (c *collector) traffic(traffic []info.Traffic) {
-	for i, d := range ofVHost {
-		family := "channel_queue_metrics"
-		if i < publishing {
-			family = "channel_exchange_metrics"
-		}
-		if !c.wants(family) {
-			continue
-		}
-		var sum uint64
-		for _, t := range traffic {
-			if t.OfExchange {
-				continue
-			}
-			n := t.Messages.Count(d.of...)
-			if c.perObject {
-				c.send(d.name, d.help, float64(n), label("vhost", t.VHost))
-			}
-			sum += n
-		}
-		if !c.perObject {
-			c.send(d.name, d.help, float64(sum), nil)
+	var metrics []metric[info.Traffic]
+	add := func(family string, all ...deeds) {
+		for _, d := range all {
+			metrics = append(metrics, metric[info.Traffic]{family, d.name, d.help, func(t *info.Traffic) float64 { return float64(t.Messages.Count(d.of...)) }})
 		}
 	}
+	add("channel_exchange_metrics", ofVHost[:publishing]...)
+	add("channel_queue_metrics", ofVHost[publishing:]...)
+	add("channel_queue_exchange_metrics", deeds{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
+	objects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
 }

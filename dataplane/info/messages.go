@@ -35,6 +35,7 @@ const (
 	QueueDeleted
 	QueuePromoted
 	ToConfirm // published by a client that waits for the confirm
+	Enqueued  // Routed, of a channel
 	Deeds
 )
 
@@ -42,7 +43,7 @@ const (
 var deedNames = [Deeds]string{
 	"publish", "confirm", "return_unroutable", "drop_unroutable", "ack", "deliver", "deliver_no_ack", "get", "get_empty", "get_no_ack",
 	"redeliver", "publish_in", "publish_out", "connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared",
-	"queue_created", "queue_deleted", "queue_promoted", "to_confirm",
+	"queue_created", "queue_deleted", "queue_promoted", "to_confirm", "enqueued",
 }
 
 // String returns RabbitMQ's name.

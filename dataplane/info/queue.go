@@ -48,6 +48,9 @@ type Figures struct {
 
 	SingleActiveConsumerTag string `json:"single_active_consumer_tag"`
 
+	// ConsumerCapacity is the share of the last seconds in which a consumer had room for a message; 0 without consumers.
+	ConsumerCapacity float64 `json:"consumer_capacity"`
+
 	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
 

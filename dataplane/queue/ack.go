@@ -53,10 +53,10 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	for i := range m.Named {
 		rs = p.settleNamed(rs, n, m, &m.Named[i])
 	}
-	if m.Outcome == protocol.Rejected && p.set.DeadLetter {
-		p.deadLetterRejected(rs, n, n.session, m.Number)
+	if m.Outcome == protocol.Rejected {
+		p.reject(rs, n, n.session, m.Number)
 	} else {
-		p.remove(rs, reasonOf(m.Outcome))
+		p.remove(rs, ReasonAcked)
 	}
 	p.closeUnpinned()
 	if m.Number != 0 {
@@ -66,13 +66,6 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		n.throttled = n.throttled || n.unstable >= p.opt.UnstableAcks
 		p.releaseAcks(n)
 	}
-}
-
-func reasonOf(o protocol.Outcome) Reason {
-	if o == protocol.Rejected {
-		return ReasonRejected
-	}
-	return ReasonAcked
 }
 
 // settle ends one delivery: the message is given back, or added to what is to be removed.
@@ -190,10 +183,10 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 			p.mark(seq)
 		default:
 			rs := []backingqueue.Range{{First: seq, Last: seq}}
-			if m.outcome == protocol.Rejected && p.set.DeadLetter {
-				p.deadLetterRejected(rs, m.node, m.session, m.ack)
+			if m.outcome == protocol.Rejected {
+				p.reject(rs, m.node, m.session, m.ack)
 			} else {
-				p.remove(rs, reasonOf(m.outcome))
+				p.remove(rs, ReasonAcked)
 			}
 		}
 	}

@@ -45,6 +45,7 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.set.DeadLetter {
 		p.addDeadLetter(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
 	} else {
+		p.died(ReasonDeliveryLimit, false, 1)
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
 	}
 	return true

@@ -30,6 +30,7 @@ type consumers struct {
 	groups    []*group  // descending priority
 	sole      *consumer // the active one of a queue with a single active consumer
 	order     uint64
+	busy      float64 // the share of the recent time in which none had room
 }
 
 type group struct {

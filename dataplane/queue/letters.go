@@ -66,6 +66,7 @@ func (p *Process) canDiscard() bool {
 // discard ends a message that was taken off the head: it is added to what is to be removed, or becomes a dead letter.
 func (p *Process) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
 	if !p.set.DeadLetter {
+		p.died(reason, false, 1)
 		return addRange(rs, e.Seq)
 	}
 	p.addDeadLetter(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
@@ -84,13 +85,21 @@ func (p *Process) addDeadLetter(seq uint64, d pendingLetter) {
 	if d.ack != 0 {
 		d.node.acks.At(int(d.ack-d.node.firstAck)).missing++
 	}
+	p.died(d.reason, true, 1)
 	p.deadLetters[seq] = &d
 	p.deadLetterBytes += d.size
 	p.unsentLetters.Push(seq)
 }
 
-// deadLetterRejected makes letters of what n rejected with the Ack ack.
-func (p *Process) deadLetterRejected(rs []backingqueue.Range, n *node, session, ack uint64) {
+// reject ends what n rejected with the Ack ack: it is removed, or becomes letters.
+func (p *Process) reject(rs []backingqueue.Range, n *node, session, ack uint64) {
+	if !p.set.DeadLetter {
+		for _, r := range rs {
+			p.died(ReasonRejected, false, r.Last-r.First+1)
+		}
+		p.remove(rs, ReasonRejected)
+		return
+	}
 	for _, r := range rs {
 		for seq := r.First; seq <= r.Last; seq++ {
 			p.addDeadLetter(seq, pendingLetter{reason: ReasonRejected, size: p.sizeOf(seq), node: n, session: session, ack: ack})

@@ -6,7 +6,6 @@ import (
 	"sort"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -36,6 +35,8 @@ type Options struct {
 	PendingLetters int
 	// UnstableAcks is how many acknowledgements of one node may wait for their stability before it gets no deliveries.
 	UnstableAcks int
+	// Deaths, if not nil, counts the messages that are given up.
+	Deaths *traffic.Deaths
 }
 
 const (
@@ -75,19 +76,6 @@ type Output struct {
 
 	Letter    Letter              // DeadLetter
 	Positions []protocol.Position // LettersBuried
-}
-
-// Counters are what lists of queues show.
-type Counters struct {
-	Ready, Unacked, Consumers int
-	UnackedBytes              int64     // bodies
-	DeadLetters               int       // messages whose dead letters are not stable yet
-	Held                      int       // publishes that wait for the ring's window
-	Waiting                   int       // nodes that have not attached since the promotion
-	Sole                      *Consumer // the active one of a queue with a single active consumer, or nil
-	Exclusive                 *Consumer // the one that shuts out all others, or nil
-	Defects                   uint64    // messages that the protocol excludes: gaps in numbers, too much under way
-	Messages                  info.Messages
 }
 
 type state uint8
@@ -508,35 +496,6 @@ func (p *Process) heldCount() (held int) {
 		held += n.held.Len() + n.heldLetters.Len()
 	}
 	return held
-}
-
-// Consumer is a consumer of the queue, and its node.
-type Consumer struct {
-	protocol.Consumer
-	Node protocol.NodeID
-}
-
-// Counters are as of now.
-func (p *Process) Counters() Counters {
-	c := Counters{
-		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.defects, DeadLetters: len(p.deadLetters), Held: p.heldCount(),
-		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally),
-	}
-	if e := p.consumers.exclusive; e != nil {
-		c.Exclusive = &Consumer{e.args, e.node.id}
-	}
-	if s := p.consumers.sole; s != nil {
-		c.Sole = &Consumer{s.args, s.node.id}
-	}
-	for _, n := range p.order {
-		if n.awaited {
-			c.Waiting++
-		}
-	}
-	if p.active() {
-		c.Ready = p.readyCount()
-	}
-	return c
 }
 
 // Serving reports whether every node has attached, so that messages are delivered.

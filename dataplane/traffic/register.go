@@ -49,6 +49,8 @@ type sum struct {
 type Register struct {
 	// Node counts what comes and goes on the node, but for channels, which Channel and Close count.
 	Node *Meter
+	// Deaths are of the queues whose masters are here.
+	Deaths Deaths
 
 	mu     sync.Mutex
 	open   map[*Meter]struct{}

@@ -33,6 +33,9 @@ func (w *Window) Roll(now int64, t *Tally) {
 	}
 }
 
+// Still says whether the rates are zero, and stay so unless the tally grows.
+func (w *Window) Still(t *Tally) bool { return *t == w.base && w.rates == [info.Deeds]float64{} }
+
 // Messages returns counts and rates.
 func (w *Window) Messages(t *Tally) info.Messages {
 	return info.Messages{Counts: used(t[:]), Rates: used(w.rates[:]), Since: w.since}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/traffic"
 	"warren/metadata/state"
 )
 
@@ -86,6 +87,7 @@ type Config struct {
 	Fail func(error)
 
 	ConsumerWindow protocol.Credit // what may be under way to one consumer whose client does not read it
+	Deaths         *traffic.Deaths // counts the messages that queues give up
 
 	Lease             time.Duration // how long a lease lasts
 	RecoveryWait      time.Duration // before another than the last master goes on with a queue that is down

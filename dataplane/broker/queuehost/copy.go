@@ -99,7 +99,7 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c.args = args
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, args)
-	options.ConsumerWindow = h.cfg.ConsumerWindow
+	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c = c, c, c, c, c

@@ -29,7 +29,7 @@ type idleFigures struct {
 func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
-	if f.Known && len(f.MessageStats.Rates) == 0 && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
+	if f.Known && c.process.Counters().Steady && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
 }
@@ -99,7 +99,7 @@ func (c *queueCopy) figures() info.Figures {
 		MessageBytes: uint64(stats.Bytes), MessageBytesReady: uint64(max(stats.Bytes-counters.UnackedBytes, 0)),
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
-		Consumers: uint64(counters.Consumers), MessageStats: counters.Messages,
+		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity, MessageStats: counters.Messages,
 	}
 	if s := counters.Sole; s != nil {
 		f.SingleActiveConsumerTag = s.Tag

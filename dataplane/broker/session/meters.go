@@ -31,6 +31,7 @@ func (m *meters) close() {
 
 func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
+	m.all.Count(info.Enqueued, targets)
 	m.all.CountSize(size)
 	if m.lastMeter == nil || m.last != exchange {
 		x := m.exchanges[exchange]

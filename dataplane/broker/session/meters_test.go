@@ -77,7 +77,7 @@ func TestMeters(t *testing.T) {
 		}
 		busy(c)
 		want := map[info.Deed]uint64{
-			info.Published: 8, info.Confirmed: 5, info.ToConfirm: 5, info.Returned: 1, info.Dropped: 1, info.Acked: 1, info.Delivered: 4, info.DeliveredNoAck: 1,
+			info.Published: 8, info.Confirmed: 5, info.ToConfirm: 5, info.Enqueued: 7, info.Returned: 1, info.Dropped: 1, info.Acked: 1, info.Delivered: 4, info.DeliveredNoAck: 1,
 			info.Got: 1, info.GotNothing: 1, info.GotNoAck: 2, info.Redelivered: 1,
 		}
 		if got := counts(c.sess.MessageStats(c.info.ID)); !maps.Equal(got, want) {

@@ -1,0 +1,97 @@
+package queue
+
+import (
+	"math"
+
+	"warren/dataplane/info"
+	"warren/dataplane/queue/protocol"
+)
+
+// Counters are what lists of queues show.
+type Counters struct {
+	Ready, Unacked, Consumers int
+	UnackedBytes              int64     // bodies
+	DeadLetters               int       // messages whose dead letters are not stable yet
+	Held                      int       // publishes that wait for the ring's window
+	Waiting                   int       // nodes that have not attached since the promotion
+	Sole                      *Consumer // the active one of a queue with a single active consumer, or nil
+	Exclusive                 *Consumer // the one that shuts out all others, or nil
+	Defects                   uint64    // messages that the protocol excludes: gaps in numbers, too much under way
+	Messages                  info.Messages
+	Capacity                  float64 // the share of the last seconds in which a consumer had room
+	Steady                    bool    // time alone changes neither rates nor capacity
+}
+
+// Consumer is a consumer of the queue, and its node.
+type Consumer struct {
+	protocol.Consumer
+	Node protocol.NodeID
+}
+
+// Counters are as of now.
+func (p *Process) Counters() Counters {
+	c := Counters{
+		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.defects, DeadLetters: len(p.deadLetters), Held: p.heldCount(),
+		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally),
+	}
+	c.Capacity, c.Steady = p.consumers.capacity()
+	c.Steady = c.Steady && p.window.Still(&p.tally)
+	if e := p.consumers.exclusive; e != nil {
+		c.Exclusive = &Consumer{e.args, e.node.id}
+	}
+	if s := p.consumers.sole; s != nil {
+		c.Sole = &Consumer{s.args, s.node.id}
+	}
+	for _, n := range p.order {
+		if n.awaited {
+			c.Waiting++
+		}
+	}
+	if p.active() {
+		c.Ready = p.readyCount()
+	}
+	return c
+}
+
+// capacityMillis is over how long the consumers' capacity is averaged.
+const capacityMillis = 5000
+
+// busyNow is 1 if no consumer has room, else 0. A Flush leaves nobody without room at the head of the lines.
+func (cs *consumers) busyNow() float64 {
+	for _, g := range cs.groups {
+		if g.line.Len() > 0 {
+			return 0
+		}
+	}
+	return 1
+}
+
+// elapse notes that the consumers have been as they are for some milliseconds.
+func (cs *consumers) elapse(millis int64) {
+	if cs.count == 0 {
+		cs.busy = 0
+	} else if millis > 0 {
+		now := cs.busyNow()
+		if cs.busy += (now - cs.busy) * min(float64(millis)/capacityMillis, 1); math.Abs(now-cs.busy) < 1e-4 {
+			cs.busy = now
+		}
+	}
+}
+
+// capacity is the share of the recent time in which a message could have been delivered at once; steady: time alone does not change it.
+func (cs *consumers) capacity() (share float64, steady bool) {
+	if cs.count == 0 {
+		return 0, true
+	}
+	return 1 - cs.busy, cs.busy == cs.busyNow()
+}
+
+// died counts messages that are given up. Those that an exchange has held back only go on.
+func (p *Process) died(reason Reason, lettered bool, n uint64) {
+	causes := [...]info.Cause{
+		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected, ReasonDeliveryLimit: info.OverDeliveryLimit,
+	}
+	if !p.holding() {
+		p.opt.Deaths.Count(causes[reason], lettered, n)
+	}
+}

@@ -1,0 +1,52 @@
+package integration
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// What queues and channels count reaches the metrics and the HTTP API.
+func TestStatistics(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	_, ch := channelTo(t, c.URI(1))
+	for name, args := range map[string]amqp.Table{
+		"short": {"x-max-length": 1}, "brief": {"x-message-ttl": 0, "x-dead-letter-exchange": "amq.direct"}, "slow": nil,
+	} {
+		_, err := ch.QueueDeclare(name, false, false, false, false, args)
+		if err := firstOf(err, ch.QueueBind(name, "", "amq.fanout", false, nil), ch.Qos(1, 0, false)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := ch.Consume("slow", "", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	var q struct {
+		Capacity    float64 `json:"consumer_capacity"`
+		Utilisation float64 `json:"consumer_utilisation"`
+	}
+	look := func() bool {
+		return getJSON(t, c.HTTPAddress(1)+"/api/queues/%2F/slow", &q) && q.Capacity == q.Utilisation
+	}
+	cluster.Eventually(t, hang, "the consumer has room", func() bool { return look() && q.Capacity == 1 })
+	for range 3 {
+		if err := ch.Publish("amq.fanout", "", false, false, amqp.Publishing{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster.Eventually(t, hang, "its capacity falls", func() bool { return look() && q.Capacity < 0.95 })
+	for _, line := range []string{
+		`global_messages_dead_lettered_maxlen_total{dead_letter_strategy="disabled",queue_type="rabbit_classic_queue"} 2`,
+		`global_messages_dead_lettered_expired_total{dead_letter_strategy="at_most_once",queue_type="rabbit_classic_queue"} 3`,
+		`global_messages_routed_total{protocol="amqp091"} 9`, `queue_messages_published_total 9`,
+	} {
+		cluster.Eventually(t, hang, line, func() bool {
+			return strings.Contains(fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics"), "\nrabbitmq_"+line+"\n")
+		})
+	}
+}

@@ -40,6 +40,21 @@ func TestStatistics(t *testing.T) {
 		}
 	}
 	cluster.Eventually(t, hang, "its capacity falls", func() bool { return look() && q.Capacity < 0.95 })
+	httpAPI(t, c, 1, "PUT", "vhosts/web", "{}")
+	httpAPI(t, c, 1, "PUT", "permissions/web/guest", `{"configure":".*","write":".*","read":".*"}`)
+	httpAPI(t, c, 1, "PUT", "queues/web/a", "{}")
+	for path, want := range map[string]string{
+		"queues?columns=name": `[{"name":"brief"},{"name":"short"},{"name":"slow"},{"name":"a"}]`,
+		"queues?columns=name&sort=messages&sort_reverse=true": `[{"name":"slow"},{"name":"short"},{"name":"brief"},{"name":"a"}]`,
+		"queues?columns=arguments":                            `0}},{"arguments":{"x-max-length":1}},{"arguments":{}},{"arguments":{}}]`,
+		"vhosts?columns=messages":                             `[{"messages":4},{"messages":0}]`,
+		"overview?columns=object_totals.queues":               `{"queues":4}`,
+	} {
+		cluster.Eventually(t, hang, path+" has "+want, func() bool {
+			_, text := httpAPI(t, c, 1, "GET", path, "")
+			return strings.Contains(text, want)
+		})
+	}
 	for _, line := range []string{
 		`global_messages_dead_lettered_maxlen_total{dead_letter_strategy="disabled",queue_type="rabbit_classic_queue"} 2`,
 		`global_messages_dead_lettered_expired_total{dead_letter_strategy="at_most_once",queue_type="rabbit_classic_queue"} 3`,

@@ -58,6 +58,8 @@ type QueueQuery struct {
 	// Figures: the caller wants what only the queue's process knows (messages, consumers, bytes …). Without it a node
 	// may answer from metadata alone, and leave the figures zero.
 	Figures bool `msgpack:"figures"`
+	// MoreVHosts are listed after VHost, and each master's node is waited for once. A node of an older version leaves them out.
+	MoreVHosts []string `msgpack:"more_vhosts"`
 }
 
 // QueueDeletion says which queue to delete and under what conditions.

@@ -21,7 +21,9 @@ func queueHandlers(queues ...info.Queue) []admin.Handler {
 		admin.ListQueues.By(func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
 			for _, one := range queues {
 				if one.VHost == q.VHost {
-					one.Figures = info.Figures{}
+					if !q.Figures {
+						one.Figures = info.Figures{}
+					}
 					if err := row(one); err != nil {
 						return err
 					}
@@ -54,6 +56,9 @@ func TestPagesAndColumns(t *testing.T) {
 		"columns=name":                                                    `[{"name":"orders"},{"name":"a/b"},{"name":"Orders.old"}]`,
 		"columns=name,messages&sort=messages":                             `[{"messages":1,"name":"Orders.old"},{"messages":5,"name":"orders"},{"messages":9,"name":"a/b"}]`,
 		"columns=name&sort=name&sort_reverse=true":                        `[{"name":"orders"},{"name":"a/b"},{"name":"Orders.old"}]`,
+		"columns=messages&page=1&page_size=1":                             `{"filtered_count":3,"item_count":1,"items":[{"messages":5}],"page":1,"page_count":3,"page_size":1,"total_count":3}`,
+		"columns=messages&page=1&name=ord&sort=messages":                  `{"filtered_count":2,"item_count":2,"items":[{"messages":1},{"messages":5}],"page":1,"page_count":1,"page_size":100,"total_count":3}`,
+		"columns=messages":                                                `[{"messages":1},{"messages":9},{"messages":5}]`, // by name, however the masters answer
 		"columns=name&sort=":                                              `[{"name":"orders"},{"name":"a/b"},{"name":"Orders.old"}]`,
 		"columns=name&page=1&page_size=1&name=ORD":                        `{"filtered_count":2,"item_count":1,"items":[{"name":"orders"}],"page":1,"page_count":2,"page_size":1,"total_count":3}`,
 		"columns=name&page=1&name=zzz":                                    `{"filtered_count":0,"item_count":0,"items":[],"page":1,"page_count":0,"page_size":100,"total_count":3}`,

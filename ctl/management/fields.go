@@ -1,7 +1,6 @@
 package management
 
 import (
-	"cmp"
 	"reflect"
 	"strings"
 	"sync"
@@ -77,45 +76,30 @@ func lookup(v any, path []string) (any, bool) {
 	return v, true
 }
 
-// compareValues orders what lists are sorted by. An absent value is 0 among numbers and comes first among texts.
-func compareValues(a, b any) int {
-	x, isNumber := number(a)
-	y, isAlso := number(b)
-	if isNumber || isAlso {
-		return cmp.Compare(x, y)
-	}
-	s, _ := text(a)
-	t, _ := text(b)
-	return cmp.Compare(s, t)
+// rank is what lists are sorted by. An absent value is 0 among numbers and comes first among texts.
+type rank struct {
+	number float64
+	text   string
 }
 
-func number(v any) (float64, bool) {
+func rankOf(v any) (k rank) {
 	r := reflect.ValueOf(v)
 	for r.Kind() == reflect.Pointer && !r.IsNil() {
 		r = r.Elem()
 	}
 	switch {
 	case r.CanInt():
-		return float64(r.Int()), true
+		k.number = float64(r.Int())
 	case r.CanUint():
-		return float64(r.Uint()), true
+		k.number = float64(r.Uint())
 	case r.CanFloat():
-		return r.Float(), true
+		k.number = r.Float()
 	case r.Kind() == reflect.Bool && r.Bool():
-		return 1, true
+		k.number = 1
+	case r.Kind() == reflect.String:
+		k.text = r.String()
 	}
-	return 0, r.Kind() == reflect.Bool
-}
-
-func text(v any) (string, bool) {
-	r := reflect.ValueOf(v)
-	for r.Kind() == reflect.Pointer && !r.IsNil() {
-		r = r.Elem()
-	}
-	if r.Kind() == reflect.String {
-		return r.String(), true
-	}
-	return "", false
+	return k
 }
 
 // only returns the fields that columns names, a path each; nested objects have the fields below them that are named.

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -72,7 +73,7 @@ func (l list[T]) answer(q url.Values) (any, error) {
 		}
 		rows = rows[first:min(first+size, len(rows))]
 	}
-	if l.complete != nil && (len(columns) == 0 || slices.ContainsFunc(columns, l.costly)) {
+	if l.complete != nil && l.showsCostly(columns) {
 		if err := l.complete(rows); err != nil {
 			return nil, err
 		}
@@ -117,6 +118,19 @@ func (l *list[T]) items(rows []T, columns [][]string) (any, error) {
 }
 
 func (l *list[T]) costly(path []string) bool { return !slices.Contains(l.known, path[0]) }
+
+func (l *list[T]) showsCostly(columns [][]string) bool {
+	return len(columns) == 0 || slices.ContainsFunc(columns, l.costly)
+}
+
+// completesAll says whether the answer needs what is costly of every row. Then it is cheaper to make the rows complete at once.
+func (l *list[T]) completesAll(q url.Values) bool {
+	sorts := q.Get("sort") != "" && l.costly(strings.Split(q.Get("sort"), "."))
+	if q.Get("page") != "" {
+		return sorts && q.Get("name") == ""
+	}
+	return sorts || l.showsCostly(splitColumns(q.Get("columns")))
+}
 
 func pageNumbers(q url.Values) (number, size int, err error) {
 	number, err = strconv.Atoi(q.Get("page"))
@@ -183,19 +197,20 @@ func (l *list[T]) sort(q url.Values) error {
 		l.complete = nil
 	}
 	type keyed struct {
-		key any
+		key rank
 		row int
 	}
 	keys := make([]keyed, len(l.all))
 	for i := range l.all {
 		key, _ := lookup(&l.all[i], path)
-		keys[i] = keyed{key, i}
+		keys[i] = keyed{rankOf(key), i}
 	}
-	slices.SortStableFunc(keys, func(a, b keyed) int {
+	slices.SortFunc(keys, func(a, b keyed) int {
+		usual := a.row - b.row
 		if reverse {
 			a, b = b, a
 		}
-		return compareValues(a.key, b.key)
+		return cmp.Or(cmp.Compare(a.key.number, b.key.number), strings.Compare(a.key.text, b.key.text), usual)
 	})
 	sorted := make([]T, len(keys))
 	for i, k := range keys {

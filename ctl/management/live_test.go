@@ -87,8 +87,6 @@ func (f *follower) want(events ...string) {
 func TestLive(t *testing.T) {
 	var length atomic.Uint64
 	a := newAPI(t, nil, admin.ListQueues.By(func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) error {
-		return row(named("q", 0))
-	}), admin.DescribeQueues.By(func(_ context.Context, _ []admin.QueueName, row func(info.Queue) error) error {
 		return row(named("q", length.Load()))
 	}))
 	server := httptest.NewServer(a)

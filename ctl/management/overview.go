@@ -124,19 +124,19 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		return err
 	}
 	all := has(r.user.Tags, monitoring)
-	for vhost := range r.permissions {
-		err := admin.ListQueues.Each(ctx, r.node(), admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
-			o.ObjectTotals.Queues++
-			o.ObjectTotals.Consumers += int(q.Consumers)
-			o.QueueTotals.count(q)
-			if q.MessagesReady > 0 && q.Consumers == 0 {
-				o.Unconsumed++
-			}
-			return nil
-		})
-		if err := partial(err); err != nil {
-			return err
+	err := r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error {
+		o.ObjectTotals.Queues++
+		o.ObjectTotals.Consumers += int(q.Consumers)
+		o.QueueTotals.count(q)
+		if q.MessagesReady > 0 && q.Consumers == 0 {
+			o.Unconsumed++
 		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for vhost := range r.permissions {
 		exchanges, err := admin.ListExchanges.All(ctx, r.node(), admin.Named{VHost: vhost})
 		if err != nil {
 			return err

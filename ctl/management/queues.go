@@ -1,8 +1,10 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -108,20 +110,31 @@ func (r *request) listQueues() (any, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	var all []*queue // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
-	for _, vhost := range r.vhosts() {
-		err := admin.ListQueues.Each(r.Context(), r.node(), admin.QueueQuery{VHost: vhost}, func(q info.Queue) error {
-			all = append(all, new(describeQueue(q)))
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return list[*queue]{
-		all: all, name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(), complete: r.measure,
+	l := list[*queue]{ // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
+		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
-	}, nil
+	}
+	figures := l.completesAll(r.URL.Query())
+	err := r.eachQueue(r.Context(), r.vhosts(), figures, func(q info.Queue) error {
+		l.all = append(l.all, new(describeQueue(q)))
+		return nil
+	})
+	if figures {
+		slices.SortFunc(l.all, func(a, b *queue) int {
+			return cmp.Or(strings.Compare(a.VHost, b.VHost), strings.Compare(a.Name, b.Name))
+		})
+	} else {
+		l.complete = r.measure
+	}
+	return l, err
+}
+
+// eachQueue lists the queues of virtual hosts: by name, or with figures as their masters answer. One whose master does not has zeros.
+func (r *request) eachQueue(ctx context.Context, vhosts []string, figures bool, row func(info.Queue) error) error {
+	if len(vhosts) == 0 {
+		return nil
+	}
+	return partial(admin.ListQueues.Each(ctx, r.node(), admin.QueueQuery{VHost: vhosts[0], MoreVHosts: vhosts[1:], Figures: figures}, row))
 }
 
 // measure fills in the figures of queues. A queue whose master does not answer keeps zeros.

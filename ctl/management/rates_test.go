@@ -25,8 +25,9 @@ func TestRates(t *testing.T) {
 	for path, want := range map[string]string{
 		"/api/queues/%2F/busy?columns=message_stats.publish,message_stats.deliver_get_details.rate": `{"message_stats":{"deliver_get_details":{"rate":2},"publish":9}}`,
 		"/api/queues?columns=name&sort=message_stats.publish_details.rate&sort_reverse=true":        `[{"name":"busy"},{"name":"idle"}]`,
-		"/api/queues?columns=idle_since,messages_details,messages_ready_details": `[{"idle_since":"2027-01-15T08:00:00.000+00:00","messages_details":{"rate":0},"messages_ready_details":{"rate":0}},` +
-			`{"idle_since":null,"messages_details":{"rate":3},"messages_ready_details":{"rate":1}}]`,
+		"/api/queues?columns=idle_since,messages_details,messages_ready_details": `[{"idle_since":null,"messages_details":{"rate":3},"messages_ready_details":{"rate":1}},` +
+			`{"idle_since":"2027-01-15T08:00:00.000+00:00","messages_details":{"rate":0},"messages_ready_details":{"rate":0}}]`,
+		"/api/queues?columns=name&sort=message_stats.publish_details.rate": `[{"name":"idle"},{"name":"busy"}]`,
 	} {
 		if w := ask(a, "GET", path, "administrator", ""); w.Body.String() != want {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)

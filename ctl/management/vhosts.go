@@ -1,6 +1,7 @@
 package management
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 
@@ -60,15 +61,11 @@ func (r *request) totals(all []vhost) error {
 	}
 	for i := range all {
 		all[i].MessageStats = traffic[[2]string{all[i].Name}]
-		err := admin.ListQueues.Each(r.Context(), r.node(), admin.QueueQuery{VHost: all[i].Name, Figures: true}, func(q info.Queue) error {
-			all[i].count(q)
-			return nil
-		})
-		if err := partial(err); err != nil {
-			return err
-		}
 	}
-	return nil
+	return r.eachQueue(r.Context(), slices.Collect(maps.Keys(at)), true, func(q info.Queue) error {
+		at[q.VHost].count(q)
+		return nil
+	})
 }
 
 func (r *request) listVHosts() (any, error) {

@@ -57,8 +57,9 @@ func (a *adapter) listSynchronisations(ctx context.Context, _ admin.None) (out [
 			}
 		}
 	})
+	var d describer
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
-		out = append(out, admin.Synchronisation{Queue: queueInfo(q, f), Mirrors: mirrors[q.ID], Manual: q.Effective.HA().SyncMode != "automatic"})
+		out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors[q.ID], Manual: q.Effective.HA().SyncMode != "automatic"})
 		return nil
 	})
 	if err == nil && !complete {

@@ -1,28 +1,45 @@
 package node
 
 import (
+	"bytes"
 	"encoding/base64"
+	"slices"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/info"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
 // What the metadata record, as operators see it.
 
+// describer describes the queues of one list. Most have the arguments and the policy of the one before, which they then share.
+type describer struct {
+	encoded    []byte
+	arguments  info.Arguments
+	definition policy.Definition
+	policy     info.JSON
+}
+
 // queueInfo describes a queue by its record and what its master said.
-func queueInfo(q *state.Queue, f info.Figures) info.Queue {
+func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
+	if !bytes.Equal(q.Arguments, d.encoded) {
+		d.encoded, d.arguments = q.Arguments, amqp.DescribeTable(q.Arguments)
+	}
 	pid := func(node string) info.PID {
 		m, _ := q.Member(node)
 		return info.PID{Node: node, Creation: m.Incarnation, ID: q.ID}
 	}
 	out := info.Queue{
 		Name: q.Name, VHost: q.Vhost, Node: q.Master, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive,
-		Arguments: amqp.DescribeTable(q.Arguments), Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
+		Arguments: d.arguments, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
 		Protected: q.Protected, Replicas: q.Replicas(),
 	}
 	if q.HasPolicy || q.HasOperator {
-		out.EffectivePolicy = info.JSON(q.Effective.JSON())
+		if d.policy == "" || !slices.Equal(q.Effective, d.definition) {
+			d.definition, d.policy = q.Effective, info.JSON(q.Effective.JSON())
+		}
+		out.EffectivePolicy = d.policy
 	}
 	if f.Syncing {
 		out.State = "syncing"

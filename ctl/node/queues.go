@@ -54,14 +54,20 @@ func (a *adapter) purgeQueue(ctx context.Context, t admin.Named) (uint64, error)
 
 func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row func(info.Queue) error) error {
 	var queues []*state.Queue
-	a.n.View(func(s *state.State) { queues = s.VhostQueues(query.VHost) })
-	queues = slices.DeleteFunc(slices.Clone(queues), func(q *state.Queue) bool {
+	a.n.View(func(s *state.State) {
+		queues = s.VhostQueues(query.VHost)
+		for _, vhost := range query.MoreVHosts {
+			queues = append(queues, s.VhostQueues(vhost)...)
+		}
+	})
+	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
 		down := q.Status == state.QueueDown
 		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
 	})
 	if !query.Figures {
+		var d describer
 		for _, q := range queues {
-			if err := row(queueInfo(q, info.Figures{})); err != nil {
+			if err := row(d.queueInfo(q, info.Figures{})); err != nil {
 				return err
 			}
 		}
@@ -86,8 +92,9 @@ func (a *adapter) describeQueues(ctx context.Context, names []admin.QueueName, r
 func (a *adapter) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
+	var d describer
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
-		about := queueInfo(q, f)
+		about := d.queueInfo(q, f)
 		about.CopiesWanted = q.CopiesWanted(nodes)
 		return row(about)
 	})

@@ -6,8 +6,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
 )
@@ -59,6 +62,58 @@ func TestHTTPWithManyQueues(t *testing.T) {
 	t.Run("one down", measure)
 	load.end(t)
 	t.Logf("%d messages were confirmed meanwhile", load.confirmed)
+}
+
+// TestCostOfScrapes measures what it costs a publisher at full speed that all nodes of a cluster with 10,000 mirrored queues are scraped.
+// Seconds with and without a scrape take turns.
+func TestCostOfScrapes(t *testing.T) {
+	const turns, interval = 9, 15 // Prometheus usually scrapes every 15 seconds
+	c := cluster.Start(t, 3)
+	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","max-length":1000}`)
+	declareManyQueues(t, c)
+	_, ch := channelTo(t, c.URI(1))
+	if err := ch.Confirm(false); err != nil {
+		t.Fatal(err)
+	}
+	paths, rates := []string{"", "/metrics", "/metrics/per-object"}, map[string][]float64{}
+	for _, path := range slices.Repeat(paths, turns) {
+		var scrapes sync.WaitGroup
+		for i := 1; i <= c.Nodes && path != ""; i++ {
+			scrapes.Go(func() {
+				if text := fetch(t, http.DefaultClient, c.MetricsAddress(i)+path); !strings.HasPrefix(text, "200 ") {
+					t.Errorf("%s: %.200s", path, text)
+				}
+			})
+		}
+		rates[path] = append(rates[path], publishForASecond(t, ch))
+		scrapes.Wait()
+	}
+	for _, path := range paths {
+		r := rates[path]
+		slices.Sort(r)
+		cost := 100 * (1 - r[turns/2]/rates[""][turns/2]) / interval
+		if t.Logf("%q: %.0f messages a second (%.0f to %.0f); %.1f %% of %d seconds", path, r[turns/2], r[0], r[turns-1], cost, interval); cost > 5 {
+			t.Errorf("scraping %s costs more than 5 %%", path)
+		}
+	}
+}
+
+func publishForASecond(t *testing.T, ch *amqp.Channel) (rate float64) {
+	began, n := time.Now(), 0
+	message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1024)}
+	var window [1000]*amqp.DeferredConfirmation
+	for ; time.Since(began) < time.Second; n++ {
+		place := &window[n%len(window)]
+		if *place != nil && !(*place).Wait() {
+			t.Fatal("a message was refused")
+		}
+		var err error
+		if *place, err = ch.PublishWithDeferredConfirm("", "q00000", false, false, message); err != nil {
+			t.Fatal(err)
+		}
+	}
+	window[(n-1)%len(window)].Wait()
+	return float64(n) / time.Since(began).Seconds()
 }
 
 // answersWithin compares the median of eleven answers with a limit.

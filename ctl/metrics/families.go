@@ -21,8 +21,7 @@ func label(pairs ...string) labels {
 	return out
 }
 
-// families are the metrics of one answer. The client library's registry would check each series of them; with 10,000 queues that takes longer
-// than everything else.
+// families are the metrics of one answer. They do not go through the client library's registry: docs/decisions/0005-metrics.md.
 type families map[string]*dto.MetricFamily
 
 // series makes n series of a family, for which set says value and labels. What counts up has a name that ends in _total.

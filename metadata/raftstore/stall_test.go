@@ -41,3 +41,17 @@ func TestHungDiskOfTheLeader(t *testing.T) {
 		t.Errorf("still stalled for %v", d)
 	}
 }
+
+// When all nodes stop together, one may give up its vote while it still leads. It gets an answer, and follows the next leader.
+func TestLeaderGivesUpItsVote(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a", "b", "c").start("a", "b", "c")
+	old, other := c.leader(), c.follower()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := c.at(old).ask(ctx, request{Kind: kindDemote, Name: old}); err != nil {
+		t.Fatal(err)
+	}
+	index := c.propose(other, vhost(1)).Index
+	c.eventually("the old leader follows", func() bool { return c.at(old).Applied() >= index })
+}

@@ -161,6 +161,8 @@ func (s *Store) start(hlog hclog.Logger) error {
 	rc.HeartbeatTimeout, rc.ElectionTimeout = s.cfg.HeartbeatTimeout, s.cfg.HeartbeatTimeout
 	rc.LeaderLeaseTimeout = s.cfg.LeaderLease
 	rc.SnapshotThreshold, rc.TrailingLogs, rc.SnapshotInterval = s.cfg.SnapshotThreshold, s.cfg.TrailingLogs, s.cfg.SnapshotInterval
+	// A leader that gives up its vote becomes a follower. By default Raft would shut down, and might never answer that very request.
+	rc.ShutdownOnRemove = false
 	notify := make(chan bool, 16)
 	rc.NotifyCh = notify
 	has, err := s.disk.hasData()

@@ -70,6 +70,7 @@ type Alarms struct {
 	memory, diskFree config.Limit
 
 	measuring sync.Mutex // one at a time; before mu
+	telling   sync.Mutex // so that the newest Set is sent last; before mu
 }
 
 // New makes the alarms of a node and takes those of other nodes from the links.
@@ -198,6 +199,8 @@ func (a *Alarms) take(node string, now Set) {
 
 // LinkUp tells a peer what this node is short of. A link that cannot take it is about to end, and the next one begins with it.
 func (a *Alarms) LinkUp(to link.PeerID) {
+	a.telling.Lock()
+	defer a.telling.Unlock()
 	a.mu.Lock()
 	own := a.byNode[a.cfg.Self]
 	a.mu.Unlock()

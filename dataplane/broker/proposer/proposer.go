@@ -101,11 +101,6 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 // Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
 // ErrNotUp.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	ctx, cancel, err := p.during(ctx)
-	if err != nil {
-		return state.Result{}, err
-	}
-	defer cancel()
 	r, err := p.propose(ctx, cmd)
 	if err == nil {
 		p.await(ctx, r.Index)
@@ -114,6 +109,11 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 }
 
 func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	ctx, cancel, err := p.during(ctx)
+	if err != nil {
+		return state.Result{}, err
+	}
+	defer cancel()
 	r, err := p.cfg.Metadata.Propose(ctx, cmd)
 	if err != nil {
 		return r, fmt.Errorf("the metadata could not be changed: %w", err)

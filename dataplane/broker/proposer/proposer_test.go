@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/link"
@@ -138,5 +139,48 @@ func TestNotUp(t *testing.T) {
 	}
 	if p.Up() || c.Applied() != before {
 		t.Error("a node that is not up changed the metadata")
+	}
+}
+
+// leaderless is metadata that never answer.
+type leaderless struct{ *cluster }
+
+func (leaderless) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
+	<-ctx.Done()
+	return state.Result{}, ctx.Err()
+}
+
+// Without a leader a change ends with the time limit or with the incarnation, whether it is alone or one of an import.
+func TestNoLeader(t *testing.T) {
+	cmd := &state.AddVhost{Name: "x"}
+	for name, propose := range map[string]func(context.Context, *Proposer) error{
+		"one": func(ctx context.Context, p *Proposer) error { _, err := p.Propose(ctx, cmd); return err },
+		"many": func(ctx context.Context, p *Proposer) error {
+			return p.ProposeAll(ctx, slices.Repeat([]state.Command{cmd}, 3*atOnce))
+		},
+	} {
+		for _, life := range []time.Duration{time.Second, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				up, end := context.WithTimeout(t.Context(), life)
+				defer end()
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+				defer cancel()
+				p, c := newProposer(t, func() context.Context { return up })
+				p.cfg.Metadata = leaderless{c}
+				began := time.Now()
+				if err := propose(ctx, p); err == nil || time.Since(began) != min(life, proposeTimeout) {
+					t.Errorf("%s, incarnation of %v: %v after %v", name, life, err, time.Since(began))
+				}
+			})
+		}
+	}
+}
+
+// A node that is starting can be reached, but has no clients who could miss the change.
+func TestNodeThatIsDownIsNotAwaited(t *testing.T) {
+	p, c := newProposer(t, t.Context, "b")
+	c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1}}})
+	if p.AwaitEverywhere(t.Context()); len(c.called()) > 0 {
+		t.Error("it was asked")
 	}
 }

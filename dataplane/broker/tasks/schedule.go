@@ -69,7 +69,7 @@ func (s *Schedule[K]) Run(ctx context.Context) {
 		case <-timer.C:
 		}
 		if next := s.ring(s.now()); next >= 0 {
-			timer.Reset(time.Duration(next) * time.Millisecond)
+			timer.Reset(time.Duration(min(next, time.Hour.Milliseconds())) * time.Millisecond) // a Duration may overflow
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/metadata/state"
 )
 
 // answering is an HTTP service without a network, for tests in virtual time.
@@ -146,4 +147,48 @@ func TestMemoryIsBounded(t *testing.T) {
 			t.Errorf("%d answers are left", len(m.all))
 		}
 	})
+}
+
+// With POST the password stays out of the URL, which servers log.
+func TestPostKeepsThePasswordInTheBody(t *testing.T) {
+	const password = "a&b=c ü"
+	c := withService(t, 0, func(r *http.Request) string {
+		if r.URL.RawQuery != "" || r.PostFormValue("password") != password {
+			return "deny"
+		}
+		return "allow"
+	})
+	c.services[config.BackendHTTP].service.(*web).cfg.Post = true
+	if c.LogIn(t.Context(), "a", password) == nil {
+		t.Error("the service did not get the password, or got it in the URL")
+	}
+}
+
+// Where the cluster knows the password and a service the permissions, both must agree.
+func TestBothHalvesMustAgree(t *testing.T) {
+	for _, answer := range []string{"allow monitoring", "deny"} {
+		c := withService(t, 0, func(*http.Request) string { return answer })
+		c.backends = backends("internal/http")
+		c.find = func(name string) *state.User {
+			return &state.User{Name: name, PasswordHash: state.HashPassword([4]byte{}, "right"), Tags: []string{"administrator"}}
+		}
+		if c.LogIn(t.Context(), "u", "wrong") != nil {
+			t.Errorf("%s: a wrong password logs in", answer)
+		}
+		a := c.LogIn(t.Context(), "u", "right")
+		if (a == nil) != (answer == "deny") || a != nil && (a.Rights == nil || !slices.Equal(a.Tags, []string{"monitoring"})) {
+			t.Errorf("%s: %+v", answer, a)
+		}
+	}
+}
+
+// A login that is authorised by a token ends with it, whoever checked the password.
+func TestTokenOfTheSecondHalfExpires(t *testing.T) {
+	cfg, issue := withIssuer(t, "http/oauth2")
+	cfg.HTTP.UserPath = "http://s/user"
+	c, _ := newChecker(t, cfg)
+	c.services[config.BackendHTTP].service.(*web).client.Transport = answering(func(*http.Request) string { return "allow" })
+	if a := c.LogIn(t.Context(), "u", issue("u", "")); a == nil || a.Pass == nil {
+		t.Errorf("logged in as %+v", a)
+	}
 }

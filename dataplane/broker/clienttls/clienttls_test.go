@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"net"
@@ -12,7 +13,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+
 	"time"
+
+	"github.com/go-ldap/ldap/v3"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
@@ -129,4 +133,25 @@ func TestDescribe(t *testing.T) {
 			t.Errorf("%s: %s %s %s", tls.CipherSuiteName(id), k, c, h)
 		}
 	}
+}
+
+// No common name can pass for another subject: a parser of RFC 4514 reads back exactly what the certificate has.
+func FuzzDistinguishedName(f *testing.F) {
+	for _, name := range []string{"admin,O=ours", "a+OU=b", " admin", "admin ", "#0c0161", `a\`, `"<;>"`, "zoë "} {
+		f.Add(name)
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		der, err := asn1.Marshal(pkix.Name{CommonName: name}.ToRDNSequence())
+		if err != nil || name == "" {
+			return
+		}
+		user, err := distinguishedName(der)
+		if err != nil {
+			t.Fatal(err)
+		}
+		dn, err := ldap.ParseDN(user)
+		if err != nil || len(dn.RDNs) != 1 || len(dn.RDNs[0].Attributes) != 1 || dn.RDNs[0].Attributes[0].Value != name {
+			t.Errorf("%q logs in as %q: %v", name, user, err)
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -196,5 +197,20 @@ func TestParent(t *testing.T) {
 		if _, err := Open(files, time.Now, "/data", name); (err == nil) != usable {
 			t.Errorf("%v: %v", failure, err)
 		}
+	}
+}
+
+// Each incarnation says that the node is a member. Only the first needs the disk for it, which may be full later.
+func TestMembershipIsWrittenOnce(t *testing.T) {
+	files := vfs.NewMem()
+	d, err := Open(files, "/data", "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	err = errors.Join(d.SetJoining("c"), d.SetMember(true))
+	files.Fault(func(vfs.Op) error { return syscall.ENOSPC })
+	if err := errors.Join(err, d.SetMember(true)); err != nil || d.Identity().Joining || !d.Identity().Identified {
+		t.Errorf("%+v, %v", d.Identity(), err)
 	}
 }

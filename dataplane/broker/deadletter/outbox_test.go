@@ -194,3 +194,16 @@ func TestDueMessage(t *testing.T) {
 		t.Errorf("published %+v with %v, %v", m, headers, err)
 	}
 }
+
+// An expired message reaches queues that it has not been in. After its term a master neither waits for it nor sends it again.
+func TestExpiredLetterOverTheEndOfATerm(t *testing.T) {
+	o, f := newOutbox()
+	expired := dead
+	expired.Reason = queue.ReasonExpired
+	o.Send(source, toX, &expired, time.Unix(1, 0))
+	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
+	o.Answered(1, letter5, protocol.ErrDown)
+	o.Forget()
+	o.Retry()
+	f.expect(t, "forget 5/2.30 to 1", "forget 5/2.30 to 2")
+}

@@ -1,7 +1,9 @@
 package liveness
 
 import (
+	"bytes"
 	"context"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -85,4 +87,41 @@ func TestUnreadableReports(t *testing.T) {
 		}
 	}
 	nodes[1].expect(t, "link to x/300 ended")
+}
+
+// A working link vouches for the incarnation at its other end, and for no other.
+func TestHeardAllOfALinkedNode(t *testing.T) {
+	a := cluster(t, "a", "b")[0]
+	brokertest.Until(t, "b is heard", func() bool { return a.heardAll(t.Context(), state.Place{Node: "b", Incarnation: 1}) })
+	if a.heardAll(t.Context(), state.Place{Node: "b", Incarnation: 2}) {
+		t.Error("a link to another incarnation counts")
+	}
+}
+
+// During an upgrade a peer may know neither question. That does not mark all messages as redelivered at each failover.
+func TestHeardAllWithAnOlderPeer(t *testing.T) {
+	links := brokertest.NewLink(t, "a")
+	brokertest.Connect(t, links, brokertest.NewLink(t, "old"))
+	p, old := New(Config{Self: "a", Links: links}), state.Place{Node: "old", Incarnation: 1}
+	brokertest.Until(t, "its refusal counts as yes", func() bool { return p.HeardAll(t.Context(), "old", old) })
+	brokertest.Until(t, "its refusal shows that the link works", func() bool { return p.heardAll(t.Context(), old) })
+	if p.HeardAll(t.Context(), "unlinked", old) {
+		t.Error("silence counts as yes")
+	}
+}
+
+// Whatever arrives is refused, or is a place that means the same when it is passed on.
+func FuzzPlace(f *testing.F) {
+	f.Add(appendPlace(state.Place{Node: "rabbit@a", Incarnation: math.MaxUint64}))
+	f.Add(bytes.Repeat([]byte{0xff}, 11))
+	f.Add([]byte{0x80})
+	f.Fuzz(func(t *testing.T, body []byte) {
+		place, err := readPlace(body)
+		if err != nil {
+			return
+		}
+		if again, err := readPlace(appendPlace(place)); again != place || err != nil {
+			t.Errorf("%+v comes back as %+v, %v", place, again, err)
+		}
+	})
 }

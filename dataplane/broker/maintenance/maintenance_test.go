@@ -139,3 +139,13 @@ func TestWithoutALeader(t *testing.T) {
 		}
 	})
 }
+
+// The leader may remove the record of a former member first.
+func TestForgetRacesWithTheLeader(t *testing.T) {
+	m, c := newCluster(t)
+	c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1}}})
+	c.Fail(func(state.Command) error { return state.ErrNotFound })
+	if err := m.Forget(t.Context(), "b"); err != nil {
+		t.Error(err)
+	}
+}

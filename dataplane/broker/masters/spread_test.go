@@ -237,3 +237,29 @@ func TestPlanPromotion(t *testing.T) {
 		}
 	})
 }
+
+// Copying a queue to another node is expensive. Rebalancing does it only where that evens out the masters and the policy allows it.
+func TestNewHome(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*spread, *state.Queue)
+		want   string
+	}{
+		"to the emptiest node without a copy": {func(*spread, *state.Queue) {}, "bc"},
+		"the master's node has its share":     {func(s *spread, _ *state.Queue) { s.share = 9 }, ""},
+		"the others have theirs":              {func(s *spread, _ *state.Queue) { s.share = 1 }, ""},
+		"the master's node is drained":        {func(s *spread, _ *state.Queue) { s.nodes = s.nodes[1:] }, ""},
+		"the mirror is away":                  {func(_ *spread, q *state.Queue) { q.Members[1].State = state.MemberAway }, ""},
+		"the queue is down":                   {func(_ *spread, q *state.Queue) { q.Status = state.QueueDown }, ""},
+		"another mode":                        {func(_ *spread, q *state.Queue) { q.Effective[0].Value = `"all"` }, ""},
+	} {
+		s := spread{share: 3, nodes: []NodeMasters{{"a", 9}, {"b", 0}, {"c", 1}, {"d", 2}}}
+		q := &state.Queue{
+			Master: "a", Status: state.QueueRunning, Members: []state.Member{{Node: "a", State: state.MemberUp}, {Node: "b", State: state.MemberUp}},
+			Effective: policy.Definition{{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: "2"}},
+		}
+		tc.change(&s, q)
+		if from, to := s.newHome(q); from+to != tc.want {
+			t.Errorf("%s: from %q to %q", name, from, to)
+		}
+	}
+}

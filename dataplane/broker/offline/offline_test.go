@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -292,5 +293,62 @@ func TestRecoverWithTheWrongCookie(t *testing.T) {
 	var refused *RefusedError
 	if _, err := Recover(t.Context(), cfg, []string{"b"}); !errors.As(err, &refused) || !strings.Contains(err.Error(), "--cookie-file") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Only a membership that both sides know keeps a node from joining.
+func TestJoinAfterOneSideForgot(t *testing.T) {
+	b, a := newCluster(t, "b"), run(t, configOf(vfs.NewMem(), "/data"))
+	if err := a.Join(t.Context(), b.peer); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(a.Reset(t.Context(), true), a.Join(t.Context(), b.peer)); err != nil {
+		t.Errorf("after force_reset: %v", err)
+	}
+	if err := errors.Join(membership.Leave(t.Context(), a.links, b.peer.Addr, "a"), a.Join(t.Context(), b.peer)); err != nil {
+		t.Errorf("after forget_cluster_node: %v", err)
+	}
+}
+
+// A start that finds its address taken leaves the data directory unlocked for the next.
+func TestAddressInUse(t *testing.T) {
+	cfg := configOf(vfs.OS{}, t.TempDir())
+	taken := cfg
+	taken.Links.Addr = newCluster(t, "b").peer.Addr
+	if _, err := Start(taken, nil); err == nil {
+		t.Fatal("started")
+	}
+	run(t, cfg)
+}
+
+// A node must remember whom it gave up before it founds a cluster without them: else they could return and form a second one.
+func TestRecoverOnAFailingDisk(t *testing.T) {
+	files := vfs.NewMem()
+	cfg := configOf(files, t.TempDir())
+	cfg.Peers = []config.Peer{{Node: "a", Address: "a:1"}, {Node: "b", Address: "127.0.0.1:1"}}
+	data, err := datadir.Open(files, cfg.DataDir, "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	data.Close()
+	files.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpRename {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if _, err := Recover(t.Context(), cfg, []string{"b"}); !errors.Is(err, syscall.EIO) {
+		t.Errorf("recovered: %v", err)
+	}
+	if members, err := raftstore.StoredMembers(cfg.DataDir+"/raft", "a", "a:1"); len(members) > 0 || err != nil {
+		t.Errorf("founded a cluster of %v, %v", members, err)
+	}
+	files.Fault(nil)
+	if r, err := Recover(t.Context(), cfg, []string{"b"}); err != nil || len(r.Gone) != 1 {
+		t.Errorf("the second attempt: %+v, %v", r, err)
+	}
+	var refused *RefusedError
+	if _, err := Recover(t.Context(), cfg, []string{"b"}); !errors.As(err, &refused) {
+		t.Errorf("a third, after success: %v", err)
 	}
 }

@@ -496,3 +496,30 @@ func TestLetters(t *testing.T) {
 		t.Errorf("%d messages", n)
 	}
 }
+
+// Channels and queues come and go for months. Nothing of them stays.
+func TestNothingIsLeftBehind(t *testing.T) {
+	r, c := newRig(t), newClient()
+	_, a := r.queue("a")
+	_, b := r.queue("b")
+	ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, c)
+	ch.Publish([]*Proxy{a, b}, 0, text("unconfirmed"))
+	ch.Publish([]*Proxy{a, b}, 1, text("confirmed"))
+	ch.Flush()
+	c.await(t, "1 true")
+	if _, _, err := ch.Get(t.Context(), a, false); err != nil {
+		t.Fatal(err)
+	}
+	ch.Close(t.Context())
+	for name, p := range map[string]*Proxy{"a": a, "b": b} {
+		p.do(func(*origin.Attachment) {
+			if len(p.channels)+len(p.replies) > 0 {
+				t.Errorf("%s keeps %d channels and %d calls", name, len(p.channels), len(p.replies))
+			}
+		})
+		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: name})
+	}
+	if len(ch.votes) > 0 || r.table.find(a.ID()) != nil {
+		t.Errorf("%d votes are left, or the proxy of a deleted queue", len(ch.votes))
+	}
+}

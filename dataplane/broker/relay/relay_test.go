@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -235,4 +236,37 @@ func TestRepliesWaitForTheLink(t *testing.T) {
 	if ok, _ := a.Relay.SendReply("nobody", &message.Message{}); ok {
 		t.Error("sent to a node that is not linked")
 	}
+}
+
+// A link may get room between two incarnations, when there is nobody to tell.
+func TestRoomWithoutAnIncarnation(t *testing.T) {
+	a, _ := pair(t)
+	a.absent.Store(true)
+	for lane := range uint8(4) {
+		a.Relay.LinkRoom(link.PeerID{Node: "b", Incarnation: 1}, link.Flow{Queue: 7, Lane: lane}, 100)
+	}
+	if len(a.told) > 0 {
+		t.Error(<-a.told)
+	}
+}
+
+// Only a clear no makes a reply address count as gone.
+func TestUnclearAnswersAboutReplies(t *testing.T) {
+	here, there := brokertest.NewLink(t, "a"), brokertest.NewLink(t, "b")
+	r := New(slog.New(slog.DiscardHandler), here, func() *Local { return nil })
+	there.HandleCall(callReplies, func(_ context.Context, _ link.PeerID, name []byte) ([]byte, error) { return name, nil })
+	brokertest.Connect(t, here, there)
+	for _, answer := range []string{"", "\x00\x00"} {
+		if !r.AwaitsReplies(t.Context(), "b", answer) {
+			t.Errorf("%q counts as no", answer)
+		}
+	}
+}
+
+// A queue ID that overflows ends the link, not the node.
+func TestOverlongQueueID(t *testing.T) {
+	a, _ := pair(t)
+	a.Relay.take(link.PeerID{Node: "b"}, bytes.Repeat([]byte{0xff}, 12), func(*Local, protocol.NodeID, backingqueue.ID, protocol.Message) {
+		t.Error("the frame was handed on")
+	})
 }

@@ -1,9 +1,14 @@
 package replacement
 
 import (
+	"context"
+	"log/slog"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"warren/dataplane/broker/brokertest"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -83,5 +88,61 @@ func TestWhoIsReplaced(t *testing.T) {
 	}
 	if got := a.replace(now.Add(time.Minute), q, late); got != "b" {
 		t.Error("never asked again for a replacement")
+	}
+}
+
+// cluster is metadata that return refusals in the result, as raftstore.Store does.
+type cluster struct {
+	*brokertest.Metadata
+	leads atomic.Bool
+	asked atomic.Int32
+}
+
+func (c *cluster) IsLeader() bool { return c.leads.Load() }
+
+func (c *cluster) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	c.asked.Add(1)
+	r, err := c.Metadata.Propose(ctx, cmd)
+	if r.Refusal() != nil {
+		err = nil
+	}
+	return r, err
+}
+
+// Only the leader proposes, but a new one has counted the time. It tries again soon after an error, and rarely while no node is left.
+func TestRun(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		c := &cluster{Metadata: brokertest.NewMetadata(t, "b")}
+		c.SetPolicy("q", `{"ha-mode":"exactly","ha-params":2}`)
+		q := c.Declare("q", brokertest.Self, "b")
+		c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
+		go Run(t.Context(), c, time.Minute, slog.New(slog.DiscardHandler))
+		asks := func(when string, within time.Duration, want int32) {
+			t.Helper()
+			time.Sleep(within)
+			synctest.Wait()
+			if got := c.asked.Swap(0); got != want {
+				t.Errorf("%s: %d proposals, want %d", when, got, want)
+			}
+		}
+		asks("as a follower", 2*time.Minute, 0)
+		c.Fail(func(state.Command) error { return context.DeadlineExceeded })
+		c.leads.Store(true)
+		asks("without an answer", 3*interval, 3)
+		c.Fail(nil)
+		asks("without a free node", 2*time.Minute, 2)
+		c.Must(&state.NodeUp{Node: "c", Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}})
+		asks("with a new node", 5*time.Minute, 1)
+		if m, _ := c.Queue(q.ID).Member("c"); m.Replaces != "b" {
+			t.Errorf("members: %+v", c.Queue(q.ID).Members)
+		}
+	})
+}
+
+func TestDeletedQueuesAreForgotten(t *testing.T) {
+	a, now := newAbsences(time.Minute), time.Unix(1000, 0)
+	a.postpone(now, 7)
+	if a.look(now.Add(time.Minute), nil); len(a.next) > 0 {
+		t.Errorf("remembers %v", a.next)
 	}
 }

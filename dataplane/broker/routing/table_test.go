@@ -239,3 +239,25 @@ func TestAlternateExchangeByPolicy(t *testing.T) {
 	m.Must(&state.ClearPolicy{Vhost: "/", Name: "p"})
 	want("without", "", "", "b")
 }
+
+// A policy adds an alternate exchange, and neither replaces the exchange's own nor drops its other arguments.
+func TestPolicyKeepsArguments(t *testing.T) {
+	p := policy.Definition{{Key: "alternate-exchange", Value: `"other"`}}
+	if got := withPolicy(amqp.Table{"hash-header": "h"}, p); got["hash-header"] != "h" || got["alternate-exchange"] != "other" {
+		t.Errorf("%v", got)
+	}
+	if got := withPolicy(nil, nil); len(got) > 0 {
+		t.Errorf("without a policy: %v", got)
+	}
+}
+
+// The default exchange finds queues by name, but not one that was deleted, by the routing key or by CC.
+func TestDeletedQueueIsNotFoundByName(t *testing.T) {
+	table, m := follow(t)
+	queue(m, "a")
+	m.Must(&state.DeleteQueue{Vhost: "/", Name: "a"})
+	cc := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": []any{"a"}}})
+	if got := routed(t, table, "", "a", nil) + routed(t, table, "", "b", cc); got != "" {
+		t.Errorf("routed to %q", got)
+	}
+}

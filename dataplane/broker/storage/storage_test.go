@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -147,4 +148,59 @@ func TestLongFailure(t *testing.T) {
 			t.Errorf("the alarms ask the old store: %v", err)
 		}
 	})
+}
+
+// Whichever write, sync or close fails while the node stops, a stop that counts as clean has lost nothing.
+func TestCleanMeansOnDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for steps := int32(0); ; steps++ {
+			files := vfs.NewMem()
+			s := open(t, files)
+			q, _, err := s.Store().Open(1, backingqueue.Options{Durable: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			var done atomic.Int32
+			files.Fault(func(vfs.Op) error {
+				if done.Add(1) > steps {
+					return syscall.EIO
+				}
+				return nil
+			})
+			_, refused := q.Append(backingqueue.Entry{Seq: 1, Message: message.Message{Persistent: true}})
+			_ = q.Close() // the store has to know of a failure itself
+			if clean, _ := s.Close(); !clean || refused != nil {
+				continue
+			}
+			files.Fault(nil)
+			s = open(t, files)
+			defer s.Close()
+			if q, _, err = s.Store().Open(1, backingqueue.Options{Durable: true}); err != nil || q.Stats().Messages != 1 {
+				t.Errorf("clean after %d operations, but the message is gone: %v", steps, err)
+			}
+			return
+		}
+	})
+}
+
+// A start that fails before the store is open does not make a crash before it count as a clean stop.
+func TestCloseWithoutAStore(t *testing.T) {
+	files := vfs.NewMem()
+	files.Fault(func(vfs.Op) error { return syscall.EROFS })
+	s := New(Config{Dir: "queues", Files: vfs.Watch(files), Log: slog.New(slog.DiscardHandler)})
+	if err := s.Open(1 << 20); !errors.Is(err, syscall.EROFS) {
+		t.Errorf("opened: %v", err)
+	}
+	if clean, err := s.Close(); clean || err != nil {
+		t.Errorf("clean %v, %v", clean, err)
+	}
+}
+
+func TestWrappedDiskError(t *testing.T) {
+	s := New(Config{})
+	s.Note(fmt.Errorf("start: %w", &DiskError{syscall.EIO}))
+	if got := s.Unfit(0); got != "its disk failed: "+syscall.EIO.Error() {
+		t.Errorf("operators read %q", got)
+	}
 }

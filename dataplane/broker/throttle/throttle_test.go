@@ -1,7 +1,10 @@
 package throttle
 
 import (
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -88,5 +91,56 @@ func TestDebt(t *testing.T) {
 		if paid := d.paid(now, step.throughput); paid != step.paid {
 			t.Errorf("%+v: %v, %v bytes left", step, paid, d.bytes)
 		}
+	}
+}
+
+// Queues that send whenever the budget lets them reach the node's throughput together, and exceed it by one batch each at most.
+func TestQueuesShareTheThroughput(t *testing.T) {
+	const throughput, batch, seconds = 100_000, 10_000, 10
+	for _, queues := range []int64{1, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			var b Budget
+			var sent atomic.Int64
+			var all sync.WaitGroup
+			end := time.Now().Add(seconds * time.Second)
+			for range queues {
+				all.Go(func() {
+					for time.Now().Before(end) && sent.Load() < 2*seconds*throughput {
+						if b.Room(nil, throughput) {
+							b.Sent(batch)
+							sent.Add(batch)
+							continue
+						}
+						again := make(chan struct{})
+						b.Later(func() { close(again) })
+						<-again
+					}
+				})
+			}
+			all.Wait()
+			if got := sent.Load(); got < seconds*throughput*9/10 || got > seconds*throughput+queues*batch {
+				t.Errorf("%d queues sent %d bytes", queues, got)
+			}
+			if n := b.waiting.Load(); n != 0 {
+				t.Errorf("%d still count as waiting", n)
+			}
+		})
+	}
+}
+
+// Cancelling a synchronisation and starting another is no way around the limit.
+func TestPaceOverARestart(t *testing.T) {
+	now := time.Unix(1000, 0)
+	var p Pace
+	p.Sent(now, 5000, 1000)
+	if p.Restart(); !p.Holds(now) {
+		t.Error("the next one need not wait")
+	}
+	wait := p.Sent(now, 1000, 1000)
+	if wait != 6*time.Second {
+		t.Errorf("after 6000 bytes it waits %v", wait)
+	}
+	if !p.Holds(now.Add(wait-1)) || p.Holds(now.Add(wait)) {
+		t.Error("it does not wait for as long as it said")
 	}
 }

@@ -1,0 +1,60 @@
+package mastership
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// viewOf is a record whose members are named by letters. The first is the master.
+func viewOf(epoch uint64, nodes string) *state.Queue {
+	q := &state.Queue{Epoch: epoch, Master: nodes[:1], Status: state.QueueRunning}
+	for _, node := range nodes {
+		q.Members = append(q.Members, state.Member{Node: string(node), State: state.MemberUp})
+	}
+	return q
+}
+
+// When the copy on c cannot know what the last master delivered.
+func TestDoubt(t *testing.T) {
+	const lease = 3 * time.Second
+	for _, tc := range []struct {
+		name, views, unproved string
+		apart                 time.Duration
+		want                  uint64
+	}{
+		{"the master crashes", "abc bc", "", 0, 0},
+		{"the master falls silent", "abc bc", "a", 0, 1},
+		{"and its successor crashes", "abc bc c", "a", 0, 1},
+		{"a mirror falls silent", "abc ac", "b", 0, 0},
+		{"and the master crashes within a lease", "abc ac c", "b", lease - 1, 2},
+		{"or later", "abc ac c", "b", lease, 0},
+		{"or at once", "abc c", "b", 0, 1},
+		{"or moves", "abc ac ca", "b", 0, 0},
+		{"a mirror crashes, then the master", "abc ac c", "", 0, 0},
+		{"this copy was the master", "cab ab", "c", 0, 0},
+	} {
+		d, views := Doubt{Self: "c", Lease: lease}, strings.Fields(tc.views)
+		unproved := func(m state.Member) bool { return m.Node == tc.unproved }
+		for i := range uint64(len(views) - 1) {
+			d.Note(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), unproved)
+		}
+		if d.Epoch != tc.want {
+			t.Errorf("%s: in doubt from epoch %d, want %d", tc.name, d.Epoch, tc.want)
+		}
+	}
+}
+
+// A master that continues from its own disk trusts it unless the process crashed.
+func TestDoubtAfterARestart(t *testing.T) {
+	recovered := viewOf(2, "c")
+	recovered.LastSynchronised = []state.Place{{Node: "c"}}
+	for crashed, want := range map[bool]uint64{true: 2, false: 0} {
+		d := Doubt{Self: "c", Crashed: crashed}
+		if d.Note(0, viewOf(1, "c"), recovered, nil); d.Epoch != want {
+			t.Errorf("crashed %v: in doubt from epoch %d", crashed, d.Epoch)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package session
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/message"
+	"warren/metadata/state"
+)
+
+// rights allows everything whose name, virtual host and routing key do not say "secret", and notes the questions.
+type rights struct{ asked []amqp.Question }
+
+func (r *rights) Allows(q amqp.Question) bool {
+	r.asked = append(r.asked, q)
+	return !strings.Contains(q.VHost+q.Name+q.RoutingKey, "secret")
+}
+
+// A user of another service has that service's permissions, not those of the cluster's user of the same name.
+func TestRightsOfAnotherService(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r, service := newRig(t), &rights{}
+		r.meta.Must(&state.AddVhost{Name: "secret"})
+		r.meta.Must(&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "secret"}})
+		info := amqp.ConnectionInfo{User: amqp.User{Name: "guest", Rights: service}, VHost: "secret", Remote: &net.TCPAddr{IP: net.IPv6loopback, Port: 7}}
+		_, err := r.service.Open(info)
+		refused(t, "open", err, amqp.NotAllowed, "refused for user")
+		if want := []amqp.Question{{Kind: amqp.KindVHost, VHost: "secret", Address: "::1"}}; !slices.Equal(service.asked, want) {
+			t.Errorf("asked %+v", service.asked)
+		}
+		info.VHost = "/"
+		s, err := r.service.Open(info)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := r.open(s)
+		c.declare("q", nil)
+		_, err = c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "secret"})
+		refused(t, "declare", err, amqp.AccessRefused, "queue 'secret'")
+		c.publish(0, "amq.topic", "open", "")
+		c.publish(0, "amq.direct", "secret", "") // routing keys matter with topic exchanges only
+		err = c.QueueBind(t.Context(), amqp.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "secret"})
+		refused(t, "bind", err, amqp.AccessRefused, "topic 'secret'")
+		bcc, _ := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"BCC": []any{"secret"}}})
+		_, err = c.Publish(amqp.Publish{Message: message.Message{Exchange: "amq.topic", RoutingKey: "open", Properties: bcc}})
+		refused(t, "publish by BCC", err, amqp.AccessRefused, "topic 'secret'")
+	})
+}

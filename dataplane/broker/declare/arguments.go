@@ -148,7 +148,7 @@ func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 
 func (m merged) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
-	if a, given := integer(m.args[m.key]); given && (!ok || a < n) {
+	if a, given := integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
 		n, ok = a, true
 	}
 	return queue.Limit{Set: ok && n >= 0, Value: n}

@@ -67,3 +67,43 @@ func TestClientsMakeNoHoldingQueue(t *testing.T) {
 		t.Error("its messages go on to the exchange")
 	}
 }
+
+// A history is a plain queue with limits: it drops its oldest messages, and sends none of them through its exchange again.
+func TestHistoryQueue(t *testing.T) {
+	for want, args := range map[int64]amqp.Table{usualHistory: nil, 1: {argHistory: int8(1)}, longestHistory: {argHistory: int32(longestHistory)}} {
+		x, err := Exchange("/", amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: args}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cmd, err := HoldingQueue(x, Node{Name: "a"}, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, err := Arguments(cmd.Arguments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		q := &state.Queue{Name: cmd.Name, Compared: cmd.Compared}
+		s := SettingsOf(q, own)
+		if s.MaxLength.Value != want || s.MaxBytes.Value != historyBytes || s.DeadLetter || OptionsOf(q, own).Delays != nil {
+			t.Errorf("%v: %+v", args, s)
+		}
+	}
+}
+
+// A bind reads the whole history into memory, so its length has a limit, also where the exchange comes from an import.
+func TestHistoryLengthIsChecked(t *testing.T) {
+	for _, length := range []any{int32(0), int8(-1), int32(longestHistory + 1), "20", 2.5, nil} {
+		d := amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: amqp.Table{argHistory: length}}
+		if _, err := Exchange("/", d, false); !strings.Contains(fmt.Sprint(err), "from 1 to 10000") {
+			t.Errorf("an exchange with %#v: %v", length, err)
+		}
+		unchecked, err := Exchange("/", d, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := HoldingQueue(unchecked, Node{}, 1); err == nil {
+			t.Errorf("a queue for %#v", length)
+		}
+	}
+}

@@ -2,11 +2,15 @@ package declare
 
 import (
 	"errors"
+	"fmt"
+	"math"
 	"strings"
 	"testing"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/exchange"
+	"warren/dataplane/queue"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -56,4 +60,58 @@ func TestValuesOfEveryShape(t *testing.T) {
 			t.Errorf("%#v is accepted", v)
 		}
 	}
+}
+
+// Refusals quote what a client sent. Control characters, wherever they stand, do not reach its log or ours.
+func TestErlangBinary(t *testing.T) {
+	for text, want := range map[string]string{"": "<<>>", `a"b`: `<<"a\"b">>`, "\x1ba": "<<27,97>>", "a\x7f": "<<97,127>>"} {
+		if got := erlangBinary(text); got != want {
+			t.Errorf("%q is %s, want %s", text, got, want)
+		}
+	}
+}
+
+// Arguments in the metadata may come from another version. Whatever they are, they give a queue no impossible settings.
+func FuzzStoredArguments(f *testing.F) {
+	for _, v := range []any{int8(-2), int64(math.MinInt64), int32(256), "7", nil} {
+		args := amqp.Table{}
+		for _, a := range queueArguments {
+			args[a.key] = v
+		}
+		stored, err := amqp.AppendTable(nil, args)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(stored)
+	}
+	f.Fuzz(func(t *testing.T, stored []byte) {
+		args, _ := Arguments(stored)
+		s, o := SettingsOf(&state.Queue{}, args), OptionsOf(&state.Queue{}, args)
+		for _, l := range []queue.Limit{s.Expires, s.TTL, s.MaxLength, s.MaxBytes, s.DeliveryLimit} {
+			if l.Set && l.Value < 0 {
+				t.Errorf("%v: %+v", args, s)
+			}
+		}
+		_, isNumber := integer(args["x-max-priority"])
+		if o.Priorities < 0 || o.Priorities > maxPriority+1 || !isNumber && o.Priorities != 0 {
+			t.Errorf("%v: %d priorities", args, o.Priorities)
+		}
+	})
+}
+
+// Of a client's limit and an operator's, the smaller one applies. For other settings the client's argument does.
+func ExampleSettingsOf() {
+	policies, _ := policy.Parse(`{"max-length": 1000, "dead-letter-exchange": "all-dead"}`, false)
+	s := SettingsOf(&state.Queue{Effective: policies}, amqp.Table{"x-max-length": int32(5000), "x-dead-letter-exchange": "my-dead"})
+	fmt.Println(s.MaxLength.Value, s.DeadLetters.Exchange)
+	// Output: 1000 my-dead
+}
+
+// A declaration is refused in RabbitMQ's words.
+func ExampleQueue() {
+	_, err := Queue("/", amqp.QueueDeclare{Name: "orders", Arguments: amqp.Table{"x-message-ttl": int32(-1)}}, state.Owner{}, Node{}, 1)
+	if refusal, ok := errors.AsType[*amqp.Error](err); ok {
+		fmt.Println(refusal.Code, refusal.Text)
+	}
+	// Output: 406 invalid arg 'x-message-ttl' for queue 'orders' in vhost '/': {value_negative,-1}
 }

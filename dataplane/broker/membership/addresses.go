@@ -27,11 +27,17 @@ func (a *addressBook) of(node string) string {
 	return a.told[node]
 }
 
+// next moves on to the next address of each node that is not linked.
+func (a *addressBook) next() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.turn++
+}
+
 // choose picks one address of each node: of a linked node the one that it told, of others all are tried in turn. known are those that others say.
 func (a *addressBook) choose(known map[string][]string, linked func(node string) bool) (peers []link.Peer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.turn++
 	for _, node := range slices.Sorted(maps.Keys(known)) {
 		addrs := known[node]
 		told, ok := a.told[node]

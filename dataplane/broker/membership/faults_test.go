@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"maps"
 	"net"
 	"reflect"
@@ -159,4 +161,108 @@ func TestWhenMembersAreWritten(t *testing.T) {
 	expect("without a vote", 1)
 	a.group = nil
 	expect("without members", 0)
+}
+
+// For every mix of four other members, recovery is advised exactly when no majority can form, and names exactly the voters without data.
+func TestLostMajorityOfFive(t *testing.T) {
+	const hasData, empty, off, emptyWithoutVote = 0, 1, 2, 3
+	w := &network{nodes: map[string]*node{}}
+	a := w.start(t, "a", vfs.NewMem())
+	w.start(t, "full", vfs.NewMem())
+	w.start(t, "empty", vfs.NewMem()).standing = raftstore.Empty
+	at := map[int]string{hasData: "full:1", empty: "empty:1", off: "off:1", emptyWithoutVote: "empty:1"}
+	for mix := range 256 {
+		a.group = []raftstore.Member{member("a", "a:1")}
+		left, lost, advice := 1, 0, ""
+		for i, name := range []string{"b", "c", "d", "e"} {
+			kind := mix >> (2 * i) & 3
+			m := member(name, at[kind])
+			switch kind {
+			case empty:
+				lost, advice = lost+1, advice+" --lost "+name
+			case emptyWithoutVote:
+				m.Voter = false
+			default:
+				left++
+			}
+			a.group = append(a.group, m)
+		}
+		if left > lost {
+			advice = ""
+		}
+		a.LostMajority(t.Context())
+		if _, got, _ := strings.Cut(a.Waiting(), "of its own: "); got != advice {
+			t.Fatalf("%+v: %q, want %q", a.group, a.Waiting(), advice)
+		}
+	}
+}
+
+// A node that waits for hours logs a lost majority once, and nothing while there is none.
+func TestLostMajorityIsLoggedOnce(t *testing.T) {
+	three(t, func(t *testing.T, a, b, c *node) {
+		var log strings.Builder
+		a.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		for _, s := range []raftstore.Standing{raftstore.Settled, raftstore.Empty, raftstore.Empty, raftstore.Settled} {
+			b.standing, c.standing = s, s
+			a.LostMajority(t.Context())
+		}
+		if strings.Count(log.String(), "\n") != 1 {
+			t.Errorf("logged:\n%s", &log)
+		}
+	})
+}
+
+// A node that finds itself in the current metadata asks nobody. One that does not ends if another member confirms it.
+func TestCheckMember(t *testing.T) {
+	three(t, func(t *testing.T, a, b, c *node) {
+		b.group, c.serve = b.group[1:], silence
+		if err := a.CheckMember(t.Context()); err != nil {
+			t.Errorf("a member: %v", err)
+		}
+		a.group = a.group[1:]
+		var unwelcome *UnwelcomeError
+		if err := a.CheckMember(t.Context()); !errors.As(err, &unwelcome) {
+			t.Errorf("a node that was removed: %v", err)
+		}
+	})
+}
+
+// leaderless is a metadata group that can decide nothing.
+type leaderless struct{ group }
+
+var errNoLeader = errors.New("no leader")
+
+func (leaderless) Admit(context.Context, raftstore.Peer) error       { return errNoLeader }
+func (leaderless) KnowsMember(context.Context, string) (bool, error) { return false, errNoLeader }
+
+// A member without a leader neither disowns a node nor lets one in.
+func TestMemberWithoutALeader(t *testing.T) {
+	three(t, func(t *testing.T, a, b, _ *node) {
+		b.Open(leaderless{group{b}})
+		if err := a.Disowned(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if _, err := Enter(t.Context(), links{a}, "b:1", "x", "x:1"); err == nil || b.Told("x") != "" {
+			t.Errorf("entered at %q: %v", b.Told("x"), err)
+		}
+	})
+}
+
+// deaf are links whose calls are never answered.
+type deaf struct{ links }
+
+func (deaf) Call(ctx context.Context, _, _ string, _ []byte) ([]byte, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// Peers that hang delay a stop once, not once each.
+func TestLeavingPeersThatHang(t *testing.T) {
+	three(t, func(t *testing.T, a, _, _ *node) {
+		a.cfg.Links, a.linked = deaf{links{a}}, map[string]bool{"b": true, "c": true}
+		began := time.Now()
+		if a.TellLeaving(); time.Since(began) != leavingTimeout {
+			t.Errorf("took %v", time.Since(began))
+		}
+	})
 }

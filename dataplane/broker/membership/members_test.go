@@ -155,11 +155,15 @@ func TestPeers(t *testing.T) {
 			t.Errorf("%s: %v, want %v", when, got, want)
 		}
 	}
+	try := func(node string) string {
+		a.Connect()
+		return a.Address(node)
+	}
 	expect("no cluster yet", "b=b:1", "x=x:1")
 	a.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1"), member("c", "c:1")}
 	expect("in a cluster without x", "b=b:1", "c=c:1")
 	a.Must(&state.NodeUp{Node: "c", Incarnation: 2, Addresses: state.Addresses{Internode: "c:3"}, Versions: state.Versions{Features: state.SupportedFeatures()}})
-	if tried := []string{a.Address("c"), a.Address("c")}; !slices.Contains(tried, "c:1") || !slices.Contains(tried, "c:3") {
+	if tried := []string{try("c"), try("c")}; !slices.Contains(tried, "c:1") || !slices.Contains(tried, "c:3") {
 		t.Errorf("c is up with another address, and only %v are tried", tried)
 	}
 	a.group[2].Addr = "c:3"
@@ -168,7 +172,7 @@ func TestPeers(t *testing.T) {
 	a.linked["b"] = true
 	expect("b has moved, and is linked", "b=b:2", "c=c:3")
 	delete(a.linked, "b")
-	first, second := a.Address("b"), a.Address("b")
+	first, second := try("b"), try("b")
 	if tried := []string{first, second}; !slices.Contains(tried, "b:1") || !slices.Contains(tried, "b:2") {
 		t.Errorf("b is not linked, and only %v are tried", tried)
 	}
@@ -423,6 +427,7 @@ func TestChoose(t *testing.T) {
 	book := addressBook{told: map[string]string{"a": "a:9"}}
 	known := map[string][]string{"a": {"a:1", "a:2"}, "b": {"b:1", "b:2"}}
 	choose := func(linked bool) string {
+		book.next()
 		return strings.Join(addresses(book.choose(known, func(string) bool { return linked })), " ")
 	}
 	for range 3 {

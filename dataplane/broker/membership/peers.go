@@ -33,8 +33,11 @@ func (m *Members) Run(ctx context.Context) {
 	}
 }
 
-// Connect declares the peers to the links.
-func (m *Members) Connect() { m.cfg.Links.SetPeers(m.Peers()) }
+// Connect declares the peers to the links, each that is not linked at its next address.
+func (m *Members) Connect() {
+	m.addresses.next()
+	m.cfg.Links.SetPeers(m.Peers())
+}
 
 // Peers are all other nodes that this one should be connected to: those of the Raft group and, until there is a cluster, of
 // the configuration. An address that the node itself told wins. Where the others disagree (a node has moved), those of a node

@@ -24,8 +24,8 @@ const (
 // notice. A copy that is alone is opened again where it is.
 type failure struct {
 	c     *queueCopy
-	on    bool // the copy is closed because it has failed
-	last  time.Time
+	on    bool      // the copy is closed because it has failed
+	again time.Time // when the last pause ended, or will
 	pause time.Duration
 	timer *time.Timer
 
@@ -50,13 +50,13 @@ func (c *queueCopy) check(err error) bool {
 // begin closes the copy.
 func (f *failure) begin(err error) {
 	c, now := f.c, time.Now()
-	if f.pause = min(2*f.pause, repairMax); f.pause == 0 || now.Sub(f.last) > repairMax {
+	if f.pause = min(2*f.pause, repairMax); f.pause == 0 || now.Sub(f.again) > repairMax {
 		f.pause = repairMin
 	}
 	if errors.Is(err, backingqueue.ErrFull) {
 		f.pause = min(f.pause, repairFull)
 	}
-	f.on, f.last = true, now
+	f.on, f.again = true, now.Add(f.pause)
 	c.log.Error("this node's copy of the queue has failed; it leaves the queue and is repaired", "error", err, "again_in", f.pause)
 	c.entry.stop()
 	c.host.wakes.Set(c, 0)

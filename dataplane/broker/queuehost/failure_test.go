@@ -153,8 +153,93 @@ func TestPausesOfACopyThatFails(t *testing.T) {
 		}
 		for want := repairMin; want < 4*repairMax; want *= 2 {
 			fails(min(want, repairMax))
+			time.Sleep(time.Second) // that is not "a while", also after the longest pause
 		}
 		time.Sleep(2 * repairMax)
 		fails(repairMin)
+	})
+}
+
+// Publishers everywhere may wait for what a copy on a full disk has to remove, so its pauses stay short.
+func TestPausesOnAFullDisk(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 1)
+		for range 10 {
+			a.host.copy(q).do(func() error { return backingqueue.ErrFull })
+			began := time.Now()
+			if w.fill(a, q, 1); time.Since(began) > 2*repairFull {
+				t.Fatalf("repaired after %v", time.Since(began))
+			}
+		}
+	})
+}
+
+// A failure of the whole store is not repaired copy by copy. The node is told once, and the copy confirms nothing more.
+func TestFatalErrorEndsTheIncarnation(t *testing.T) {
+	failures := make(chan error, 10)
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 1)
+		for range 2 {
+			a.host.copy(q).do(func() error { return backingqueue.ErrFatal })
+		}
+		number := a.publish(q, "late")
+		time.Sleep(10 * time.Second)
+		if a.confirmed(q, number) {
+			t.Error("confirmed after the failure")
+		}
+		if len(failures) != 1 || !errors.Is(<-failures, backingqueue.ErrFatal) {
+			t.Error("the node was not told exactly once")
+		}
+	}, func(c *Config) { c.Fail = func(err error) { failures <- err } })
+}
+
+// Any two copies, or all three, fail at the same moment with publishes under way. Each message is there once in the end, in its place.
+func TestCopiesFailTogether(t *testing.T) {
+	for _, failing := range [][]int{{0, 1}, {0, 2}, {1, 2}, {0, 1, 2}} {
+		t.Run(fmt.Sprint(failing), func(t *testing.T) {
+			inWorld(t, 3, func(t *testing.T, w *world) {
+				client := w.nodes[2]
+				w.SetPolicy("^q$", mirrored)
+				q := w.declare(w.nodes[0], "q")
+				w.synced(q, 3)
+				w.fill(client, q, 3)
+				client.publish(q, "3")
+				for _, i := range failing {
+					w.nodes[i].breakCopy(q)
+				}
+				last := client.publish(q, "4")
+				w.until("all is confirmed", func() bool { return client.confirmed(q, last) })
+				w.synced(q, 3)
+				for i := range 5 {
+					if d := client.get(q); d == nil || string(d.Message.Body) != fmt.Sprint(i) {
+						t.Fatalf("message %d is %+v", i, d)
+					}
+				}
+				if d := client.get(q); d != nil {
+					t.Errorf("%q came twice", d.Message.Body)
+				}
+			})
+		})
+	}
+}
+
+// A policy takes a copy's place away while the copy waits for its repair. Its messages leave the disk all the same.
+func TestFailedCopyLosesItsPlace(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		w.SetPolicy("^q$", mirrored)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		w.fill(a, q, 3)
+		b.breakCopy(q)
+		w.SetPolicy("^q$", `{"max-length":10}`)
+		w.until("the copy is gone", func() bool { return b.host.copy(q) == nil && len(b.host.cfg.Store.IDs()) == 0 })
+		if w.fill(b, q, 1); a.messages(q) != 4 {
+			t.Errorf("%d messages of 4", a.messages(q))
+		}
 	})
 }

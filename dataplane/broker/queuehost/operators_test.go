@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
 	"warren/dataplane/origin"
+	"warren/metadata/state"
 )
 
 // A look into a queue shows what consumers hold, cuts bodies, and changes nothing. Only the master answers.
@@ -109,4 +111,68 @@ func TestQueuesShareATimer(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 	})
+}
+
+// No numbers in a request for messages harm the queue or its node.
+func TestPeekWithImpossibleNumbers(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 3)
+		numbers := []int{math.MinInt, -1, 0, 2, math.MaxInt}
+		for _, skip := range numbers {
+			for _, count := range numbers {
+				for _, truncate := range numbers {
+					r := PeekRequest{Queue: uint64(q), Skip: skip, Count: count, Truncate: truncate}
+					if got, _ := (Remote{Caller: a.host.cfg.Peers}).Peek(t.Context(), a.id.Name, r); len(got.Messages) > max(count, 0) {
+						t.Errorf("%+v: %d messages", r, len(got.Messages))
+					}
+				}
+			}
+		}
+		if got := a.messages(q); got != 3 {
+			t.Errorf("%d messages of 3 are left", got)
+		}
+	})
+}
+
+// An operator lifts the limit on the throughput in the middle of a synchronisation. That applies at once, however low it was.
+func TestThroughputIsLifted(t *testing.T) {
+	var throughput atomic.Uint64
+	throughput.Store(1)
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		q := w.declare(w.nodes[0], "q")
+		w.fill(w.nodes[0], q, 100)
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-batch-size":10}`)
+		time.Sleep(5 * time.Second)
+		if _, synchronised := w.record(q).Mirrors(); len(synchronised) > 0 {
+			t.Fatal("synchronised at one byte a second")
+		}
+		w.fill(w.nodes[0], q, 1) // clients do not wait for it
+		throughput.Store(0)
+		began := time.Now()
+		if w.synced(q, 2); time.Since(began) > 2*time.Second {
+			t.Errorf("synchronised after %v", time.Since(began))
+		}
+	}, func(c *Config) { c.SyncThroughput = throughput.Load })
+}
+
+// Masters are handed only to nodes that will stay.
+func TestWhoTakesMasters(t *testing.T) {
+	h := &Host{nodes: map[string]*state.Node{}, cfg: Config{Leaving: func(_ string, incarnation uint64) bool { return incarnation == 2 }}}
+	for _, step := range []struct {
+		status      state.NodeStatus
+		incarnation uint64
+		want        bool
+	}{
+		{state.NodeRunning, 1, true}, {state.NodeDraining, 1, false}, {state.NodeDown, 1, false}, {state.NodeRunning, 2, false}, {state.NodeRunning, 3, true},
+	} {
+		h.NodeChanged(&state.Node{Name: "b", Status: step.status, Incarnation: step.incarnation})
+		if h.takesMasters("b") != step.want {
+			t.Errorf("%+v", step)
+		}
+	}
+	if h.NodeForgotten("b"); h.takesMasters("b") {
+		t.Error("a node that was forgotten takes masters")
+	}
 }

@@ -52,6 +52,9 @@ func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAns
 
 // peek is called by the actor. What it returns has no bytes of the store's.
 func peek(p *queue.Process, r PeekRequest) (a PeekAnswer, err error) {
+	if min(r.Skip, r.Count, r.Truncate) < 0 {
+		return a, fmt.Errorf("request for messages has a negative number: %+v", r)
+	}
 	messages, next, skip, err := p.Peek(r.From, r.Skip, r.Count)
 	a.Next, a.Skip = next, skip
 	for _, m := range messages {

@@ -2,11 +2,14 @@ package clients
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -63,4 +66,59 @@ func TestProxiedListener(t *testing.T) {
 	if !strings.Contains(log.String(), "connection without a PROXY header closed") || strings.Count(log.String(), "\n") != 1 {
 		t.Errorf("log: %s", log.String())
 	}
+}
+
+// scripted is a listener that returns the connections that it is sent, and for nil an error that passes.
+type scripted struct {
+	net.Listener
+	next chan net.Conn
+}
+
+func (s scripted) Close() error { close(s.next); return nil }
+
+func (s scripted) Accept() (net.Conn, error) {
+	c, open := <-s.next
+	switch {
+	case !open:
+		return nil, net.ErrClosed
+	case c == nil:
+		return nil, syscall.EMFILE
+	}
+	return c, nil
+}
+
+// The listener outlives a lack of file descriptors. Silent connections hold up nobody and end in time, and Close ends those that are left.
+func TestProxiedListenerUnderStress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const header = "PROXY TCP4 192.0.2.1 192.0.2.2 7 5672\r\n"
+		s := scripted{next: make(chan net.Conn)}
+		l := newProxiedListener(s, time.Minute, slog.New(slog.DiscardHandler))
+		connect := func(says string) net.Conn {
+			near, far := net.Pipe()
+			s.next <- far
+			_, _ = io.WriteString(near, says)
+			return near
+		}
+		ends := func(what string, c net.Conn, after time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if _, _ = io.ReadAll(c); time.Since(began) != after {
+				t.Errorf("%s ended after %v", what, time.Since(began))
+			}
+		}
+		s.next <- nil
+		if _, err := l.Accept(); !errors.Is(err, syscall.EMFILE) {
+			t.Errorf("without descriptors: %v", err)
+		}
+		silent := connect("P")
+		connect(header)
+		if c, err := l.Accept(); err != nil || c.RemoteAddr().String() != "192.0.2.1:7" {
+			t.Fatalf("accepted %v, %v", c, err)
+		}
+		ends("a silent connection", silent, time.Minute)
+		silent, unclaimed := connect("P"), connect(header)
+		_ = l.Close()
+		ends("a silent connection at Close", silent, 0)
+		ends("one that nobody accepted", unclaimed, 0)
+	})
 }

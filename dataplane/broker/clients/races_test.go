@@ -188,3 +188,32 @@ func TestOwnClients(t *testing.T) {
 		t.Errorf("for an older node: %+v, %v", old, err)
 	}
 }
+
+// The broker's own connections need no user. Like all others they exist only while the node serves clients.
+func TestSystemClient(t *testing.T) {
+	r := newRig(t)
+	if _, err := r.server.DialSystem(); !errors.Is(err, ErrNotServing) {
+		t.Errorf("before the start: %v", err)
+	}
+	r.meta.Must(&state.DeleteUser{Name: "guest"})
+	r.start()
+	c, err := client.DialConfig("amqp://", client.Config{
+		SASL: []client.Authentication{&client.ExternalAuth{}}, Dial: func(string, string) (net.Conn, error) { return r.server.DialSystem() },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ch, err := c.Channel()
+	if err == nil {
+		_, err = ch.QueueDeclare("q", true, false, false, false, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.set(&r.closed, "paused")
+	r.server.Follow()
+	brokertest.Until(t, "the end of the connection", c.IsClosed)
+	if _, err := r.server.DialSystem(); !errors.Is(err, ErrNotServing) {
+		t.Errorf("while paused: %v", err)
+	}
+}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,12 +9,12 @@ import (
 )
 
 // termLines are the settings of a file with Erlang's terms, by the names that they have in rabbitmq.conf.
-func termLines(f File) []line {
+func termLines(f File, p *parser) []line {
 	all, at, err := readTerms(f.Content)
 	if err != nil {
-		return []line{{place{f.Name, at}, Setting{}, err, true}}
+		return []line{{place: place{f.Name, at}, err: err}}
 	}
-	c := termConverter{file: f.Name}
+	c := termConverter{file: f.Name, keys: p}
 	for _, application := range all.list {
 		name, value, ok := pair(application)
 		switch {
@@ -42,15 +43,21 @@ func pair(t term) (name string, value term, ok bool) {
 
 type termConverter struct {
 	file  string
+	keys  *parser
 	lines []line
 }
 
 func (c *termConverter) fail(at int, err error) {
-	c.lines = append(c.lines, line{place{c.file, at}, Setting{}, err, true})
+	c.lines = append(c.lines, line{place: place{c.file, at}, err: err})
 }
 
 func (c *termConverter) add(key string, t term, value string) {
-	c.lines = append(c.lines, line{place{c.file, t.line}, Setting{key, value}, nil, true})
+	c.lines = append(c.lines, line{place: place{c.file, t.line}, Setting: Setting{key, value}, terms: true})
+}
+
+// replace drops what earlier lines have put into a list.
+func (c *termConverter) replace(list string) {
+	c.lines = append(c.lines, line{replaces: list})
 }
 
 // ignore names what has no effect.
@@ -83,6 +90,7 @@ func (c *termConverter) rabbit(t term) {
 	case "vm_memory_high_watermark", "disk_free_limit":
 		c.limit(name, value)
 	case "auth_backends":
+		c.replace(name)
 		for i, part := range value.list {
 			key := name + "." + strconv.Itoa(i+1)
 			if authn, authz, ok := pair(part); ok {
@@ -96,13 +104,16 @@ func (c *termConverter) rabbit(t term) {
 		c.add(name, value, "none")
 		c.names(name, value)
 	case "default_user_tags":
+		c.replace(name)
 		c.add(name+".administrator", value, "false")
 		c.names(name, value)
 	case "default_permissions":
-		for i, part := range value.list {
-			if i < 3 {
-				c.add(name+"."+[]string{"configure", "write", "read"}[i], part, part.text)
-			}
+		if len(value.list) != 3 {
+			c.fail(t.line, fmt.Errorf("%s: expected three patterns: configure, write and read", name))
+			return
+		}
+		for i, act := range []string{"configure", "write", "read"} {
+			c.add(name+"."+act, value.list[i], value.list[i].text)
 		}
 	case "cluster_nodes":
 		nodes := value
@@ -128,6 +139,13 @@ func (c *termConverter) web(group string, t term) {
 
 // flatten makes keys with dots of settings within settings, and numbers those of a list.
 func (c *termConverter) flatten(key string, t term) {
+	if err := c.checkShape(key, t); err != nil {
+		c.fail(t.line, fmt.Errorf("%s: %w", clip(key), err))
+		return
+	}
+	if len(t.list) > 0 && c.isList(key) {
+		c.replace(key)
+	}
 	if t.kind == scalarTerm {
 		c.add(key, t, t.text)
 		return
@@ -145,7 +163,33 @@ func (c *termConverter) flatten(key string, t term) {
 	}
 }
 
+func (c *termConverter) isList(name string) bool {
+	return slices.ContainsFunc(c.keys.table, func(k key) bool { return k.name == name+".*" })
+}
+
+// checkShape refuses a value that flatten would ignore although its key matters: the default may allow more than the file does.
+func (c *termConverter) checkShape(name string, t term) error {
+	_, _, own := c.keys.find(splitKey(name))
+	foreign, _ := findForeign(splitKey(name))
+	group := slices.ContainsFunc(c.keys.table, func(k key) bool { return strings.HasPrefix(k.name, name+".") })
+	tag, _, _ := pair(t)
+	switch {
+	case !own && t.kind != listTerm && c.isList(name):
+		return errors.New("expected a list in [ ]")
+	case t.kind == scalarTerm, t.kind == listTerm && (!own || group || len(t.list) == 0):
+		return nil
+	case strings.HasPrefix(name, "log."), name == "cluster_partition_handling": // their tuples are safe to ignore
+		return nil
+	case own && tag == "encrypted":
+		return errEncrypted
+	case own || foreign.harmless != nil:
+		return errors.New("expected a single value, such as a number or a quoted string")
+	}
+	return nil
+}
+
 func (c *termConverter) listeners(key string, t term) {
+	c.replace(key)
 	if len(t.list) == 0 {
 		c.add(key, t, "none")
 	}
@@ -173,6 +217,10 @@ func (c *termConverter) limit(key string, t term) {
 // names converts a set of names.
 func (c *termConverter) names(key string, t term) {
 	for _, name := range t.list {
+		if name.kind != scalarTerm {
+			c.fail(name.line, fmt.Errorf("%s: expected a name", key))
+			continue
+		}
 		c.add(key+"."+escape(name.text), name, "true")
 	}
 }

@@ -69,3 +69,49 @@ func TestErlangTermsRefused(t *testing.T) {
 		}
 	}
 }
+
+// A key that Warren acts on, or has to refuse, is never ignored because its value has an unusual shape. The default would apply instead,
+// such as the password guest.
+func TestKnownKeysAreNotIgnored(t *testing.T) {
+	for setting, want := range map[string]string{
+		`{default_pass, {encrypted, <<"c2VjcmV0">>}}`:                          "default_pass: encrypted values are not supported",
+		`{ssl_options, [{password, {encrypted, <<"c2VjcmV0">>}}]}`:             "ssl_options.password: encrypted values are not supported",
+		`{default_pass, [115, 51]}`:                                            "default_pass: expected a single value",
+		`{default_user, [<<"ops">>]}`:                                          "default_user: expected a single value",
+		`{connection_max, #{limit => 5}}`:                                      "connection_max: expected a single value",
+		`{ssl_options, [{verify, [verify_peer]}]}`:                             "ssl_options.verify: expected a single value",
+		`{ssl_options, [{ciphers, [{ecdhe_rsa, aes_256_gcm, aead, sha384}]}]}`: "ssl_options.ciphers.1: expected a single value",
+		`{ssl_options, [{crl_check, {peer}}]}`:                                 "ssl_options.crl_check: expected a single value",
+		`{ssl_options, [{versions, 'tlsv1.3'}]}`:                               "ssl_options.versions: expected a list",
+		`{auth_mechanisms, 'EXTERNAL'}`:                                        "auth_mechanisms: expected a list",
+		`{default_permissions, [<<"^a">>]}`:                                    "default_permissions: expected three patterns",
+		`{loopback_users, [[<<"guest">>]]}`:                                    "loopback_users: expected a name",
+	} {
+		refused(t, "[{rabbit, ["+setting+"]}].", want)
+	}
+}
+
+// As in RabbitMQ, a list in advanced.config replaces the whole list of rabbitmq.conf. What it leaves out is not allowed any more.
+func TestListsOfTermsReplace(t *testing.T) {
+	for _, tc := range []struct{ conf, terms string }{
+		{"listeners.tcp.default = 5672", `{tcp_listeners, [5672]}`},
+		{"listeners.tcp.default = 5672", `{tcp_listeners, [{"127.0.0.1", 5673}]}`},
+		{"listeners.tcp = none", `{tcp_listeners, [5673]}`},
+		{"auth_mechanisms.1 = AMQPLAIN\nauth_mechanisms.2 = PLAIN", `{auth_mechanisms, ['AMQPLAIN']}`},
+		{"auth_backends.1 = internal\nauth_backends.2.authn = ldap", `{auth_backends, [internal]}`},
+		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.2", `{ssl_options, [{versions, ['tlsv1.3']}]}`},
+		{"default_user_tags.policymaker = true", `{default_user_tags, [monitoring]}`},
+		{"cluster_formation.classic_config.nodes.x = a@b", `{cluster_nodes, {[a@b], disc}}`},
+	} {
+		const others = "\nssl_options.depth = 3\ntcp_listen_options.nodelay = false"
+		terms := File{"advanced.config", []byte("[{rabbit, [{tcp_listen_options, [binary]}, " + tc.terms + "]}].")}
+		got, _, err := Read(Sources{Files: []File{{"f", []byte(tc.conf + others)}, terms}})
+		if err != nil {
+			t.Errorf("%s: %v", tc.terms, err)
+			continue
+		}
+		if want := mustParse(t, "[{rabbit, [{ssl_options, [{depth, 3}]}, {tcp_listen_options, [{nodelay, false}]}, "+tc.terms+"]}]."); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v, want %v", tc.terms, changed(got), changed(want))
+		}
+	}
+}

@@ -29,12 +29,7 @@ func authKeys() []key {
 		value("auth_http.vhost_path", func(c *Config) *string { return &c.Auth.HTTP.VHostPath }, optional(httpURL())),
 		value("auth_http.resource_path", func(c *Config) *string { return &c.Auth.HTTP.ResourcePath }, optional(httpURL())),
 		value("auth_http.topic_path", func(c *Config) *string { return &c.Auth.HTTP.TopicPath }, optional(httpURL())),
-		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, form[bool]{func(s string) (post bool, err error) {
-			if s != "get" && s != "post" {
-				err = fmt.Errorf("%q is neither get nor post", clip(s))
-			}
-			return s == "post", err
-		}, func(post bool) (string, bool) { return map[bool]string{true: "post", false: "get"}[post], true }}),
+		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, either("get", "post")),
 	}
 }
 
@@ -51,14 +46,7 @@ func dnPattern() form[string] {
 
 // setBackend takes one entry of auth_backends, or a part of it.
 func (p *parser) setBackend(name, value string, parts ...string) error {
-	i := slices.IndexFunc(p.backends, func(e entry[AuthBackend]) bool { return e.name == name })
-	if i < 0 {
-		if err := add(&p.backends, entry[AuthBackend]{name, p.place, AuthBackend{}}); err != nil {
-			return err
-		}
-		i = len(p.backends) - 1
-	}
-	return setPart(&p.backends[i].value, value, parts...)
+	return change(&p.backends, name, p.place, func(b *AuthBackend) error { return setPart(b, value, parts...) })
 }
 
 func setPart(b *AuthBackend, value string, parts ...string) error {
@@ -77,10 +65,7 @@ func setPart(b *AuthBackend, value string, parts ...string) error {
 }
 
 func (p *parser) finishAuth() {
-	sortEntries(p.ldapServers)
-	for _, s := range p.ldapServers {
-		p.c.Auth.LDAP.Servers = append(p.c.Auth.LDAP.Servers, s.value)
-	}
+	p.c.Auth.LDAP.Servers = inOrder(p.ldapServers)
 	sortEntries(p.backends)
 	for i, e := range p.backends {
 		if i == 0 {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -208,15 +207,12 @@ func findForeign(parts []string) (f foreignKey, ok bool) {
 
 // setForeign leaves a key aside with a warning, or refuses it.
 func (p *parser) setForeign(f foreignKey, s Setting) {
-	if f.harmless != nil && !slices.Contains(f.harmless, s.Value) {
-		text := fmt.Sprintf("%s: %q cannot be kept: %s", clip(s.Key), clip(s.Value), f.why)
-		if len(f.harmless) > 0 {
-			text += "; possible is " + strings.Join(f.harmless, ", ")
-		} else {
-			text += "; take the line out"
-		}
-		p.fail(errors.New(text))
-		return
+	switch {
+	case f.harmless == nil || slices.Contains(f.harmless, s.Value):
+		p.warn("%s has no effect: %s", clip(s.Key), f.why)
+	case len(f.harmless) == 0: // the value may be a secret
+		p.fail(fmt.Errorf("%s is not supported: %s; remove the line", clip(s.Key), f.why))
+	default:
+		p.fail(fmt.Errorf("%s: %q is not supported: %s; use %s", clip(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or ")))
 	}
-	p.warn("%s has no effect: %s", clip(s.Key), f.why)
 }

@@ -102,8 +102,7 @@ func set(name string, field func(*Config) *[]string, begin func(*parser)) key {
 		if in {
 			names = append(names, wild)
 		}
-		slices.Sort(names)
-		*field(p.c) = names
+		*field(p.c) = slices.Sorted(slices.Values(names))
 		return nil
 	}, func(s *settings, c *Config) {
 		for _, n := range *field(Default()) {
@@ -141,9 +140,9 @@ func number[T int | int64 | uint16 | uint32 | uint64](least, most T) form[T] {
 	}, always[T]}
 }
 
-// whole is a duration as a whole number of seconds or milliseconds.
+// whole is a duration as a whole number of minutes, seconds or milliseconds.
 func whole(unit, least, most time.Duration) form[time.Duration] {
-	name := map[time.Duration]string{time.Second: "seconds", time.Millisecond: "milliseconds"}[unit]
+	name := map[time.Duration]string{time.Minute: "minutes", time.Second: "seconds", time.Millisecond: "milliseconds"}[unit]
 	return form[time.Duration]{func(s string) (time.Duration, error) {
 		n, err := parseUint(s, uint64(least/unit), uint64(most/unit))
 		if err != nil {
@@ -166,11 +165,13 @@ func duration(least time.Duration) form[time.Duration] {
 
 const day = 24 * time.Hour
 
+var errEncrypted = errors.New("encrypted values are not supported; write the password itself, and protect the file")
+
 // secret is a password. Values that RabbitMQ would decipher are refused: they must not become passwords as they stand.
 func secret() form[Secret] {
 	return form[Secret]{func(s string) (Secret, error) {
 		if strings.HasPrefix(s, "encrypted:") {
-			return "", errors.New("encrypted values are not supported; write the password itself, and protect the file")
+			return "", errEncrypted
 		}
 		return Secret(s), nil
 	}, always[Secret]}
@@ -183,6 +184,16 @@ func word(words ...string) form[string] {
 		}
 		return s, nil
 	}, always[string]}
+}
+
+// either is a flag that is written as one of two words.
+func either(off, on string) form[bool] {
+	return form[bool]{func(s string) (bool, error) {
+		if s != off && s != on {
+			return false, fmt.Errorf("%q is neither %s nor %s", clip(s), off, on)
+		}
+		return s == on, nil
+	}, func(is bool) (string, bool) { return map[bool]string{false: off, true: on}[is], true }}
 }
 
 func relative(most float64) form[Limit] {

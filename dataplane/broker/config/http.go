@@ -81,12 +81,9 @@ func parsePath(s string) (string, error) {
 	return s, nil
 }
 
-// finishHTTP: who sets a port for TLS alone wants no other, as in RabbitMQ.
+// finishHTTP: a port for TLS turns off the default port without TLS, as in RabbitMQ.
 func (p *parser) finishHTTP() {
-	sortEntries(p.origins)
-	for _, e := range p.origins {
-		p.c.Management.Origins = append(p.c.Management.Origins, e.value)
-	}
+	p.c.Management.Origins = inOrder(p.origins)
 	for _, group := range []string{"management", "prometheus"} {
 		h := map[string]*HTTP{"management": &p.c.Management.HTTP, "prometheus": &p.c.Prometheus.HTTP}[group]
 		p.finishOffer(group+".ssl", &h.TLS)

@@ -58,7 +58,7 @@ func TestParseHTTP(t *testing.T) {
 		"management.tcp = 80":            `only "none" is possible here; the port is a key of its own`,
 		"management.path_prefix = a":     "does not begin with a slash",
 		"prometheus.ssl.port = 443":      "prometheus.ssl.port needs prometheus.ssl.certfile and prometheus.ssl.keyfile",
-		"management.ssl.verify = always": "is none of verify_peer, verify_none",
+		"management.ssl.verify = always": "is neither verify_none nor verify_peer",
 	} {
 		if _, _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)

@@ -95,7 +95,7 @@ func TestProtectionIsNotDropped(t *testing.T) {
 		"credential_validator.validation_backend = rabbit_credential_validator_min_password_length",
 		"default_policies.operator.1.max_length = 5",
 	} {
-		refused(t, line, "cannot be kept")
+		refused(t, line, "is not supported")
 	}
 	for _, group := range []string{"management.ssl", "prometheus.ssl"} {
 		listener := fmt.Sprintf("%[1]s.port = 443\n%[1]s.certfile = c\n%[1]s.keyfile = k\n", group)

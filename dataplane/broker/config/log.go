@@ -12,26 +12,17 @@ func logKeys() []key {
 		again("log.default.level", level),
 		again("log.console.level", level),
 		value("log.console", func(c *Config) *bool { return &c.Log.Console }, flag()),
-		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, formatter()),
+		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, either("plaintext", "json")),
 		value("log.dir", func(c *Config) *string { return &c.Log.Dir }, optional(text())),
 		{"log.file", (*parser).setLogFile, func(s *settings, c *Config) {
 			if c.Log.File != "" {
 				s.add("log.file", c.Log.File)
 			}
 		}},
-		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, formatter()),
+		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, either("plaintext", "json")),
 		value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1<<20, 1<<40)),
 		value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
 	}
-}
-
-func formatter() form[bool] {
-	return form[bool]{func(text string) (json bool, err error) {
-		if text != "json" && text != "plaintext" {
-			err = fmt.Errorf("%q is neither plaintext nor json", clip(text))
-		}
-		return text == "json", err
-	}, func(json bool) (string, bool) { return map[bool]string{true: "json", false: "plaintext"}[json], true }}
 }
 
 // setLogFile: a name, or false for no file even if log.dir is set.

@@ -12,7 +12,7 @@ func (p *parser) apply(s Setting) {
 	parts := splitKey(s.Key)
 	if k, wild, ok := p.find(parts); ok {
 		if err := k.set(p, wild, s.Value); err != nil {
-			p.fail(fmt.Errorf("%s: %w", s.Key, err))
+			p.fail(fmt.Errorf("%s: %w", clip(s.Key), err))
 		}
 		return
 	}

@@ -31,10 +31,10 @@ func oauth2Keys() []key {
 			}
 		}},
 		{"auth_oauth2.scope_aliases.*.alias", func(p *parser, wild, value string) error {
-			return p.setAlias(wild, func(a *alias) { a.name = value })
+			return change(&p.aliases, wild, p.place, func(a *alias) error { a.name = value; return nil })
 		}, nil},
 		{"auth_oauth2.scope_aliases.*.scope", func(p *parser, wild, value string) error {
-			return p.setAlias(wild, func(a *alias) { a.scopes = value })
+			return change(&p.aliases, wild, p.place, func(a *alias) error { a.scopes = value; return nil })
 		}, nil},
 		list("auth_oauth2.preferred_username_claims.*", func(p *parser) *[]entry[string] { return &p.usernames }, text().read,
 			func(c *Config) []string { return o(c).UsernameClaims }),
@@ -78,34 +78,15 @@ func httpsURL() form[string] {
 	return f
 }
 
-// setAlias changes one numbered entry.
-func (p *parser) setAlias(number string, change func(*alias)) error {
-	i := slices.IndexFunc(p.aliases, func(e entry[alias]) bool { return e.name == number })
-	if i < 0 {
-		if err := add(&p.aliases, entry[alias]{number, p.place, alias{}}); err != nil {
-			return err
-		}
-		i = len(p.aliases) - 1
-	}
-	change(&p.aliases[i].value)
-	return nil
-}
-
 func (p *parser) finishOAuth2() {
 	o := &p.c.Auth.OAuth2
 	if !p.prefixGiven && o.ResourceServer != "" {
 		o.ScopePrefix = o.ResourceServer + "."
 	}
-	if sortEntries(p.algorithms); len(p.algorithms) > 0 {
-		o.Algorithms = nil
+	if len(p.algorithms) > 0 {
+		o.Algorithms = inOrder(p.algorithms)
 	}
-	for _, e := range p.algorithms {
-		o.Algorithms = append(o.Algorithms, e.value)
-	}
-	sortEntries(p.usernames)
-	for _, e := range p.usernames {
-		o.UsernameClaims = append(o.UsernameClaims, e.value)
-	}
+	o.UsernameClaims = inOrder(p.usernames)
 	for _, e := range p.aliases {
 		if e.value.name == "" || e.value.scopes == "" {
 			p.place = e.place

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 )
@@ -129,3 +130,24 @@ type key struct {
 type settings []Setting
 
 func (s *settings) add(key, value string) { *s = append(*s, Setting{key, value}) }
+
+// change sets a part of the entry with that name, which it adds if there is none.
+func change[T any](list *[]entry[T], name string, at place, set func(*T) error) error {
+	e := entry[T]{name: name, place: at}
+	if i := slices.IndexFunc(*list, func(e entry[T]) bool { return e.name == name }); i >= 0 {
+		e = (*list)[i]
+	}
+	if err := set(&e.value); err != nil {
+		return err
+	}
+	return add(list, e)
+}
+
+// inOrder returns the values of a list, sorted as by sortEntries.
+func inOrder[T any](list []entry[T]) (values []T) {
+	sortEntries(list)
+	for _, e := range list {
+		values = append(values, e.value)
+	}
+	return values
+}

@@ -23,7 +23,6 @@ func checkSettings(t *testing.T, c *Config) {
 	want := *c
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
-		x.LoopbackUsers = append([]string{}, x.LoopbackUsers...)
 	}
 	if !reflect.DeepEqual(*again, want) {
 		t.Errorf("the settings\n%s\nread as\n%+v\nnot\n%+v", text, *again, want)

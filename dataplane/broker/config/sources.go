@@ -62,8 +62,9 @@ func Read(from Sources) (*Config, []Warning, error) {
 			return nil, nil, &Error{File: f.Name, Err: fmt.Errorf("the file has %d bytes; the limit is %d", len(f.Content), MaxText)}
 		}
 		names = append(names, f.Name)
-		lines = append(lines, parseLines(f)...)
+		lines = append(lines, parseLines(f, p)...)
 	}
+	lines = dropReplaced(lines)
 	p.files = strings.Join(names, ", ")
 	values := substitution{getenv: from.Getenv, set: map[string]string{}}
 	for _, l := range lines {
@@ -99,17 +100,29 @@ func Read(from Sources) (*Config, []Warning, error) {
 	return p.c, p.warnings, nil
 }
 
-func parseLines(f File) (lines []line) {
+// dropReplaced removes the entries of lists that a later line replaces as a whole.
+func dropReplaced(lines []line) (kept []line) {
+	for _, l := range lines {
+		if l.replaces == "" {
+			kept = append(kept, l)
+			continue
+		}
+		kept = slices.DeleteFunc(kept, func(old line) bool { return strings.HasPrefix(old.Key+".", l.replaces+".") })
+	}
+	return kept
+}
+
+func parseLines(f File, p *parser) (lines []line) {
 	f.Content = bytes.TrimPrefix(f.Content, []byte("\ufeff")) // editors on Windows write it
 	if isTerms(f.Content) {
-		return termLines(f)
+		return termLines(f, p)
 	}
 	n := 0
 	for text := range strings.SplitSeq(string(f.Content), "\n") {
 		n++
 		s, ok, err := parseLine(text)
 		if ok || err != nil {
-			lines = append(lines, line{place{f.Name, n}, s, err, false})
+			lines = append(lines, line{place: place{f.Name, n}, Setting: s, err: err})
 		}
 	}
 	return lines

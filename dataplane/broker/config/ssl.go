@@ -34,18 +34,12 @@ func sslKeys() []key {
 
 // tlsKeys are the keys that all listeners with TLS have.
 func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
-	verify := form[bool]{func(s string) (bool, error) {
-		v, err := word("verify_peer", "verify_none").read(s)
-		return v == "verify_peer", err
-	}, func(on bool) (string, bool) {
-		return map[bool]string{true: "verify_peer", false: "verify_none"}[on], true
-	}}
 	return []key{
 		value(group+".cacertfile", func(c *Config) *string { return &of(c).CACertFile }, optional(text())),
 		value(group+".certfile", func(c *Config) *string { return &of(c).CertFile }, optional(text())),
 		value(group+".keyfile", func(c *Config) *string { return &of(c).KeyFile }, optional(text())),
 		value(group+".password", func(c *Config) *Secret { return &of(c).Password }, optional(secret())),
-		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, verify),
+		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, either("verify_none", "verify_peer")),
 		value(group+".fail_if_no_peer_cert", func(c *Config) *bool { return &of(c).FailIfNoPeerCert }, flag()),
 		value(group+".depth", func(c *Config) *int { return &of(c).Depth }, number(0, 255)),
 		list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
@@ -140,20 +134,14 @@ func (p *parser) finishSSL() {
 // finishOffer takes the ciphers that a group names, and makes a range of its versions.
 func (p *parser) finishOffer(group string, t *ClientTLS) {
 	o := p.offer(group)
-	sortEntries(o.ciphers)
-	for _, e := range o.ciphers {
-		t.Ciphers = append(t.Ciphers, e.value)
-	}
+	t.Ciphers = inOrder(o.ciphers)
 	if len(o.ciphers) == 0 && o.unknownCipher {
 		p.fail(fmt.Errorf("%s.ciphers: none of those named is among the ciphers that Go has", group))
 	}
 	if len(o.versions) == 0 {
 		return
 	}
-	named := make([]uint16, len(o.versions))
-	for i, e := range o.versions {
-		named[i] = e.value
-	}
+	named := inOrder(o.versions)
 	t.MinVersion, t.MaxVersion = slices.Min(named), slices.Max(named)
 	for _, v := range sslVersions {
 		if v.version > t.MinVersion && v.version < t.MaxVersion && !slices.Contains(named, v.version) {

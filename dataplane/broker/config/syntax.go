@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -44,7 +45,7 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 		if strings.ContainsAny(text[:1], "%[{") {
 			hint = "; comments begin with #, and Erlang's terms need a file of their own"
 		}
-		return s, false, fmt.Errorf("expected \"key = value\", found %q%s", clip(text), hint)
+		return s, false, fmt.Errorf("expected \"key = value\", but the line that begins with %q has no \"=\"%s", clip(strings.Fields(text)[0]), hint)
 	}
 	key = strings.TrimSpace(key)
 	if err := checkKey(key); err != nil {
@@ -63,25 +64,25 @@ func checkKey(key string) error {
 	}
 	for _, segment := range splitKey(key) {
 		if segment == "" {
-			return fmt.Errorf("%q is no key: a part between dots is empty", clip(key))
+			return fmt.Errorf("%q is not a key: a part between dots is empty", clip(key))
 		}
 		if strings.ContainsAny(segment, " \t'\"#") {
-			return fmt.Errorf("%q is no key: letters, digits, _, - and dots only", clip(key))
+			return fmt.Errorf("%q is not a key: letters, digits, _, - and dots only", clip(key))
 		}
 	}
 	return nil
 }
 
-// parseValue takes a value off the rest of a line: quoted by single quotes, or up to a comment.
+// parseValue takes a value off the rest of a line: quoted by single quotes, or up to a comment. Errors do not quote it: it may be a password.
 func parseValue(rest string) (string, error) {
 	if quoted, ok := strings.CutPrefix(rest, "'"); ok {
 		value, after, closed := strings.Cut(quoted, "'")
 		after = strings.TrimSpace(after)
 		switch {
 		case !closed:
-			return "", fmt.Errorf("the quote before %q is not closed", clip(quoted))
+			return "", errors.New("the quote is not closed")
 		case after != "" && after[0] != '#':
-			return "", fmt.Errorf("unexpected %q after the quoted value", clip(after))
+			return "", errors.New("unexpected text after the quoted value")
 		}
 		return value, nil
 	}
@@ -138,6 +139,8 @@ type line struct {
 	Setting
 	err   error
 	terms bool // it is from a file with Erlang's terms
+	// replaces names a list whose earlier entries no longer count. Such a line has nothing else.
+	replaces string
 }
 
 // place is a line of a file.

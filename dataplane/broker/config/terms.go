@@ -187,7 +187,7 @@ func (r *termReader) quoted(quote byte) (string, error) {
 			if text = text[1:i]; !strings.Contains(text, `\`) {
 				return text, nil
 			}
-			plain, err := strconv.Unquote(`"` + strings.NewReplacer(`\'`, `'`, "\n", `\n`).Replace(text) + `"`)
+			plain, err := strconv.Unquote(`"` + strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `"`, `\"`, `\'`, `'`, "\n", `\n`).Replace(text) + `"`)
 			if err != nil {
 				return "", fmt.Errorf("%q: unknown escape", clip(text))
 			}

@@ -1,5 +1,3 @@
-//go:build soak
-
 package broker
 
 import (
@@ -85,7 +83,7 @@ func TestBeforeTheClusterForms(t *testing.T) {
 		a.launch()
 		n[1].launch()
 		time.Sleep(10 * time.Second)
-		if !strings.Contains(a.Waiting(), "rabbit@c") || a.Ready() || a.Leader() != "" || a.Jobs() != nil {
+		if !strings.Contains(a.Waiting(), "rabbit@c") || a.Ready() || a.CaughtUp() || a.Leader() != "" || a.Jobs() != nil {
 			t.Errorf("waits for %q; ready %v, leader %q", a.Waiting(), a.Ready(), a.Leader())
 		}
 		_, sessions := a.Sessions()
@@ -96,7 +94,7 @@ func TestBeforeTheClusterForms(t *testing.T) {
 		}
 		stopAll(n[1])
 		startAll(n[1], n[2])
-		until(t, "it serves", func() bool { return a.Ready() && a.Waiting() == "" })
+		until(t, "it serves", func() bool { return a.Ready() && a.CaughtUp() && a.Waiting() == "" })
 	})
 }
 

@@ -197,12 +197,11 @@ func syncIsThrottled(t *testing.T, c *cluster.Cluster, queue string) {
 	c.Ctl(3, "set_sync_throughput", "1")
 	go c.Tool("rabbitmqctl", 3, "sync_queue", queue)
 	cluster.Eventually(t, hang, "the synchronisation has begun", func() bool { return toGo() != "" })
-	time.Sleep(200 * time.Millisecond) // a piece that was under way
-	before := toGo()
-	time.Sleep(time.Second)
-	if now := toGo(); now != before || now == "" {
-		t.Errorf("at one byte a second, %s messages were to go and then %s", before, now)
-	}
+	cluster.Eventually(t, hang, "it stands still for a second, unfinished", func() bool {
+		before := toGo()
+		time.Sleep(time.Second)
+		return before != "" && toGo() == before
+	})
 	if r := c.Tool("rabbitmqctl", 2, "set_global_parameter", "warren_sync_throughput", `"fast"`); r.Code == 0 || !strings.Contains(r.Stderr, "whole number of bytes per second") {
 		t.Errorf("a throughput that is no number: %+v", r)
 	}

@@ -26,7 +26,7 @@ func TestAdoptionThatSticks(t *testing.T) {
 		return firstOf(err, consuming)
 	})
 	o.c.Ctl(1, "set_policy", "full", "^full$", `{"max-length":5,"overflow":"reject-publish"}`)
-	o.refuses("4. Switch", "--timeout 2", "The move goes on")
+	o.refuses("4. Switch", "--timeout 2", "The move continues")
 	o.await("the cut is given up", func(a info.Adoption) bool {
 		return a.Phase == "copying" && a.Old.Passed == 5 && strings.Contains(a.Problem, "queue 'full'") && a.Warren.Messages > 500
 	})

@@ -426,7 +426,7 @@ func consoleTakesNodeOut(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.clean("taking a node out of service")
 }
 
-// consoleWithoutNode: when the node that served the page goes away, the page goes on with another one behind the same address; a node
+// consoleWithoutNode: when the node that served the page goes away, the page reconnects to another one behind the same address; a node
 // that is down costs its row only.
 func consoleWithoutNode(t *testing.T, c *cluster.Cluster, b *browser, f *front) {
 	b.t = t

@@ -117,7 +117,7 @@ func TestLeaderStopsAndThenAnother(t *testing.T) {
 	mirrorsListed(t, c, first, "orders", 2)
 	// All three vote again: two of them are a majority without the one that was left.
 	cluster.Eventually(t, hang, "the first two can do without the third", func() bool {
-		return strings.Count(c.Log(raftLeader(t, c, last)), "has a vote now") >= 2
+		return strings.Count(c.Log(raftLeader(t, c, last)), "is now a voter") >= 2
 	})
 	c.Kill(last)
 	declareQueue(t, c, first, "made.without")

@@ -91,7 +91,7 @@ type ImportLine struct {
 const (
 	// ImportRefused: it cannot be imported, and nothing is, unless it is skipped.
 	ImportRefused = "refused"
-	// ImportIgnored: the import does without it.
+	// ImportIgnored: the import skips it.
 	ImportIgnored = "ignored"
 	// ImportChanged: it is imported otherwise than the file says, or changes something that exists.
 	ImportChanged = "changed"

@@ -178,7 +178,7 @@ func notes(vhost string, theirs stock, t topology, settings []entry) (out []stri
 	note("a move that is interrupted counts towards the delivery limit of the messages under way; raise a low limit first",
 		names(theirs.queues, func(q queue) bool { return q.Type == "quorum" }))
 	note("delayed messages come over when they are due; finish after the longest delay", byType[state.DelayedExchange])
-	note("the history of exchanges begins anew", byType[state.HistoryExchange])
+	note("the history of exchanges starts empty", byType[state.HistoryExchange])
 	note("logins by certificate cannot be passed through; stop these clients for the switch", certified)
 	note("shovels and federation begin in Warren at the switch; clear them in the old cluster before it", jobs)
 	return out
@@ -195,7 +195,7 @@ func surplus(vhost string, settings []entry, permissions []*state.Permission, po
 	}
 	note := func(kind, text, name string) {
 		if !theirs[object{kind, name}] {
-			out = append(out, fmt.Sprintf("vhost '%s': only Warren has %s '%s'; clear what is not to apply after the switch", vhost, text, name))
+			out = append(out, fmt.Sprintf("vhost '%s': only Warren has %s '%s'; clear it unless it should apply after the switch", vhost, text, name))
 		}
 	}
 	for _, p := range permissions {

@@ -31,7 +31,7 @@ func adoptCommand() command {
 			"--vhost", "only this virtual host; otherwise all, one after the other",
 			"--management", "the old cluster's HTTP API; otherwise port 15672 of its nodes",
 			"--skip-unsupported, --map-node", "as for import_definitions",
-			"--ignore-clients", "goes on although clients use the old cluster directly, unless they consume from a queue that moves",
+			"--ignore-clients", "continues even if clients use the old cluster directly, unless they consume from a queue that moves",
 			"--force", "at once and without checks. After switch and back the messages follow, out of order",
 		},
 		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
@@ -185,7 +185,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 	for last, problem := "", ""; ; {
 		all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 		if err != nil {
-			return errorf(exitUnavailable, "%v. The move goes on; run the command again, on any node, to follow it", err)
+			return errorf(exitUnavailable, "%v. The move continues; run the command again, on any node, to follow it", err)
 		}
 		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {

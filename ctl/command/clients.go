@@ -214,7 +214,7 @@ func closeConnectionCommand() command {
 		usage:   "<connection pid> <explanation>",
 		details: []string{
 			"<connection pid>", "connection identifier (see list_connections pid)",
-			"<explanation>", "reason for connection closure, which the client is told",
+			"<explanation>", "reason for connection closure, sent to the client",
 		},
 		guides: []string{"connections"}, least: 2, most: 2, running: true,
 		banner: line(func(c *call) string { return fmt.Sprintf("Closing connection %s, reason: %s...", c.args[0], c.args[1]) }),
@@ -234,7 +234,7 @@ func closeAllUserConnectionsCommand() command {
 		name: "close_all_user_connections", tools: []string{toolCtl}, group: groupOperations,
 		summary: "Closes every client connection of a user",
 		usage:   "<username> <explanation>",
-		details: []string{"<username>", "name of the user", "<explanation>", "reason for connection closure, which the clients are told"},
+		details: []string{"<username>", "name of the user", "<explanation>", "reason for connection closure, sent to the clients"},
 		guides:  []string{"connections"}, least: 2, most: 2, running: true,
 		banner: line(func(c *call) string {
 			return fmt.Sprintf("Closing connections of user %s, reason: %s...", c.args[0], c.args[1])
@@ -255,7 +255,7 @@ func closeAllConnectionsCommand() command {
 		summary: "Closes the client connections of a virtual host, or of a whole node",
 		usage:   "[--vhost <vhost> --limit <limit>] [-n <node> --global] [--per-connection-delay <delay>] <explanation>",
 		details: []string{
-			"<explanation>", "reason for connection closure, which the clients are told",
+			"<explanation>", "reason for connection closure, sent to the clients",
 			"--global", "connections to any virtual host",
 			"--limit <limit>", "at most so many of them",
 			"--per-connection-delay <milliseconds>", "pause after each, in milliseconds",

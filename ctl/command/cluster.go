@@ -145,7 +145,7 @@ func nodeArgument(cc *cli.Context, r *localcluster.Runner) (localcluster.Node, e
 	}
 	i, err := strconv.Atoi(cc.Args().First())
 	if err != nil {
-		return localcluster.Node{}, &exitError{exitUsage, fmt.Sprintf("Error: %q is no number of a node", cc.Args().First())}
+		return localcluster.Node{}, &exitError{exitUsage, fmt.Sprintf("Error: %q is not a node number", cc.Args().First())}
 	}
 	n, err := r.Node(i)
 	if err != nil {

@@ -126,7 +126,7 @@ func TestClusterOfProcesses(t *testing.T) {
 	step(exitOK, "console: http://127.0.0.1:", "warren cluster status --dir DIR")
 	step(exitOK, "rabbit2@localhost  stopped", "warren cluster status --dir DIR")
 	step(exitUsage, "there is no node 4", "warren cluster kill 4 --dir DIR")
-	step(exitUsage, "is no number", "warren cluster kill two --dir DIR")
+	step(exitUsage, "is not a node number", "warren cluster kill two --dir DIR")
 	step(exitSoftware, "it does not run", "warren cluster kill 2 --dir DIR")
 	step(exitOK, "rabbit2@localhost is up", "warren cluster start-node 2 --dir DIR")
 	step(exitOK, "Ping succeeded", "rabbitmqctl -n rabbit2@localhost ping")

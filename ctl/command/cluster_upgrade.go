@@ -21,7 +21,7 @@ const upgradeStepLimit = 5 * time.Minute
 
 func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 	return &cli.Command{
-		Name: "upgrade", Usage: "have every node run another binary, one after the other, while clients go on",
+		Name: "upgrade", Usage: "restart the nodes with another binary, one at a time, while clients keep working",
 		Flags: []cli.Flag{dir, &cli.StringFlag{Name: "binary", Required: true, Usage: "the `PATH` of the warren to run"}},
 		Action: func(cc *cli.Context) error {
 			r, err := openCluster(cc, env)

@@ -97,11 +97,11 @@ func importDefinitionsCommand() command {
 		details: []string{
 			"[file]", "Local file path to load from. If omitted or a dash, load from stdin.",
 			"--dry-run", "says what an import would change, ignore and refuse, and changes nothing",
-			"--skip-unsupported", "leaves out what is refused; otherwise nothing is imported then",
+			"--skip-unsupported", "skips refused definitions instead of failing the whole import",
 			"--map-node", "names of nodes in policies, and of those that take their places in this cluster",
 			"--vhost", "virtual host of objects that name none, as in a file that was exported of a single one",
 			"--format", "form of the file; only json is known",
-			"--skip-if-unchanged", "accepted: what is there already is left alone in any case",
+			"--skip-if-unchanged", "has no effect: existing objects are never changed",
 		},
 		guides: []string{"definitions"}, flags: definitionFlags(), most: 1, running: true, dryRun: true,
 		check: func(c *call) error {

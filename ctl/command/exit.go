@@ -115,7 +115,7 @@ func describeRefusal(e *admin.Error) *exitError {
 	case admin.CodeUnavailable, admin.CodeRefused, admin.CodeNotEmpty, admin.CodeInUse:
 		return errorf(exitUnavailable, "%s", e.Text)
 	case admin.CodeUnsupported:
-		return errorf(exitUnavailable, "%s; it may be of another version than this tool", e.Text)
+		return errorf(exitUnavailable, "%s; it may run a different version from this tool", e.Text)
 	}
 	return errorf(exitSoftware, "%s", e.Text)
 }

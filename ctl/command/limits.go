@@ -21,7 +21,7 @@ func setVHostLimitsCommand() command {
 	return command{
 		name: "set_vhost_limits", tools: []string{toolCtl}, group: "Virtual hosts", summary: "Limits how many connections or queues a virtual host may have",
 		usage:   "[--vhost <vhost>] <definition>",
-		details: []string{"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-queues; -1 is no limit"},
+		details: []string{"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-queues; -1 means no limit"},
 		guides:  []string{"vhosts"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string {
 			return fmt.Sprintf(`Setting vhost limits to "%s" for vhost "%s" ...`, c.args[0], c.vhost)
@@ -103,7 +103,7 @@ func setUserLimitsCommand() command {
 		usage: "<username> <definition>",
 		details: []string{
 			"<username>", "name of the user",
-			"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-channels; -1 is no limit",
+			"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-channels; -1 means no limit",
 		},
 		least: 2, most: 2, running: true,
 		banner: line(func(c *call) string {

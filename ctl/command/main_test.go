@@ -193,7 +193,7 @@ func TestServerRefuses(t *testing.T) {
 	}{
 		{[]string{"--bogus"}, exitUsage, "Error: flag provided but not defined: -bogus; see warren server --help\n"},
 		{[]string{"extra"}, exitUsage, `Error: server takes no arguments, found "extra"` + "\n"},
-		{[]string{"--node", "a b"}, exitUsage, `"a b" is no node name`},
+		{[]string{"--node", "a b"}, exitUsage, `"a b" is not a node name`},
 		{[]string{"--config", bad}, exitConfig, "Error: " + bad + ":1: unknown key \"heart\"\nError: " + bad + ":2: frame_max: "},
 		{[]string{"--config", filepath.Join(dir, "none")}, exitConfig, "no such file"},
 		{[]string{"--log-level", "loud"}, exitUsage, "--log-level"},

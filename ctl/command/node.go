@@ -146,8 +146,8 @@ func stopCommand() command {
 		summary: "Stops a node cleanly; with a pid file, waits until its process has ended",
 		usage:   "[--idempotent] [<pidfile>]",
 		details: []string{
-			"<pidfile>", "file that holds the process's number",
-			"--idempotent", "a node that is stopped already is no error",
+			"<pidfile>", "file that contains the process ID",
+			"--idempotent", "succeed if the node is already stopped",
 		},
 		flags: []flag{{"idempotent", 0, flagBool}},
 		most:  1,

@@ -305,7 +305,7 @@ func (c *call) requireRunning(ctx context.Context) error {
 			return err
 		}
 		return errorf(exitUnavailable, "node %s is paused: %s. It serves no clients and takes no commands until it reaches a "+
-			"majority again; cluster_status tells what it sees", status.Name, cluster.Paused)
+			"majority again; cluster_status shows what it sees", status.Name, cluster.Paused)
 	}
 	if status.Waiting != "" {
 		return errorf(exitUsage, "node %s is starting, and takes commands when it is up. It waits: %s", status.Name, status.Waiting)

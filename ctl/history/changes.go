@@ -82,14 +82,14 @@ func (w *writer) queue(old, now *state.Queue) {
 	lost := now.LastLossEpoch > old.LastLossEpoch
 	switch {
 	case old.Status == state.QueueRunning && now.Status == state.QueueDown:
-		add(QueueDown, now.Master, "queue '%s' is down: %s had the master, and no other copy may go on", now.Name, now.Master)
+		add(QueueDown, now.Master, "queue '%s' is down: %s had the master, and no other copy may take over", now.Name, now.Master)
 	case old.Status == state.QueueDown && now.Status == state.QueueRunning:
 		add(QueueUp, now.Master, "queue '%s' runs again; its master is on %s", now.Name, now.Master)
 	case old.Master != now.Master:
 		add(Promotion, now.Master, "the master of queue '%s' moved from %s to %s", now.Name, old.Master, now.Master)
 	}
 	if lost {
-		add(Loss, now.Master, "queue '%s' goes on from a copy on %s that was not synchronised: messages may be lost", now.Name, now.Master)
+		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be lost", now.Name, now.Master)
 	}
 	for _, m := range now.Members {
 		was, _ := old.Member(m.Node)
@@ -132,8 +132,8 @@ func (w *writer) summed() []Event {
 		sums[group{e.Kind, e.VHost, e.Node}]++
 	}
 	texts := map[Kind]string{
-		Promotion: "the masters of %d queues moved to %s", Loss: "%d queues go on from copies on %s that were not synchronised: messages may be lost",
-		QueueDown: "%d queues are down: %s had their masters, and no other copies may go on", QueueUp: "%d queues run again; their masters are on %s",
+		Promotion: "the masters of %d queues moved to %s", Loss: "%d queues continue from copies on %s that were not synchronised: messages may be lost",
+		QueueDown: "%d queues are down: %s had their masters, and no other copies may take over", QueueUp: "%d queues run again; their masters are on %s",
 		MirrorJoined: "mirrors of %d queues joined on %s", MirrorSynchronised: "the mirrors of %d queues on %s are synchronised",
 		MirrorDropped: "%d queues have no copy on %s any more, or dropped it",
 	}

@@ -261,7 +261,7 @@ func TestNodeThatWaitsForTheOthersIsLeftRunning(t *testing.T) {
 		return errors.New("i/o timeout")
 	}
 	err := r.StartNode(t.Context(), r.Nodes()[0])
-	if err == nil || !strings.Contains(err.Error(), "it is paused") || !strings.Contains(err.Error(), "goes on waiting") {
+	if err == nil || !strings.Contains(err.Error(), "it is paused") || !strings.Contains(err.Error(), "keeps waiting") {
 		t.Errorf("got %v", err)
 	}
 	if n := strings.Count(log.text(), "is not up yet: it is paused; waiting for 1s at most"); n != 1 {

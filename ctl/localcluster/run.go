@@ -77,7 +77,7 @@ func (r *Runner) awaitAll(ctx context.Context, nodes []Node) error {
 func (r *Runner) StartNode(ctx context.Context, n Node) error {
 	started, err := r.start(ctx, []Node{n}, 1)
 	if _, alive := n.Process(); err != nil && alive && len(started) > 0 {
-		return fmt.Errorf("%w; the process goes on waiting", err)
+		return fmt.Errorf("%w; the process keeps waiting", err)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ type NodeNameError struct{ Name string }
 
 // Error implements error.
 func (e *NodeNameError) Error() string {
-	return fmt.Sprintf("%q is no node name: letters, digits, _ and - before the @, a host name after it", e.Name)
+	return fmt.Sprintf("%q is not a node name: letters, digits, _ and - before the @, a host name after it", e.Name)
 }
 
 // ShortHostname is the machine's name up to the first dot.

@@ -44,12 +44,12 @@ func clusterEndpoints() []endpoint {
 		{"shovels/vhost/{vhost}/{name}", []method{
 			get(monitor, "one shovel, in a list", (*request).getShovel), remove(policyInVHost, "delete it", (*request).deleteShovel),
 		}},
-		{"shovels/vhost/{vhost}/{name}/restart", []method{remove(policyInVHost, "have it connect anew at once", (*request).restartShovel)}},
+		{"shovels/vhost/{vhost}/{name}/restart", []method{remove(policyInVHost, "reconnect it now", (*request).restartShovel)}},
 		{"federation-links", []method{get(monitor, "links from upstreams to queues and exchanges", (*request).listLinks)}},
 		{"federation-links/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listLinks)}},
 		{"federation-links/state/down", []method{get(monitor, "links that do not run", (*request).listLinksDown)}},
 		{"federation-links/{vhost}/state/down", []method{get(monitor, "those of a virtual host", (*request).listLinksDown)}},
-		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "have a link connect anew at once", (*request).restartLink)}},
+		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "reconnect a link now", (*request).restartLink)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
 		{"definitions", []method{
 			get(admins, "everything that outlives a restart", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),

@@ -41,7 +41,7 @@ func (a *adapter) peer(name string) admin.Node {
 		answer, err := a.n.AskPeer(ctx, name, request)
 		switch {
 		case errors.Is(err, link.ErrUnknownMethod):
-			return nil, admin.Errorf(admin.CodeUnsupported, "%s is of an earlier version", name)
+			return nil, admin.Errorf(admin.CodeUnsupported, "%s runs an older version", name)
 		case err != nil:
 			return nil, admin.Errorf(admin.CodeUnreachable, "%v", err)
 		}

@@ -189,7 +189,7 @@ func (s *Server) logCrowded(why error) {
 	if now-last < int64(logInterval) && last != 0 || !s.crowdedLog.CompareAndSwap(last, now) {
 		return
 	}
-	s.cfg.Logger.Warn("closing connections that have not logged in and say nothing: their places are needed", "reason", why,
+	s.cfg.Logger.Warn("too many pending logins; closing idle connections", "reason", why,
 		"closed", s.crowdedOut.Swap(0))
 }
 

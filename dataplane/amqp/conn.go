@@ -217,7 +217,7 @@ func (c *conn) logEnd(err error, failure *Error) {
 	case errors.Is(err, errClosed):
 		c.note("connection closed")
 	case errors.Is(err, io.EOF):
-		c.log.Warn("client closed the connection without a goodbye")
+		c.log.Warn("client closed the connection unexpectedly")
 	default:
 		c.log.Warn("connection lost", "error", err)
 	}

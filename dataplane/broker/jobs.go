@@ -51,7 +51,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	}
 	links, faults := federation.Plan(s, self)
 	for _, err := range faults {
-		inc.log.Warn("an upstream of federation is left out", "error", err)
+		inc.log.Warn("federation upstream skipped", "error", err)
 	}
 	fed := federation.Config{Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: inc.node.meta.View}
 	for _, l := range links {

@@ -162,7 +162,7 @@ func (r *Replica) newest() uint64 {
 func (r *Replica) announce() {
 	held := r.q.Stats().Messages
 	if r.term.Lossy {
-		r.env.Report(r.event(PromotedWithLoss, r.self, r.term.Lost, fmt.Sprintf("not synchronised; goes on with %d messages", held)))
+		r.env.Report(r.event(PromotedWithLoss, r.self, r.term.Lost, fmt.Sprintf("not synchronised; continues with %d messages", held)))
 	} else {
 		r.env.Report(r.event(Promoted, r.self, held, ""))
 	}

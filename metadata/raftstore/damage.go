@@ -93,7 +93,7 @@ func check(disk Disk, cfg Config) (*checked, error) {
 	// Without the cluster's id, an earlier version may have written since.
 	repaired, err := s.repairStable(cfg.Cluster == "")
 	if len(repaired) > 0 {
-		cfg.Logger.Error("the disk returned something else than was written; it was put right from the copy", "path", cfg.Dir, "what", repaired)
+		cfg.Logger.Error("corrupt data on disk repaired from its copy", "path", cfg.Dir, "what", repaired)
 	}
 	return s, err
 }

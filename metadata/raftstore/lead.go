@@ -179,7 +179,7 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	if ctx.Err() != nil || len(gone) == 0 {
 		return ctx.Err()
 	}
-	s.log.Info("declaring nodes down that do not answer the new leader", "nodes", gone)
+	s.log.Info("declaring nodes down: they do not answer the new leader", "nodes", gone)
 	if _, err := s.commit(ctx, &state.NodesDown{Nodes: gone}, state.Request{}); err != nil {
 		return fmt.Errorf("close %d nodes: %w", len(gone), err)
 	}

@@ -65,7 +65,7 @@ func (s *Store) tendOnce(ctx context.Context) error {
 		moved := string(addr) != m.Addr
 		switch {
 		case m.Voter && moved, !m.Voter && up[m.Name] && voters < MaxVoters:
-			s.log.Info("member of the metadata group has a vote now", "node", m.Name, "address", string(addr))
+			s.log.Info("node is now a voter of the metadata group", "node", m.Name, "address", string(addr))
 			return s.await(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
 		case moved:
 			return s.await(ctx, func() raft.Future { return s.raft.AddNonvoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })

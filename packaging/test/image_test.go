@@ -9,7 +9,7 @@ import (
 )
 
 // containers returns a function that runs a script with "docker" in dist, on the machine of the clients, and a directory for the test.
-// Podman stands for Docker; the settings make it work on a machine that is a container itself.
+// Podman stands in for Docker; the settings make it work on a machine that is a container itself.
 func (n network) containers() (sh func(script string) string, dir string) {
 	n.t.Helper()
 	dir, err := os.MkdirTemp("", "warren-image-")

@@ -19,7 +19,7 @@ const (
 type Account struct {
 	Name string
 	Tags []string
-	// Rights are the user's if another service than the cluster's metadata says what he may do; see amqp.User.
+	// Rights are the user's if another service than the cluster's metadata says what the user may do; see amqp.User.
 	Rights amqp.Rights
 	// Pass is what the user logged in with if it expires.
 	Pass amqp.Pass

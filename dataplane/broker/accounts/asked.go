@@ -32,7 +32,7 @@ func (a *asked) logIn(ctx context.Context, name, password string) *Account {
 	}
 	done, ok := a.turn(ctx)
 	if !ok {
-		a.log.Warn("login refused: too many wait for the authentication service", "service", a.name, "user", name)
+		a.log.Warn("login refused: too many requests are waiting for the authentication service", "service", a.name, "user", name)
 		return nil
 	}
 	defer done()

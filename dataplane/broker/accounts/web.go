@@ -113,14 +113,14 @@ func (g *guest) ask(q amqp.Question) bool {
 	log := g.web.asked.log.With("service", g.web.asked.name, "user", g.name, "vhost", q.VHost, "permission", q.Permission, "kind", q.Kind, "name", q.Name)
 	done, ok := g.web.asked.turn(ctx)
 	if !ok {
-		log.Warn("permission refused: too many wait for the authorisation service")
+		log.Warn("permission refused: too many requests are waiting for the authorisation service")
 		return false
 	}
 	defer done()
 	path, values := g.web.question(g, q)
 	_, ok, err := g.web.ask(ctx, path, values)
 	if err != nil {
-		log.Warn("permission refused: the authorisation service cannot be asked", "error", err)
+		log.Warn("permission refused: the authorisation service is unavailable", "error", err)
 	}
 	return ok
 }

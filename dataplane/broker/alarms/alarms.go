@@ -125,7 +125,7 @@ func (a *Alarms) SetMemoryLimit(l config.Limit) {
 // SetDiskFreeLimit sets the free disk space below which this node blocks publishers, until it restarts.
 func (a *Alarms) SetDiskFreeLimit(l config.Limit) {
 	a.set(&a.diskFree, l)
-	a.cfg.Log.Info("limit of free disk space set by an operator", "bytes", Bytes(l))
+	a.cfg.Log.Info("free disk space limit set by an operator", "bytes", Bytes(l))
 }
 
 func (a *Alarms) set(limit *config.Limit, l config.Limit) {
@@ -187,7 +187,7 @@ func (a *Alarms) take(node string, now Set) {
 	if now != 0 {
 		a.cfg.Log.Warn("resource alarm: publishers are blocked on all nodes", "peer", node, "reason", now.Reason())
 	} else {
-		a.cfg.Log.Info("resource alarm is over", "peer", node)
+		a.cfg.Log.Info("resource alarm cleared", "peer", node)
 	}
 	if node == a.cfg.Self {
 		for _, p := range a.cfg.Links.Connected() {

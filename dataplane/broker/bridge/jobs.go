@@ -253,7 +253,7 @@ func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
 		if ctx.Err() != nil {
 			return
 		}
-		log.Warn("could not remove what is done; trying again", "error", err)
+		log.Warn("could not remove a finished job; trying again", "error", err)
 		if !pause(ctx, time.Second, nil) {
 			return
 		}

@@ -44,7 +44,7 @@ func (l *Logins) count(c amqp.Credentials, err error) {
 	}
 }
 
-// source is the count of who logs in; nil: he is not counted apart. Called with mu held.
+// source is the counter of a login's source; nil: it is not counted separately. Called with mu held.
 func (l *Logins) source(c amqp.Credentials) *LoginCount {
 	if l.bySource == nil {
 		return nil

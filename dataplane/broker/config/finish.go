@@ -47,7 +47,7 @@ func (p *parser) finishList(group string, list []entry[Listener], taken ...Liste
 	for _, e := range list {
 		if slices.Contains(all, e.value) || slices.Contains(taken, e.value) {
 			p.place = e.place
-			p.fail(fmt.Errorf("%s.%s: %s is listened on already", group, e.name, e.value.Address()))
+			p.fail(fmt.Errorf("%s.%s: %s already has a listener", group, e.name, e.value.Address()))
 		}
 		all = append(all, e.value)
 	}

@@ -18,7 +18,7 @@ type foreignKey struct {
 // Why keys have no effect.
 const (
 	noPlugins   = "Warren has no plugins"
-	ownRights   = "Warren has no such setting for other services that know users"
+	ownRights   = "Warren's authentication backends have no such setting"
 	oneIssuer   = "there is one issuer of tokens, and one resource server"
 	noSignIn    = "the console logs users in with a name and a password"
 	noSuchAPI   = "Warren's HTTP API has no such setting"
@@ -29,7 +29,7 @@ const (
 	otherMeta   = "Warren's store of metadata has no such setting"
 	byList      = "nodes form a cluster by cluster_formation.classic_config"
 	byNumber    = "the names of the nodes follow from this node's own name and cluster_formation.target_cluster_size_hint"
-	kernelsWork = "the system's setting holds"
+	kernelsWork = "the system's setting applies"
 	goTLS       = "Go's TLS has no such setting"
 	notThere    = "Warren has no such thing"
 )
@@ -53,9 +53,9 @@ func foreign() []foreignKey {
 		{"ssl_options.cert", "certificates come from files: ssl_options.certfile", never},
 		{"ssl_options.cacerts.*", "certificates come from files: ssl_options.cacertfile", never},
 		{"ssl_options.key.*", "keys come from files: ssl_options.keyfile", never},
-		{"ssl_options.psk_identity", "TLS is by certificates", never},
-		{"ssl_options.client_renegotiation", "a client never may renegotiate", []string{"false", "off"}},
-		{"ssl_allow_poodle_attack", "SSL 3 is not spoken", []string{"false", "off"}},
+		{"ssl_options.psk_identity", "TLS uses certificates", never},
+		{"ssl_options.client_renegotiation", "clients may never renegotiate", []string{"false", "off"}},
+		{"ssl_allow_poodle_attack", "SSL 3 is not supported", []string{"false", "off"}},
 		{"ssl_options.secure_renegotiate", goTLS, nil},
 		{"ssl_options.reuse_sessions", "sessions are not resumed", nil},
 		{"ssl_options.dh", goTLS, nil},
@@ -101,8 +101,8 @@ func foreign() []foreignKey {
 		{"distribution.**", noErlang, nil},
 		{"erlang.**", noErlang, nil},
 		{"sysmon_handler.**", noErlang, nil},
-		{"net_ticktime", "warren.heartbeat_interval and warren.unreachable_after are how nodes notice each other", nil},
-		{"cluster_keepalive_interval", "warren.heartbeat_interval and warren.unreachable_after are how nodes notice each other", nil},
+		{"net_ticktime", "warren.heartbeat_interval and warren.unreachable_after control failure detection", nil},
+		{"cluster_keepalive_interval", "warren.heartbeat_interval and warren.unreachable_after control failure detection", nil},
 		{"background_gc_enabled", noErlang, nil},
 		{"background_gc_target_interval", noErlang, nil},
 		{"default_worker_pool_size", noErlang, nil},
@@ -121,15 +121,15 @@ func foreign() []foreignKey {
 		{"deprecated_features.**", "mirrored queues are what Warren is for", nil},
 		{"node_tags.*", notThere, nil},
 		{"cluster_tags.*", notThere, nil},
-		{"vhost_max", "this limit is not kept", nil},
-		{"channel_max_per_node", "this limit is not kept", nil},
-		{"consumer_max_per_channel", "this limit is not kept", nil},
+		{"vhost_max", "this limit is not enforced", nil},
+		{"channel_max_per_node", "this limit is not enforced", nil},
+		{"consumer_max_per_channel", "this limit is not enforced", nil},
 
 		{"queue_index_embed_msgs_below", otherStore, nil},
 		{"classic_queue.**", otherStore, nil},
 		{"message_store_shutdown_timeout", otherStore, nil},
 		{"vm_memory_high_watermark_paging_ratio", otherStore, nil},
-		{"vm_memory_calculation_strategy", "what the system says of the process counts", nil},
+		{"vm_memory_calculation_strategy", "the operating system's figure for the process is used", nil},
 		{"total_memory_available_override_value", "use vm_memory_high_watermark.absolute", nil},
 		{"memory_monitor_interval", notThere, nil},
 		{"quorum_queue.**", "there are no quorum queues", nil},
@@ -167,7 +167,7 @@ func foreign() []foreignKey {
 		{"cluster_formation.lock_retry_timeout", byList, nil},
 		{"cluster_formation.randomized_startup_delay_range.*", byList, nil},
 		{"cluster_formation.registration.**", byList, nil},
-		{"cluster_formation.node_cleanup.**", "no node is forgotten by itself", nil},
+		{"cluster_formation.node_cleanup.**", "nodes are never removed automatically", nil},
 		{"cluster_formation.proxy.**", byList, nil},
 		{"cluster_formation.dns.**", byNumber, nil},
 		{"cluster_formation.k8s.**", byNumber, nil},

@@ -180,7 +180,7 @@ func secret() form[Secret] {
 func word(words ...string) form[string] {
 	return form[string]{func(s string) (string, error) {
 		if !slices.Contains(words, s) {
-			return "", fmt.Errorf("%q is none of %s", clip(s), strings.Join(words, ", "))
+			return "", fmt.Errorf("%q is not one of %s", clip(s), strings.Join(words, ", "))
 		}
 		return s, nil
 	}, always[string]}

@@ -206,7 +206,7 @@ func (p *parser) setPartitionHandling(_, value string) error {
 	case "ignore", "autoheal", "pause_if_all_down":
 		p.warn("cluster_partition_handling = %s is not supported, %s is used: a cluster never has two masters", value, PauseMinority)
 	default:
-		return fmt.Errorf("%q is none of pause_minority, autoheal, ignore, pause_if_all_down", clip(value))
+		return fmt.Errorf("%q is not one of pause_minority, autoheal, ignore, pause_if_all_down", clip(value))
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func ParseLogLevel(value string) (slog.Level, error) {
 			return l.level, nil
 		}
 	}
-	return 0, fmt.Errorf("%q is none of debug, info, notice, warning, error, critical, none", clip(value))
+	return 0, fmt.Errorf("%q is not one of debug, info, notice, warning, error, critical, none", clip(value))
 }
 
 // levelName is the name by which ParseLogLevel knows a level.

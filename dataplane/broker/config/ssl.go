@@ -80,7 +80,7 @@ func parseVersion(s string) (uint16, error) {
 			return v.version, nil
 		}
 	}
-	return 0, fmt.Errorf("%q is none of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1", clip(s))
+	return 0, fmt.Errorf("%q is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1", clip(s))
 }
 
 // setCipher takes OpenSSL's and IANA's names. Those that Go has not are left out with a warning; those of TLS 1.3 are always on.
@@ -127,7 +127,7 @@ func (p *parser) finishSSL() {
 	case len(p.c.SSLListeners) > 0 && (t.CertFile == "" || t.KeyFile == ""):
 		p.fail(errors.New("listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"))
 	case slices.Contains(p.c.AuthMechanisms, "EXTERNAL") && !t.VerifyPeer:
-		p.fail(errors.New("auth_mechanisms: EXTERNAL believes certificates, and needs ssl_options.verify = verify_peer"))
+		p.fail(errors.New("auth_mechanisms: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer"))
 	}
 }
 

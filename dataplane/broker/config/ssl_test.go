@@ -55,19 +55,19 @@ ssl_cert_login_san_index = 1
 func TestParseRefusesSSL(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"listeners.ssl.1 = 5671", "f: listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"},
-		{certAndKey + "listeners.ssl.1 = 5672", "f:3: listeners.ssl.1: :5672 is listened on already"},
+		{certAndKey + "listeners.ssl.1 = 5672", "f:3: listeners.ssl.1: :5672 already has a listener"},
 		{"ssl_options.verify = verify_peer", "f: ssl_options.verify = verify_peer needs ssl_options.cacertfile"},
 		{"ssl_options.verify = maybe", `f:1: ssl_options.verify: "maybe" is neither verify_none nor verify_peer`},
 		{"ssl_options.fail_if_no_peer_cert = true", "f: ssl_options.fail_if_no_peer_cert = true needs ssl_options.verify = verify_peer"},
-		{"auth_mechanisms.1 = EXTERNAL", "f: auth_mechanisms: EXTERNAL believes certificates, and needs ssl_options.verify = verify_peer"},
-		{"auth_mechanisms.1 = ANONYMOUS", `f:1: auth_mechanisms.1: "ANONYMOUS" is none of PLAIN, AMQPLAIN, EXTERNAL`},
+		{"auth_mechanisms.1 = EXTERNAL", "f: auth_mechanisms: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer"},
+		{"auth_mechanisms.1 = ANONYMOUS", `f:1: auth_mechanisms.1: "ANONYMOUS" is not one of PLAIN, AMQPLAIN, EXTERNAL`},
 		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.1", "f: ssl_options.versions: tlsv1.2 is missing between those that are named"},
 		{"listeners.ssl.1 = 5671\nssl_options.certfile = /c.pem", "f: listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"},
-		{"ssl_options.versions.1 = sslv3", `f:1: ssl_options.versions.1: "sslv3" is none of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
+		{"ssl_options.versions.1 = sslv3", `f:1: ssl_options.versions.1: "sslv3" is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
 		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA", "f: ssl_options.ciphers: none of those named is among the ciphers that Go has"},
 		{"ssl_options.crl_check = true", `f:1: ssl_options.crl_check: "true" is not supported: lists of revoked certificates are not read; use false or off or none`},
 		{"ssl_options.password = encrypted:x", `f:1: ssl_options.password: encrypted values are not supported; write the password itself, and protect the file`},
-		{"ssl_cert_login_from = email", `f:1: ssl_cert_login_from: "email" is none of distinguished_name, common_name, subject_alternative_name`},
+		{"ssl_cert_login_from = email", `f:1: ssl_cert_login_from: "email" is not one of distinguished_name, common_name, subject_alternative_name`},
 	} {
 		if _, _, err := Parse("f", []byte(tc.text)); err == nil || err.Error() != tc.want {
 			t.Errorf("%q:\n got %v\nwant %s", tc.text, err, tc.want)

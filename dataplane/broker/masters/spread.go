@@ -55,7 +55,7 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 			}
 			err := step(ctx, m.spread(match), now)
 			if errors.Is(err, state.ErrFeature) {
-				m.log.Warn("nodes without a copy of a queue get no masters", "error", err)
+				m.log.Warn("rebalancing skips nodes that have no copy of a queue", "error", err)
 				break
 			}
 			if err != nil {

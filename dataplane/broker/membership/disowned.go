@@ -34,7 +34,7 @@ func (m *Members) Disowned(ctx context.Context) error {
 				return nil
 			}
 			return &UnwelcomeError{fmt.Sprintf("Node %s thinks it's clustered with node %s, but %s disagrees: it was forgotten there, or reset. "+
-				"To let it join anew, move its data directory %s away and start it", m.cfg.Self, p.Node, p.Node, m.cfg.DataDir)}
+				"To let it rejoin, move its data directory %s away and start it", m.cfg.Self, p.Node, p.Node, m.cfg.DataDir)}
 		})
 	}
 	return all.Wait()

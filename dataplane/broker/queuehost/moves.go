@@ -98,7 +98,7 @@ func (m *moves) timedOut() error {
 	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
 		return nil
 	}
-	c.log.Warn("move of the master timed out; taking it back", "epoch", c.q.Epoch)
+	c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
 	c.replica.HandOverTimeout()
 	m.timeout.Reset(mastership.MoveTimeout)
 	return nil

@@ -39,7 +39,7 @@ type Peeked struct {
 }
 
 // ErrOldPeer: a node's version cannot do what it is asked.
-var ErrOldPeer = errors.New("the node is of an earlier version")
+var ErrOldPeer = errors.New("the node runs an older version")
 
 // Peek looks at messages of a queue whose master is on a node.
 func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAnswer, err error) {

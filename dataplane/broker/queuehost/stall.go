@@ -31,7 +31,7 @@ func (s *stall) watchVacancy() {
 		s.named = time.Now()
 	case time.Since(s.named) >= vacantFor+c.host.cfg.Lease:
 		s.named = time.Now()
-		c.log.Error("queue stands still: this node's copy was named master and cannot act; check the links between the queue's nodes",
+		c.log.Error("queue stalled: this node's copy was named master and cannot act; check the links between the queue's nodes",
 			"epoch", c.q.Epoch, "waits_for", c.replica.WaitsFor())
 	}
 }

@@ -12,7 +12,7 @@ import (
 type vacancies struct{ atomic.Int64 }
 
 func (v *vacancies) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("queue stands still")) && bytes.Contains(line, []byte("leases")) {
+	if bytes.Contains(line, []byte("queue stalled")) && bytes.Contains(line, []byte("leases")) {
 		v.Add(1)
 	}
 	return len(line), nil

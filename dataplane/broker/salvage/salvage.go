@@ -128,7 +128,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
 	if err != nil {
 		log.Warn("salvage interrupted", "error", err)
-		return out, fmt.Errorf("publish again what was set aside as %s to %s: %d of %d messages are published (the same command goes on there; "+
+		return out, fmt.Errorf("publish again what was set aside as %s to %s: %d of %d messages are published (the same command resumes there; "+
 			"at most the %d after them may come twice): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
 	}
 	log.Info("salvage complete", "kept", r.Keep || out.Damage != "")

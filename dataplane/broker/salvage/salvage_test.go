@@ -205,7 +205,7 @@ func TestPublishContinues(t *testing.T) {
 			}
 		}
 		out, err := r.Publish(ctx, Request{Set: set})
-		if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the same command goes on there") || !out.Kept {
+		if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the same command resumes there") || !out.Kept {
 			t.Fatalf("interrupted: %+v, %v", out, err)
 		}
 		if out.Published < batchCount || out.Published >= batchCount+5 {

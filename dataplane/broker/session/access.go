@@ -50,7 +50,7 @@ func (a *access) exchange(act, name string) error {
 	return a.check(act, state.KindExchange, exchangeName(name))
 }
 
-// targets says whether the user may declare a queue or an exchange whose messages go on to another exchange: he must be allowed to read the
+// targets says whether the user may declare a queue or an exchange whose messages go on to another exchange: that needs permission to read the
 // one and to write to the other. A target that is no name is none.
 func (a *access) targets(kind state.Kind, name string, to any) error {
 	x, ok := to.(string)
@@ -162,7 +162,7 @@ func (a *access) restricted(exchange string) bool {
 }
 
 // topic is whether the user may use a routing key with an exchange, which matters for topic exchanges only: act is write for a
-// publish, read for a binding. What he may do with the exchange itself was checked just before, and has brought the rules up to date.
+// publish, read for a binding. Access to the exchange itself was checked just before, and has brought the rules up to date.
 func (a *access) topic(act, name, routingKey string) error {
 	if name == "" {
 		return nil

@@ -33,7 +33,7 @@ const (
 )
 
 // ErrKeys: the issuer of the tokens could not be asked for its keys.
-var ErrKeys = errors.New("the issuer's keys cannot be had")
+var ErrKeys = errors.New("the issuer's keys are unavailable")
 
 // keys are those that tokens may be signed with: from files, and the issuer's. Who needs an issuer's key that is known does not wait.
 type keys struct {
@@ -163,7 +163,7 @@ func (k *keys) refresh(ctx context.Context) {
 	defer cancel()
 	issued, err := k.fetch(ctx)
 	if err != nil {
-		k.log.Warn("cannot read the keys of the tokens' issuer; those that are known stay in use", "error", err)
+		k.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "error", err)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

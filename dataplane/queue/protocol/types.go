@@ -85,7 +85,7 @@ type AttachOrigin struct {
 	Ref    uint64
 	ID     backingqueue.OriginID
 	Lowest uint64 // lowest number still kept, or the next one
-	Tried  uint64 // highest number that was sent to any master; 0 if the node is of an earlier version
+	Tried  uint64 // highest number that was sent to any master; 0 if the node runs an older version
 }
 
 // Consumer is a basic.consume. ID is given by the node and unique there.
@@ -99,7 +99,7 @@ type Consumer struct {
 	Priority  int32
 	Args      []byte // AMQP field table as the client sent it; for lists of consumers only
 
-	// Connection and Channel are its channel's place on its node; 0 if the node is of an earlier version. For lists of consumers only.
+	// Connection and Channel are its channel's place on its node; 0 if the node runs an older version. For lists of consumers only.
 	Connection, Channel uint64
 }
 

@@ -112,17 +112,8 @@ func grouped(deaths []any) (out []any) {
 
 // deathCount is a count as a broker or a client wrote it, 0 if it is none.
 func deathCount(t Table) int64 {
-	switch n := t["count"].(type) {
-	case int64:
-		return n
-	case int32:
-		return int64(n)
-	case int16:
-		return int64(n)
-	case int8:
-		return int64(n)
-	}
-	return 0
+	n, _ := Integer(t["count"])
+	return n
 }
 
 // sameDeath compares only texts: a client may have put anything there.

@@ -131,3 +131,24 @@ func appendInteger(b []byte, v any) ([]byte, error) {
 	}
 	return nil, fmt.Errorf("a value of type %T has no AMQP form", v)
 }
+
+// Integer returns the value of a field of any integer type.
+func Integer(v any) (int64, bool) {
+	switch n := v.(type) {
+	case int8:
+		return int64(n), true
+	case uint8:
+		return int64(n), true
+	case int16:
+		return int64(n), true
+	case uint16:
+		return int64(n), true
+	case int32:
+		return int64(n), true
+	case uint32:
+		return int64(n), true
+	case int64:
+		return n, true
+	}
+	return 0, false
+}

@@ -220,3 +220,18 @@ func TestDelayOverARestart(t *testing.T) {
 		}
 	})
 }
+
+// A client that republishes a dead letter may write its count in any width. The next death counts on from there.
+func TestDeathsAreCountedOn(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("dead", nil).declare("q", rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
+		for _, count := range []any{int64(2), int16(2), uint8(2)} {
+			deaths := []any{rabbit.Table{"queue": "q", "reason": "rejected", "count": count}}
+			check(t, c.Publish("", "q", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-death": deaths}}))
+			check(t, c.take("q").Reject(false))
+			if got := c.take("dead").Headers["x-death"].([]any)[0].(rabbit.Table)["count"]; got != int64(3) {
+				t.Errorf("after a %T of 2 the count is %v", count, got)
+			}
+		}
+	})
+}

@@ -46,7 +46,7 @@ var queueArguments = []queueArgument{
 	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
 		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
 	{key: "x-max-priority", types: classic, compared: true, check: priority, fix: func(o *queue.Options, v any) {
-		if n, ok := integer(v); ok && n >= 0 && n <= maxPriority {
+		if n, ok := amqp.Integer(v); ok && n >= 0 && n <= maxPriority {
 			o.Priorities = int(n) + 1
 		}
 	}},
@@ -58,7 +58,7 @@ var queueArguments = []queueArgument{
 		return oneOf(v, fmt.Sprintf(`"unsupported queue mode '%v'"`, v), "default", "lazy")
 	}},
 	{key: "x-queue-version", types: classic, check: func(v any, args amqp.Table) string {
-		if n, ok := integer(v); ok && n != 1 && n != 2 {
+		if n, ok := amqp.Integer(v); ok && n != 1 && n != 2 {
 			return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
 		}
 		return number(1, 2)(v, args)
@@ -100,7 +100,7 @@ func overflow(v any, _ amqp.Table) string {
 }
 
 func priority(v any, args amqp.Table) string {
-	if n, ok := integer(v); ok && n > maxPriority {
+	if n, ok := amqp.Integer(v); ok && n > maxPriority {
 		return fmt.Sprintf("{max_value_exceeded,%d}", n)
 	}
 	return number(0, maxPriority)(v, args)
@@ -148,7 +148,7 @@ func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 
 func (m merged) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
-	if a, given := integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
+	if a, given := amqp.Integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
 		n, ok = a, true
 	}
 	return queue.Limit{Set: ok && n >= 0, Value: n}

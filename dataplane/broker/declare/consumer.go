@@ -21,7 +21,7 @@ func Consumer(vhost string, r amqp.Consume, client amqp.Table) (origin.Consume, 
 	}
 	c := origin.Consume{Tag: r.Tag, Prefetch: uint32(r.Prefetch), NoAck: r.NoAck, Exclusive: r.Exclusive, Args: args}
 	if v, ok := r.Arguments["x-priority"]; ok {
-		n, isInt := integer(v)
+		n, isInt := amqp.Integer(v)
 		if !isInt {
 			return origin.Consume{}, invalidArgument("x-priority", r.Queue, vhost, notInteger(v))
 		}

@@ -24,7 +24,7 @@ func historyLength(args amqp.Table) (int64, error) {
 	if !given {
 		return usualHistory, nil
 	}
-	n, ok := integer(v)
+	n, ok := amqp.Integer(v)
 	if !ok || n < 1 || n > longestHistory {
 		return 0, amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, longestHistory)
 	}

@@ -113,8 +113,8 @@ func sameArgument(key string, have, want amqp.Table) *state.Error {
 	wKind, wText := rendered(w)
 	e := &state.Error{Code: state.CodeInequivalent, Kind: state.KindQueue, Key: key}
 	typed := func(kind, text string) string { return fmt.Sprintf("the value '%s' of type '%s'", text, kind) }
-	_, hInt := integer(h)
-	_, wInt := integer(w)
+	_, hInt := amqp.Integer(h)
+	_, wInt := amqp.Integer(w)
 	switch {
 	case !hasIt && !wantsIt, len(appendCompared(appendCompared(nil, have, key), want, key)) == 0:
 		return nil

@@ -29,31 +29,11 @@ func rendered(v any) (kind, text string) {
 	return amqp.TypeName(v), fmt.Sprint(v)
 }
 
-func integer(v any) (int64, bool) {
-	switch n := v.(type) {
-	case int8:
-		return int64(n), true
-	case uint8:
-		return int64(n), true
-	case int16:
-		return int64(n), true
-	case uint16:
-		return int64(n), true
-	case int32:
-		return int64(n), true
-	case uint32:
-		return int64(n), true
-	case int64:
-		return n, true
-	}
-	return 0, false
-}
-
 // The checks below give RabbitMQ's words for what is wrong with a value; "" is nothing.
 
 func number(low, high int64) func(v any, _ amqp.Table) string {
 	return func(v any, _ amqp.Table) string {
-		n, ok := integer(v)
+		n, ok := amqp.Integer(v)
 		switch {
 		case !ok:
 			return notInteger(v)

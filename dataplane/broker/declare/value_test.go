@@ -92,7 +92,7 @@ func FuzzStoredArguments(f *testing.F) {
 				t.Errorf("%v: %+v", args, s)
 			}
 		}
-		_, isNumber := integer(args["x-max-priority"])
+		_, isNumber := amqp.Integer(args["x-max-priority"])
 		if o.Priorities < 0 || o.Priorities > maxPriority+1 || !isNumber && o.Priorities != 0 {
 			t.Errorf("%v: %d priorities", args, o.Priorities)
 		}

@@ -38,7 +38,7 @@ func UnfinishedBytes(memoryLimit uint64) int64 {
 // collectorLimit is the memory from which on the collector works harder. A limit below what a node needs without messages, 0 above
 // all, is there to block publishers: the collector could not reach it however hard it worked.
 func collectorLimit(memoryLimit uint64) int64 {
-	if memoryLimit < collectLeast {
+	if memoryLimit < collectLeast || memoryLimit > math.MaxInt64 {
 		return math.MaxInt64
 	}
 	return int64(collectShare * float64(memoryLimit))

@@ -2,6 +2,7 @@ package alarms
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"sync/atomic"
@@ -86,5 +87,15 @@ func TestNoCollectionBelowTheLimit(t *testing.T) {
 	c.free.Store(int64(n.MemoryLimit()))
 	if n.measure(); c.free.Load() == 0 {
 		t.Error("memory was given back without need")
+	}
+}
+
+// The largest limits that an operator can write do not wrap round.
+func TestHugeLimits(t *testing.T) {
+	if got := collectorLimit(math.MaxUint64); got < 1<<62 {
+		t.Errorf("the collector's limit is %d", got)
+	}
+	if min(BodiesBytes(math.MaxUint64), UnfinishedBytes(math.MaxUint64)) < 1<<61 {
+		t.Error("no room for bodies")
 	}
 }

@@ -192,3 +192,11 @@ func TestTokenOfTheSecondHalfExpires(t *testing.T) {
 		t.Errorf("logged in as %+v", a)
 	}
 }
+
+// Every publish asks for a permission. One that is known costs no hashing and no allocation.
+func TestKnownPermissionIsCheap(t *testing.T) {
+	a := withService(t, time.Hour, func(*http.Request) string { return "allow" }).LogIn(t.Context(), "a", "p")
+	if n := testing.AllocsPerRun(1000, func() { a.Rights.Allows(reading("q")) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

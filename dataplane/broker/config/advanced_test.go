@@ -115,3 +115,18 @@ func TestListsOfTermsReplace(t *testing.T) {
 		}
 	}
 }
+
+// Unusual values that take no protection away do not keep a node from starting.
+func TestHarmlessShapes(t *testing.T) {
+	for _, setting := range []string{
+		`{cluster_partition_handling, {pause_if_all_down, [a@b], ignore}}`,
+		`{log, [{console, [{formatter, {rabbit_logger_json_fmt, #{}}}]}]}`,
+		`{tcp_listen_options, [binary, {linger, {true, 0}}]}`,
+		`{cluster_name, []}`,
+		`{unheard_of, {encrypted, <<"x">>}}`,
+	} {
+		if c, _, err := Parse("f", []byte("[{rabbit, ["+setting+"]}].")); err != nil || !reflect.DeepEqual(c, Default()) {
+			t.Errorf("%s: %v", setting, err)
+		}
+	}
+}

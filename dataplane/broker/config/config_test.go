@@ -306,7 +306,7 @@ func TestDocumentationNamesEveryKey(t *testing.T) {
 }
 
 func TestParseLimits(t *testing.T) {
-	if _, _, err := Parse("f", make([]byte, MaxText+1)); err == nil {
+	if _, _, err := Parse("f", []byte(strings.Repeat("#", MaxText+1))); err == nil {
 		t.Error("an oversize file was accepted")
 	}
 	var b strings.Builder

@@ -203,7 +203,7 @@ func TestParent(t *testing.T) {
 // Each incarnation says that the node is a member. Only the first needs the disk for it, which may be full later.
 func TestMembershipIsWrittenOnce(t *testing.T) {
 	files := vfs.NewMem()
-	d, err := Open(files, "/data", "a")
+	d, err := Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)
 	}

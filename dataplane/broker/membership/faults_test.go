@@ -266,3 +266,17 @@ func TestLeavingPeersThatHang(t *testing.T) {
 		}
 	})
 }
+
+// A disk from before clusters had IDs is disowned by whoever answers, since it cannot tell clusters apart.
+func TestDisownedWithoutAClusterID(t *testing.T) {
+	three(t, func(t *testing.T, a, b, _ *node) {
+		a.Open(unidentified{group{a}})
+		if b.group = b.group[1:]; a.Disowned(t.Context()) == nil {
+			t.Error("it keeps waiting for a cluster that has forgotten it")
+		}
+	})
+}
+
+type unidentified struct{ group }
+
+func (unidentified) Answer() raftstore.Answer { return raftstore.Answer{Standing: raftstore.Settled} }

@@ -326,7 +326,7 @@ func TestRecoverOnAFailingDisk(t *testing.T) {
 	files := vfs.NewMem()
 	cfg := configOf(files, t.TempDir())
 	cfg.Peers = []config.Peer{{Node: "a", Address: "a:1"}, {Node: "b", Address: "127.0.0.1:1"}}
-	data, err := datadir.Open(files, cfg.DataDir, "a")
+	data, err := datadir.Open(files, time.Now, cfg.DataDir, "a")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -243,3 +243,23 @@ func TestFailedCopyLosesItsPlace(t *testing.T) {
 		}
 	})
 }
+
+// A message expires while its only copy waits for repair. The copy notices without a client's help, and still keeps later times.
+func TestExpiryOverARepair(t *testing.T) {
+	for _, ttl := range []time.Duration{repairMin / 2, 20 * repairMin} {
+		inWorld(t, 1, func(t *testing.T, w *world) {
+			a := w.nodes[0]
+			w.SetPolicy("^q$", fmt.Sprintf(`{"message-ttl":%d,"dead-letter-exchange":"","dead-letter-routing-key":"d"}`, ttl.Milliseconds()))
+			q, dead := w.declare(a, "q"), w.declare(a, "d")
+			w.fill(a, q, 1)
+			a.breakCopy(q)
+			time.Sleep(ttl + 3*repairMin)
+			if got := a.messages(dead); got != 1 {
+				t.Errorf("time to live %v: %d dead letters", ttl, got)
+			}
+			if got := a.messages(q); got != 0 {
+				t.Errorf("time to live %v: %d messages are left", ttl, got)
+			}
+		})
+	}
+}

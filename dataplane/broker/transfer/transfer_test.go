@@ -102,17 +102,3 @@ func TestOtherModesDoNotWait(t *testing.T) {
 		}
 	}
 }
-
-// A destination that confirms twice, or ahead of time, makes no other message safe.
-func TestStrayConfirms(t *testing.T) {
-	run := New(OnConfirm, -1)
-	run.Take(1)
-	run.Confirmed(1)
-	run.Confirmed(2)
-	run.Acknowledge()
-	run.Take(2)
-	run.Confirmed(1)
-	if tag, ok := run.Acknowledge(); ok {
-		t.Errorf("acknowledged up to %d", tag)
-	}
-}

@@ -193,7 +193,10 @@ type client struct {
 // logIn connects a user whose password is his name.
 func (m *member) logIn(user, vhost string) (*client, error) {
 	conn, err := rabbit.DialConfig(fmt.Sprintf("amqp://%s:%[1]s@%s", user, m.name), rabbit.Config{
-		Vhost: vhost, Dial: func(network, address string) (net.Conn, error) { return m.Dial(m.t.Context(), network, address) },
+		Vhost: vhost, Dial: func(network, address string) (net.Conn, error) {
+			conn, err := m.Dial(m.t.Context(), network, address)
+			return socket{conn}, err
+		},
 	})
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -47,6 +48,17 @@ func (l *listener) Accept() (net.Conn, error) {
 	case <-l.closed.Done():
 		return nil, net.ErrClosed
 	}
+}
+
+// socket takes writes after the other end has closed, as TCP does at first. Otherwise a heartbeat could fail before the reason for the close is read.
+type socket struct{ net.Conn }
+
+func (s socket) Write(b []byte) (int, error) {
+	n, err := s.Conn.Write(b)
+	if errors.Is(err, io.ErrClosedPipe) {
+		return len(b), nil
+	}
+	return n, err
 }
 
 // carry copies one direction of a connection. It has a buffer, as TCP has: both ends of the protocols may write before they read.

@@ -33,6 +33,9 @@ func (p *parser) knows(name string) bool {
 
 func (p *parser) find(parts []string) (k key, wild string, ok bool) {
 	for _, k := range p.table {
+		if !strings.HasPrefix(k.name, parts[0]) {
+			continue
+		}
 		if wild, ok := match(strings.Split(k.name, "."), parts); ok {
 			return k, wild, true
 		}

@@ -90,3 +90,17 @@ func ExampleParse() {
 	// rabbitmq.conf:1: unknown key "hartbeat"; did you mean "heartbeat"?
 	// rabbitmq.conf:2: channel_max: "many" is not a number between 0 and 65535
 }
+
+// Quotes protect a # and spaces, and a comment may follow them. A key may end in a backslash.
+func TestLines(t *testing.T) {
+	for text, want := range map[string]Setting{
+		"a = ' b#c '  # d": {"a", " b#c "},
+		"a=''#":            {"a", ""},
+		"a = b = c'd#e":    {"a", "b = c'd"},
+		`a\ = b`:           {`a\`, "b"},
+	} {
+		if got, _, err := parseLine(text); got != want || err != nil {
+			t.Errorf("%s: %#v, %v", text, got, err)
+		}
+	}
+}

@@ -184,3 +184,14 @@ func TestNodeThatIsDownIsNotAwaited(t *testing.T) {
 		t.Error("it was asked")
 	}
 }
+
+// An import that was cancelled proposes nothing more.
+func TestCancelledImport(t *testing.T) {
+	p, c := newProposer(t, t.Context)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	before := c.Applied()
+	if err := p.ProposeAll(ctx, []state.Command{&state.AddVhost{Name: "x"}}); !errors.Is(err, context.Canceled) || c.Applied() != before {
+		t.Errorf("%v; %d commands were applied", err, c.Applied()-before)
+	}
+}

@@ -68,3 +68,16 @@ func TestAnswersHaveALimit(t *testing.T) {
 		t.Errorf("%d answers are remembered", len(h.answers))
 	}
 }
+
+// A host that has ended asks nobody. A promotion that still waits for an answer ends with its context.
+func TestHearingAfterTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := hearing{tasks: &tasks.Group{}}
+		h.tasks.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if epoch := h.unheard(ctx, []protocol.NodeID{{Name: "a"}}, mastership.Departures{{Epoch: 2}}); epoch != 0 {
+			t.Errorf("epoch %d", epoch)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"testing"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
@@ -269,6 +270,23 @@ func TestCheck(t *testing.T) {
 		}
 		if r.asked != 0 || len(c.sink.told) != 0 {
 			t.Error("a check has an effect")
+		}
+	})
+}
+
+// Once its queue is gone, a delivery has the node's time limit.
+func TestConsumerTimeoutOfADeletedQueue(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.client().declare("q", amqp.Table{"x-consumer-timeout": int32(5)})
+		q, _ := r.service.cfg.Routes.Queue("/", "q")
+		proxy := r.service.proxy(q)
+		if timeout, _ := r.service.ConsumerTimeout(proxy); timeout != 5*time.Millisecond {
+			t.Errorf("the queue's limit is %v", timeout)
+		}
+		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "q"})
+		if _, own := r.service.ConsumerTimeout(proxy); own {
+			t.Error("a deleted queue has a limit")
 		}
 	})
 }

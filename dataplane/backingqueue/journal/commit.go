@@ -68,8 +68,7 @@ func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news [
 	j.mu.Unlock()
 }
 
-// write makes a batch durable: each file is synced before anything is written to the next one, and a new file's name
-// before the batch counts.
+// write makes a batch durable: each file is synced, a new one with its name, before the next one is begun.
 func (j *Journal) write(chunks []chunk) error {
 	rotated := false
 	for rest := chunks; len(rest) > 0; {
@@ -86,12 +85,12 @@ func (j *Journal) write(chunks []chunk) error {
 		if err := j.writeFile(rest[:n]); err != nil {
 			return err
 		}
-		rest = rest[n:]
-	}
-	if rotated {
-		if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-			return fmt.Errorf("sync the journal's directory: %w", err)
+		if rest[0].begins() {
+			if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
+				return fmt.Errorf("sync the journal's directory: %w", err)
+			}
 		}
+		rest = rest[n:]
 	}
 	if n := len(chunks); n > 0 {
 		c := chunks[n-1]

@@ -161,3 +161,46 @@ func TestLaneOnAFullDisk(t *testing.T) {
 		large.check(t, fsys)
 	})
 }
+
+// A lane begins two files at once. If a power failure kept only the second name, the first file would count as lost.
+func TestNamesAreDurableInOrder(t *testing.T) {
+	fsys, unsynced := vfs.NewMem(), ""
+	j, large, _ := laneJournal(t, fsys)
+	fsys.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSyncDir && op.Path == "j" {
+			unsynced = ""
+		} else if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Path, suffix) {
+			if unsynced != "" {
+				t.Errorf("%s is begun before the name %s is durable", op.Path, unsynced)
+			}
+			unsynced = op.Path
+		}
+		return nil
+	})
+	j.Start()
+	_, _ = large.put(j, vfs.BufferSize)
+	_ = j.Close()
+}
+
+// The process ends just after a lane got its name. What the next one finds, it takes for durable.
+func TestFoundLaneIsDurable(t *testing.T) {
+	for seed := range uint64(6) {
+		fsys, ended := vfs.NewMem(), false
+		j, large, _ := laneJournal(t, fsys)
+		fsys.Fault(func(op vfs.Op) error {
+			if ended {
+				return unix.EIO
+			}
+			ended = op.Kind == vfs.OpRename
+			return nil
+		})
+		j.Start()
+		_, _ = large.put(j, vfs.BufferSize)
+		_ = j.Close()
+		fsys.Fault(nil)
+		large.reach(1)
+		large.check(t, fsys)
+		fsys.Crash(rand.New(rand.NewPCG(seed, 1)))
+		large.check(t, fsys)
+	}
+}

@@ -91,13 +91,13 @@ func (j *Journal) openFiles() error {
 }
 
 // settleNewest has the newest file read as it is on disk. After a sync that failed, the system's memory has what the disk lacks, and takes it
-// for written; after a crash of the process it has what was not synced.
+// for written; after a crash of the process it has what was not synced, which may be the name of a file or of a lane.
 func (j *Journal) settleNewest() error {
 	if len(j.files.order) == 0 {
 		return nil
 	}
 	newest := j.files.order[len(j.files.order)-1]
-	if err := errors.Join(newest.f.Sync(), newest.f.Uncache()); err != nil {
+	if err := errors.Join(newest.f.Sync(), newest.f.Uncache(), j.o.FS.SyncDir(j.o.Dir)); err != nil {
 		return fmt.Errorf("sync journal file %d: %w", newest.ID, err)
 	}
 	return nil
@@ -304,6 +304,9 @@ func (j *Journal) remove(file *File) error {
 	j.o.Log.Warn("removing an unfinished journal file, left by a crash", "file", j.path(file.ID))
 	if err := errors.Join(j.forget(file), j.o.FS.Remove(j.path(file.ID)), j.o.FS.SyncDir(j.o.Dir)); err != nil {
 		return fmt.Errorf("remove journal file %d: %w", file.ID, err)
+	}
+	if j.nextFile == file.ID+1 {
+		j.nextFile = file.ID // a gap in the row would mean that a file was lost
 	}
 	return nil
 }

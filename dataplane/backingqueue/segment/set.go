@@ -194,7 +194,7 @@ func (s *Set) Undo() error {
 	if s.before == nil {
 		s.files = s.files[:n-1]
 		s.bufOff = 0
-		if err := errors.Join(f.f.Close(), s.o.FS.Remove(s.path(f.ID))); err != nil {
+		if err := errors.Join(f.f.Close(), s.o.FS.Remove(s.path(f.ID)), s.o.FS.SyncDir(s.o.Dir)); err != nil {
 			return fmt.Errorf("take back %s: %w", s.path(f.ID), err)
 		}
 		return nil
@@ -202,7 +202,8 @@ func (s *Set) Undo() error {
 	live := f.Live
 	*f, s.before = *s.before, nil
 	f.Live, s.bufOff = live, f.Size
-	if err := f.f.Truncate(f.Size); err != nil {
+	// Durably: only the newest file may end in half a record, and the next record may begin another.
+	if err := errors.Join(f.f.Truncate(f.Size), f.f.Sync()); err != nil {
 		return fmt.Errorf("take back the end of %s: %w", s.path(f.ID), err)
 	}
 	return nil

@@ -131,11 +131,12 @@ func (s *Store) carryOff(q *queue, l Label) (string, error) {
 // the segments hold is not the queue's any more: the journal, which said it, does not come along.
 func (q *queue) gather() error {
 	g := &moving{q: q}
-	if err := q.copyJournal(g); err != nil {
-		return err
+	err := q.copyJournal(g)
+	if err == nil {
+		err = q.segs.Commit()
 	}
-	if err := q.segs.Commit(); err != nil {
-		return err
+	if err != nil {
+		return errors.Join(err, q.segs.Undo())
 	}
 	g.relocate()
 	return nil

@@ -151,12 +151,12 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	for i, e := range out {
 		id, off, size, err := q.spill.Append(entryHead(q.id, e), e.Message.Body, e.Seq)
 		if err != nil {
-			return 0, spilled(err)
+			return 0, q.unspill(err)
 		}
 		to[i] = slot{file: id, off: off, size: size, body: uint32(len(e.Message.Body))}
 	}
 	if err := q.spill.Commit(); err != nil {
-		return 0, spilled(err)
+		return 0, q.unspill(err)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -172,12 +172,13 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	return freed, nil
 }
 
-// spilled is what a failed spill means: that the queue was deleted meanwhile is no failure.
-func spilled(err error) error {
+// unspill gives back what a failed spill took of the disk. That the queue was deleted meanwhile is no failure.
+func (q *queue) unspill(err error) error {
 	if errors.Is(err, backingqueue.ErrClosed) {
 		return nil
 	}
-	return err
+	defer q.st.untidy(q) // it may have completed files
+	return errors.Join(err, q.spill.Undo())
 }
 
 // Flood. When bodies come faster than they are paged out, this node's own publishers are held (Calm) from five quarters of the

@@ -40,8 +40,20 @@ type FileInfo struct {
 // worthwhile is the size from which on a file is worth giving back early, in bytes.
 const worthwhile = 1 << 20
 
-// Wasteful says whether much of a file is wanted by nobody.
-func (f FileInfo) Wasteful() bool { return f.Size >= worthwhile && f.Live <= f.Entries/2 }
+// Wasteful says whether nobody wants half of the oldest file, or of some oldest files together. They go in order, so one that has nothing
+// to give back may stand in front of a lane that has much. again is how many bytes besides entries may have to be put again
+// when files go: twice as much must come back.
+func (j *Journal) Wasteful(again int64) bool {
+	var size, wanted int64
+	for _, f := range j.Files() {
+		size += f.Size
+		wanted += f.Size * f.Live / max(f.Entries, 1)
+		if size >= worthwhile && wanted <= size/2 && size-wanted >= 2*again {
+			return true
+		}
+	}
+	return false
+}
 
 // Files are the files there are, oldest first. The newest may not be on disk yet.
 func (j *Journal) Files() []FileInfo {

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -383,6 +384,26 @@ func (j *Journal) Rotate(version int) {
 	if version != 0 {
 		j.o.Version = version
 	}
+}
+
+// Turn begins a new file and does a Flush: the files that there were are Complete then.
+func (j *Journal) Turn() error {
+	j.mu.Lock()
+	err := cmp.Or(j.usable(), j.full)
+	if err == nil {
+		j.beginFile()
+	}
+	j.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return j.Flush()
+}
+
+// beginFile adds a file without records to the batch; j.mu is held.
+func (j *Journal) beginFile() *File {
+	j.rotate = true
+	return j.room(0).file
 }
 
 // Flush commits everything put so far and waits for it. backingqueue.ErrFull: the disk has no room for it now; it will be written

@@ -39,10 +39,8 @@ type step struct {
 
 // beginLane gives a stream a new lane for a record of that length; j.mu is held.
 func (j *Journal) beginLane(s *Stream, length int) {
-	j.rotate = true
-	file := j.room(0).file
-	j.rotate = true
-	j.room(0) // the others go on behind it
+	file := j.beginFile()
+	j.beginFile() // the others go on behind it
 	file.unfinished.Store(true)
 	start := file.frames.AppendMark(file.frames.AppendHeader(nil), file.frames.HeaderSize())
 	s.lane = &lane{file: file, stream: s, limit: int64(length) + j.o.FileSize}

@@ -224,15 +224,17 @@ func (h *harmed) verdict(id backingqueue.ID) string {
 	return ""
 }
 
+// number reads a variable of the environment.
+func number(name string, otherwise uint64) uint64 {
+	if n, err := strconv.ParseUint(os.Getenv(name), 10, 64); err == nil {
+		return n
+	}
+	return otherwise
+}
+
 // TestHarm: a store that was killed, and lost up to three of its files or parts of them, knows exactly which messages it lost, and has all
 // others. HARMS= is how many stores are harmed, SEED= the first.
 func TestHarm(t *testing.T) {
-	number := func(name string, otherwise uint64) uint64 {
-		if n, err := strconv.ParseUint(os.Getenv(name), 10, 64); err == nil {
-			return n
-		}
-		return otherwise
-	}
 	first := number("SEED", 1)
 	for seed := first; seed < first+number("HARMS", 60); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -166,10 +167,13 @@ func (s *Store) stop() {
 }
 
 // tend does what has to be done now. What was deleted goes first: its directory must be gone before the journal forgets
-// that it was deleted.
+// that it was deleted. A queue that finds no room to be tidied waits for the next time: the rest of the work may make some.
 func (s *Store) tend() error {
 	s.work.Lock()
 	defer s.work.Unlock()
+	var short error
+	waiting := map[*queue]struct{}{}
+	defer s.chores.giveBack(waiting, nil)
 	for {
 		untidy, deleted := s.chores.take()
 		if err := s.clearAll(deleted); err != nil {
@@ -177,14 +181,15 @@ func (s *Store) tend() error {
 			return err
 		}
 		for q := range untidy {
-			if err := s.tidy(q); err != nil {
-				s.chores.giveBack(untidy, nil)
+			if err := s.tidy(q); noRoom(err) {
+				waiting[q], short = struct{}{}, err
+			} else if err != nil {
 				return err
 			}
 		}
 		f, ok, err := s.oldest()
 		if err != nil || !ok || s.stopping.Load() {
-			return err
+			return cmp.Or(err, short)
 		}
 		if err := s.retire(f); err != nil {
 			return err
@@ -192,54 +197,33 @@ func (s *Store) tend() error {
 	}
 }
 
-// oldest is the journal file that is to go next, if there is one. While the disk has little room that is every file with much in it that is
-// gone, the current one included.
+// oldest is the journal file that is to go next, if there is one. While the disk has little room, files go as long as the journal is
+// wasteful, the current one included.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
-	files := s.j.Complete()
-	switch {
-	case len(files) > s.o.JournalFiles:
-		f = files[0]
-	case !s.space.tight.Load():
+	complete, tight := len(s.j.Complete()), s.space.tight.Load()
+	if complete <= s.o.JournalFiles && !(tight && s.wasteful()) {
 		return f, false, nil
-	case len(files) > 0 && files[0].Wasteful():
-		f = files[0]
-	case len(files) == 0:
-		if all := s.j.Files(); len(all) == 0 || !all[0].Wasteful() {
-			return f, false, nil
-		}
-		if err := s.turn(); err != nil {
+	}
+	if complete == 0 {
+		if err := s.j.Turn(); err != nil {
 			return f, false, err
 		}
-		f = s.j.Files()[0]
-	default:
-		return f, false, nil
 	}
-	// One that found no room is tried again once less of it is alive.
-	stuck := s.stuck.ID == f.ID && f.Live > s.stuck.Live/4*3
-	return f, !stuck || !s.space.tight.Load(), nil
+	f = s.j.Files()[0]
+	// One that found no room is tried again once less of it is alive, or all of it fits.
+	stuck := s.stuck.ID == f.ID && f.Live > s.stuck.Live/4*3 && s.space.left.Load()-s.j.Ahead() < f.Size
+	return f, !stuck || !tight, nil
 }
 
-// turn ends the current journal file.
-func (s *Store) turn() error {
-	s.j.Rotate(0)
-	s.mu.Lock()
-	var some *queue
-	for _, q := range s.queues {
-		if q.durable {
-			some = q
-			break
-		}
+// wasteful says whether it makes room to retire the oldest journal files.
+func (s *Store) wasteful() bool {
+	var states int64
+	for _, q := range s.all() {
+		q.mu.Lock()
+		states += int64(q.stateSize)
+		q.mu.Unlock()
 	}
-	s.mu.Unlock()
-	if some != nil {
-		some.mu.Lock()
-		err := some.putState()
-		some.mu.Unlock()
-		if err != nil {
-			return err
-		}
-	}
-	return s.j.Flush()
+	return s.j.Wasteful(states)
 }
 
 // clear gives back what a deleted queue held.
@@ -271,19 +255,22 @@ func (s *Store) tidy(q *queue) error {
 			}
 		}
 	}
+	var short error // after a sparse file has found no room, dead ones still go
 	for {
-		f, ok := q.wasteful()
+		f, ok := q.wasteful(short == nil)
 		if !ok || s.stopping.Load() {
-			return nil
+			return short
 		}
-		if err := s.rewrite(q, f); err != nil {
+		if err := s.rewrite(q, f); noRoom(err) && short == nil {
+			short = err
+		} else if err != nil {
 			return err
 		}
 	}
 }
 
-// wasteful picks the oldest segment file that should go: a dead one, or a sparse one that is no longer written.
-func (q *queue) wasteful() (segment.Info, bool) {
+// wasteful picks the oldest segment file that should go: a dead one, or, with sparse, a sparse one that is no longer written.
+func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
 	q.mu.Lock()
 	gone := q.gone
 	q.mu.Unlock()
@@ -292,7 +279,7 @@ func (q *queue) wasteful() (segment.Info, bool) {
 	}
 	files := q.segs.Files()
 	for i, f := range files {
-		if f.Live == 0 && (!f.Active || i == 0) || !f.Active && segment.Sparse(f.Live, f.Entries) {
+		if f.Live == 0 && (!f.Active || i == 0) || sparse && !f.Active && segment.Sparse(f.Live, f.Entries) {
 			return f, true
 		}
 	}
@@ -316,6 +303,9 @@ func (q *queue) dropSpill(id uint32) error {
 
 // rewrite moves what a segment file still has to the newest one, and drops it.
 func (s *Store) rewrite(q *queue, f segment.Info) error {
+	if err := s.j.Full(); err != nil {
+		return err // the file could be detached, but not deleted
+	}
 	m := newMover(s)
 	if f.Live > 0 || f.Controls && len(q.segs.Spans(f.ID)) > 0 {
 		holes, err := m.pickSegment(q, f.ID)
@@ -376,4 +366,10 @@ func (s *Store) lookup(id backingqueue.ID) *queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.queues[id]
+}
+
+func (s *Store) all() []*queue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.queues))
 }

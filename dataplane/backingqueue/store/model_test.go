@@ -366,9 +366,10 @@ func (p *pair) match(id backingqueue.ID, from, to backingqueue.LSN) {
 		id, from, to, rec.Found, diffs[0], diffs[len(diffs)-1])
 }
 
+// MODELS= is how many stores are compared with the model, SEED= the first.
 func TestModel(t *testing.T) {
-	seeds, steps := 60, 400
-	for seed := range uint64(seeds) {
+	first, steps := number("SEED", 0), 400
+	for seed := first; seed < first+number("MODELS", 60); seed++ {
 		p := newPair(t, seed)
 		p.what = append(p.what, fmt.Sprint("seed ", seed))
 		for range steps {

@@ -352,7 +352,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 				m.restate(q)
 			}
 		}
-		if err := m.write(f.Wasteful()); err != nil {
+		if err := m.write(s.wasteful()); err != nil {
 			if noRoom(err) {
 				s.stuck = f
 			}

@@ -33,6 +33,7 @@ type queue struct {
 	spill    *segment.Set // transient messages that memory had no room for
 
 	stateFile uint32 // journal file of the newest State
+	stateSize uint32 // its bytes
 
 	lsn     uint64 // of the newest change
 	number  uint64 // of the newest record
@@ -108,7 +109,7 @@ func (q *queue) putState() error {
 	pos, err := q.st.j.Put(q.stream, q.lsn, head, nil, false)
 	if err == nil {
 		q.number++
-		q.stateFile = pos.File
+		q.stateFile, q.stateSize = pos.File, pos.Size
 	}
 	return err
 }

@@ -81,7 +81,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	rq.follow(rec.Number, 1)
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
-		rq.q.stateFile = pos.File
+		rq.q.stateFile, rq.q.stateSize = pos.File, pos.Size
 		rq.more = rq.more && !rec.State.Stated // whatever was lost before, it is known now
 	}
 	return nil

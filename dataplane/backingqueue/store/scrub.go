@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -60,12 +58,6 @@ func (s *Store) scrubAll() (err error) {
 		}
 	}
 	return err
-}
-
-func (s *Store) all() []*queue {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.queues))
 }
 
 // scrubFile reads a file slowly from the disk, checks what was read, and drops what it has lost of the queues.

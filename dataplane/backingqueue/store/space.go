@@ -108,7 +108,7 @@ func (s *Store) measure() error {
 	d.left.Store(free - d.floor - pending - moving)
 	d.free.Store(max(0, free-max(0, pending)))
 	d.told.Store(d.free.Load() < d.alarm())
-	d.tight.Store(free < d.alarm()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	d.tight.Store(free < max(d.alarm(), d.floor+d.wanted.Load())+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 

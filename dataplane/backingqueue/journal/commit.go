@@ -85,7 +85,7 @@ func (j *Journal) write(chunks []chunk) error {
 		if err := j.writeFile(rest[:n]); err != nil {
 			return err
 		}
-		if rest[0].begins() {
+		if rotated {
 			if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 				return fmt.Errorf("sync the journal's directory: %w", err)
 			}

@@ -347,7 +347,7 @@ func TestDamageWhileMoving(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.flip(firstJournal, 1, 1, 4)
-	r.s.o.JournalFiles = 1
+	r.keepFiles(1)
 	if err := r.s.tend(); err != nil {
 		t.Fatal(err)
 	}
@@ -372,7 +372,7 @@ func TestFilesVanishWhileRunning(t *testing.T) {
 			r := segmented(t)
 			r.restart() // nothing is in memory any more
 			q, _ := r.open(1)
-			r.s.o.JournalFiles = 50
+			r.keepFiles(50)
 			for seq := uint64(101); seq <= 200; seq++ {
 				r.fill(q, seq, 1, 60)
 				r.flush()
@@ -384,7 +384,7 @@ func TestFilesVanishWhileRunning(t *testing.T) {
 			if n := len(lost); n == 0 || lost[n-1].Last > 100 {
 				t.Fatalf("lost %v: what is in memory is written again", lost)
 			}
-			r.s.o.JournalFiles = 1
+			r.keepFiles(1)
 			if err := r.s.tend(); err != nil {
 				t.Fatal(err)
 			}

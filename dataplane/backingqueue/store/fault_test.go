@@ -139,6 +139,13 @@ func (r *rig) check(q backingqueue.Queue, first, last uint64, lost ...uint64) {
 	}
 }
 
+// keepFiles changes Options.JournalFiles while the janitor runs.
+func (r *rig) keepFiles(n int) {
+	r.s.work.Lock()
+	defer r.s.work.Unlock()
+	r.s.o.JournalFiles = n
+}
+
 func (r *rig) files(dir string) []string {
 	r.t.Helper()
 	names, err := r.fs.ReadDir(dir)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -112,11 +111,11 @@ func (h *harmed) stored(dir string) (all []string) {
 }
 
 func (h *harmed) remember() {
+	h.s.work.Lock() // the janitor does not change names meanwhile
+	defer h.s.work.Unlock()
 	for _, p := range h.stored("data") {
 		b, err := vfs.ReadFile(h.fs, p)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // the janitor was faster
-		} else if err != nil {
+		if err != nil {
 			h.t.Fatal(err)
 		}
 		h.older[p] = b

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -34,8 +35,8 @@ func TestStatistics(t *testing.T) {
 		return getJSON(t, c.HTTPAddress(1)+"/api/queues/%2F/slow", &q) && q.Capacity == q.Utilisation
 	}
 	cluster.Eventually(t, hang, "the consumer has room", func() bool { return look() && q.Capacity == 1 })
-	for range 3 {
-		if err := ch.Publish("amq.fanout", "", false, false, amqp.Publishing{}); err != nil {
+	for i := range int64(3) {
+		if err := ch.Publish("amq.fanout", "", false, false, amqp.Publishing{Timestamp: time.Unix(70+i, 0)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -47,6 +48,7 @@ func TestStatistics(t *testing.T) {
 		"queues?columns=name": `[{"name":"brief"},{"name":"short"},{"name":"slow"},{"name":"a"}]`,
 		"queues?columns=name&sort=messages&sort_reverse=true": `[{"name":"slow"},{"name":"short"},{"name":"brief"},{"name":"a"}]`,
 		"queues?columns=arguments":                            `0}},{"arguments":{"x-max-length":1}},{"arguments":{}},{"arguments":{}}]`,
+		"queues?columns=head_message_timestamp":               `null},{"head_message_timestamp":72},{"head_message_timestamp":70}`,
 		"vhosts?columns=messages":                             `[{"messages":4},{"messages":0}]`,
 		"overview?columns=object_totals.queues":               `{"queues":4}`,
 	} {
@@ -54,6 +56,9 @@ func TestStatistics(t *testing.T) {
 			_, text := httpAPI(t, c, 1, "GET", path, "")
 			return strings.Contains(text, want)
 		})
+	}
+	if got := fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics/per-object"); strings.Count(got, "_head_message_timestamp{") != 2 {
+		t.Errorf("two queues have a timestamp:\n%s", got)
 	}
 	for _, line := range []string{
 		`global_messages_dead_lettered_maxlen_total{dead_letter_strategy="disabled",queue_type="rabbit_classic_queue"} 2`,

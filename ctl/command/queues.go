@@ -130,7 +130,12 @@ func queueColumns() []column[info.Queue] {
 		figure("consumer_utilisation", func(q q) any { return q.ConsumerCapacity }),
 		figure("exclusive_consumer_pid", func(q q) any { return pidValue(q.ExclusiveConsumerPID) }),
 		figure("exclusive_consumer_tag", func(q q) any { return q.ExclusiveConsumerTag }),
-		figure("head_message_timestamp", absent),
+		figure("head_message_timestamp", func(q q) any {
+			if q.HeadTimestamp == 0 {
+				return nil
+			}
+			return q.HeadTimestamp
+		}),
 		figure("disk_reads", absent),
 		figure("disk_writes", absent),
 		// Warren's own: what disks, and promotions of mirrors that were not synchronised, have cost, and whether that is all.

@@ -66,6 +66,9 @@ func describeQueue(q info.Queue) queue {
 	out.add(q.MessageStats)
 	out.IdleSince = idleSince(q.MessageStats)
 	out.ConsumerUtilisation = q.ConsumerCapacity
+	if q.HeadTimestamp != 0 {
+		out.HeadMessageTimestamp = new(q.HeadTimestamp)
+	}
 	if q.Mirrored && q.State != "down" {
 		out.Mirrors, out.InSync, out.Recoverable = nodesOf(q.Mirrors), nodesOf(q.InSync), nodesOf(q.InSync)
 	}

@@ -185,6 +185,9 @@ func (c *collector) queues() error {
 	objects(c, c.prefix(), ofQueue, all, of)
 	objects(c, "warren_", ofMirrors, all, of)
 	c.worst(all, of)
+	if c.perObject {
+		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
+	}
 	return nil
 }
 

@@ -83,6 +83,11 @@ var ofWarren = []metric[figures]{
 	{"warren", "paused", "1 if the node serves no clients, because it has no majority or an operator wants it so", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
 }
 
+// ofHead are the metrics of queues whose oldest message has a timestamp. Their sum would mean nothing.
+var ofHead = []metric[info.Queue]{
+	{"queue_metrics", "queue_head_message_timestamp", "Timestamp of the oldest message", func(q *info.Queue) float64 { return float64(q.HeadTimestamp) }},
+}
+
 // ofQueue are the metrics of queues: with the labels vhost and queue, or their sum.
 var ofQueue = []metric[info.Queue]{
 	{"queue_coarse_metrics", "queue_messages_ready", "Messages ready to be delivered", func(q *info.Queue) float64 { return float64(q.MessagesReady) }},

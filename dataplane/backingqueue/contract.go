@@ -95,6 +95,8 @@ type Queue interface {
 	Origins() []Origin // ascending Ref
 	Meta() []byte
 	Stats() Stats
+	// FirstProperties are those of the oldest message; nil if it is not in memory. It never reads the disk.
+	FirstProperties() []byte
 
 	// Sync asks that everything changed so far becomes durable soon (group commit); it does not wait.
 	Sync()

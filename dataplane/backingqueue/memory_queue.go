@@ -106,6 +106,14 @@ func (h *memHandle) Next(from uint64) (uint64, bool) {
 	return h.q.cur.next(from)
 }
 
+// FirstProperties implements Queue.
+func (h *memHandle) FirstProperties() []byte {
+	h.q.store.mu.Lock()
+	defer h.q.store.mu.Unlock()
+	seq, _ := h.q.cur.next(0)
+	return h.q.cur.entries[seq].Message.Properties
+}
+
 // Find implements Queue.
 func (h *memHandle) Find(from, ref, number uint64) (uint64, bool) {
 	h.q.store.mu.Lock()

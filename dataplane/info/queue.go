@@ -51,6 +51,9 @@ type Figures struct {
 	// ConsumerCapacity is the share of the last seconds in which a consumer had room for a message; 0 without consumers.
 	ConsumerCapacity float64 `json:"consumer_capacity"`
 
+	// HeadTimestamp is the timestamp property of the oldest message, acknowledged ones apart; 0: it has none, or is not in memory.
+	HeadTimestamp int64 `json:"head_message_timestamp"`
+
 	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
 

@@ -155,6 +155,17 @@ func (h *handle) Next(from uint64) (uint64, bool) {
 	return h.q.idx.next(from)
 }
 
+// FirstProperties implements backingqueue.Queue.
+func (h *handle) FirstProperties() []byte {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	seq, _ := h.q.idx.next(0)
+	if it, ok := h.q.idx.get(seq); ok && it.ram != nil {
+		return it.ram.Message.Properties
+	}
+	return nil
+}
+
 // Find implements backingqueue.Queue.
 func (h *handle) Find(from, ref, number uint64) (uint64, bool) {
 	h.q.mu.Lock()

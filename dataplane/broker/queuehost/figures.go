@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
 )
@@ -109,6 +110,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.ExclusiveConsumerTag = e.Tag
 		f.ExclusiveConsumerPID = info.PID{Node: e.Node.Name, Creation: e.Node.Incarnation, ID: e.Connection, Serial: e.Channel}
 	}
+	f.HeadTimestamp = timestampOf(c.replica.Store().FirstProperties())
 	f.Lost, f.LostMore = c.replica.Losses()
 	f.LostPositions = c.replica.LostPositions()
 	if last, received, _, ok := c.replica.Progress(); ok {
@@ -121,4 +123,13 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	c.syncing.figures(&f)
 	return f
+}
+
+// timestampOf is 0 if the properties have no timestamp.
+func timestampOf(properties []byte) int64 {
+	if len(properties) == 0 {
+		return 0
+	}
+	p, _ := amqp.DecodeProperties(properties) // they were checked when the message was published
+	return int64(p.Timestamp)
 }

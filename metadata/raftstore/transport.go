@@ -101,6 +101,8 @@ func (t *transport) run() {
 // refuses says why a message may not reach Raft, if it may not.
 func (t *transport) refuses(cmd any) error {
 	switch {
+	case t.raft.Load() == nil: // Raft takes heartbeats before NewRaft returns, and the answer needs Store.raft
+		return errClosedGate
 	case t.foreign(cmd):
 		return errForeign
 	case !t.gate.passes(cmd, t.configured), t.shuns(cmd):

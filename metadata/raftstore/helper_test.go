@@ -222,11 +222,13 @@ func (c *cluster) start(names ...string) *cluster {
 func (c *cluster) forward(ctx context.Context, from, to string, req []byte) ([]byte, error) {
 	c.mu.Lock()
 	a, b := c.nodes[from], c.nodes[to]
-	c.mu.Unlock()
 	if b == nil || b.store == nil || b.stream.isCut() || a.stream != nil && a.stream.isCut() {
+		c.mu.Unlock()
 		return nil, errCut
 	}
-	answer, err := b.store.HandleForward(ctx, req)
+	store := b.store
+	c.mu.Unlock()
+	answer, err := store.HandleForward(ctx, req)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.lose > 0 {

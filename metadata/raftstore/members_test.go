@@ -350,7 +350,11 @@ func TestConfigurationAndStateAgree(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.tune = func(cfg *Config) {
 		cfg.Init.Features = state.SupportedFeatures()
-		cfg.AddressOf = func(n string) string { return c.nodes[n].addr }
+		cfg.AddressOf = func(n string) string {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.nodes[n].addr
+		}
 	}
 	c.start("a", "b", "c")
 	for i, n := range []string{"a", "b", "c"} {
@@ -359,8 +363,10 @@ func TestConfigurationAndStateAgree(t *testing.T) {
 	moved := c.follower()
 	c.kill(moved)
 	n := c.nodes[moved]
+	c.mu.Lock()
 	n.stream = newTCP(t)
 	n.port, n.addr = n.stream.port, n.stream.Addr().String()
+	c.mu.Unlock()
 	c.start(moved)
 	c.eventually("the new address is in the configuration", func() bool {
 		ms, err := c.at(c.leader()).Members()

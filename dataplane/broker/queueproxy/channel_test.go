@@ -476,6 +476,26 @@ func TestReadyBeforeTheMetadata(t *testing.T) {
 	}
 }
 
+// learningNode learns of the metadata as it is asked whether it had a queue.
+type learningNode struct{ *slowNode }
+
+func (n learningNode) Had(id backingqueue.ID) bool {
+	n.knows = true
+	return n.slowNode.Had(id)
+}
+
+// A queue that appears while its master's announcement is looked at is not taken for a deleted one.
+func TestReadyWithTheMetadata(t *testing.T) {
+	r := newRig(t)
+	id, _ := r.queue("q")
+	n := learningNode{&slowNode{Queues: r.queues, sent: make(chan protocol.Message, 8)}}
+	table := New(context.Background(), Config{Self: self, Node: n, Go: func(f func()) { go f() }})
+	table.Receive(self, backingqueue.ID(id), &protocol.Ready{Header: protocol.Header{Epoch: 1}, Wait: true})
+	if table.find(backingqueue.ID(id)) == nil {
+		t.Error("the master waits in vain")
+	}
+}
+
 func TestLetters(t *testing.T) {
 	r := newRig(t)
 	id, _ := r.queue("q")

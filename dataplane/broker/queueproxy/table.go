@@ -176,27 +176,28 @@ func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64
 func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	p := t.find(id)
 	if p == nil {
-		if _, ready := m.(*protocol.Ready); !ready {
+		if _, ready := m.(*protocol.Ready); !ready || t.keepReady(id, pendingReady{from, m}) {
 			return
 		}
 		if _, known := t.cfg.Node.Queue(id); !known {
-			t.keepReady(id, pendingReady{from, m})
-			return
+			return // it was deleted
 		}
 		p = t.Proxy(id)
 	}
 	p.do(func(core *origin.Attachment) { core.Handle(from, m) })
 }
 
-func (t *Table) keepReady(id backingqueue.ID, r pendingReady) {
-	if t.cfg.Node.Had(id) {
-		return // the queue was deleted
-	}
+// keepReady keeps an announcement for QueueChanged, if it is early: this node has not heard of the queue yet.
+func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.cfg.Node.Had(id) { // read under the lock: a record that comes later finds the announcement
+		return false
+	}
 	if len(t.pending) < maxPendingReady {
 		t.pending[id] = r
 	}
+	return true
 }
 
 // PublishLetter publishes a dead letter to a queue, and again to each new master of it, until CloseLetter or ForgetLetter.

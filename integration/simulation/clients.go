@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -317,7 +318,8 @@ func (s *clients) intrude(owner *rabbit.Connection, queue string, rng *rand.Rand
 	}
 	_, err = ch.Consume(queue, "", true, false, false, false, nil)
 	var refused *rabbit.Error
-	if err == nil || errors.As(err, &refused) && refused.Code != rabbit.ResourceLocked && refused.Server && refused.Code != rabbit.NotFound {
+	keptOut := []int{rabbit.ResourceLocked, rabbit.NotFound, rabbit.ConnectionForced}
+	if err == nil || errors.As(err, &refused) && refused.Server && !slices.Contains(keptOut, refused.Code) {
 		if !owner.IsClosed() {
 			s.h.complain("the exclusive queue %s can be used by others: %v", queue, err)
 		}

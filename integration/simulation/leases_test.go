@@ -14,13 +14,17 @@ import (
 // holds for a mirror, and for one that joins while the old master does not hear of the new view any more.
 func TestLeases(t *testing.T) {
 	for _, joining := range []bool{false, true} {
-		t.Run(fmt.Sprint("joining=", joining), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { leases(t, joining) }) })
+		for _, lease := range []time.Duration{time.Second, 5 * time.Second} { // the shorter may end before anybody has to wait for it
+			t.Run(fmt.Sprint("joining=", joining, ",lease=", lease), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { leases(t, joining, lease) })
+			})
+		}
 	}
 }
 
-func leases(t *testing.T, joining bool) {
+func leases(t *testing.T, joining bool, lease time.Duration) {
 	c := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Configure: func(c *config.Config) {
-		c.Timing.Lease, c.Timing.UnreachableAfter = time.Second, 10*time.Second
+		c.Timing.Lease, c.Timing.UnreachableAfter = lease, 10*time.Second
 	}})
 	for _, n := range c.Nodes {
 		n.Start()

@@ -41,7 +41,8 @@ func (u Use) Exceeds(limit Use) bool {
 func (c *Cluster) usesAtMost(limit Use) {
 	c.t.Helper()
 	use := c.weigh()
-	if c.t.Logf("a node at rest uses %+v", use); use.Exceeds(limit) {
+	c.t.Cleanup(func() { c.t.Logf("a node at rest uses %+v", use) }) // after all complaints
+	if use.Exceeds(limit) {
 		c.t.Errorf("a node uses %+v, at most %+v is expected", use, limit)
 	}
 }

@@ -101,19 +101,29 @@ func play(t *testing.T, p plot) figures {
 	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
-	s.senders.Wait()
+	s.finish(&s.senders)
 	missing := s.t.Missing(s.h.Events())
 	for began := time.Now(); len(missing) > 0 && time.Since(began) < recovery; missing = s.t.Missing(s.h.Events()) {
 		time.Sleep(time.Second)
 	}
 	end()
-	s.all.Wait()
+	s.finish(&s.all)
 	s.judge(missing)
 	played := figures{1, s.struck, s.h.Count(Confirmed), len(s.h.Changes()), time.Since(s.h.began), s.stall}
 	if !t.Failed() {
 		s.inspect()
 	}
 	return played
+}
+
+// finish waits for clients that were told to stop. One whose request is never answered would keep the history going for ever.
+func (s *stage) finish(clients *sync.WaitGroup) {
+	late := time.AfterFunc(recovery, func() {
+		s.h.complain("a client waits for an answer, though nothing is broken")
+		s.c.client.kill(true)
+	})
+	defer late.Stop()
+	clients.Wait()
 }
 
 // inspect looks at what a history has left.

@@ -101,17 +101,18 @@ func historicFlags() []admin.FeatureFlag {
 func (a *adapter) featureFlags() []admin.FeatureFlag {
 	flags := historicFlags()
 	texts := map[string]string{
-		state.FeatureLifecycle:  "Maintenance mode and removal of nodes",
-		state.FeatureIdentity:   "Nodes and tools prove who they are; connections of older versions are refused",
-		state.FeatureQuorum:     "Declarations of quorum queues become mirrored queues",
-		state.FeatureMoves:      "rebalance gives nodes that were added copies of queues with ha-mode exactly",
-		state.FeatureStorage:    "Messages are stored in a format that no message body can imitate; older versions cannot read it",
-		state.FeatureParameters: "Runtime parameters of virtual hosts: shovels and federation",
-		state.FeatureAdoption:   "Virtual hosts can be taken over from another cluster; exchanges of type x-recent-history",
-		state.FeatureProtection: "Queues and virtual hosts can be protected from deletion",
-		state.FeatureTransient:  "A transient queue without a mirror that may be promoted is deleted with its master",
-		state.FeatureImport:     "Definitions are imported as a whole or not at all",
-		state.FeatureOperators:  "Limits, topic permissions, global parameters, promotion by hand",
+		state.FeatureLifecycle:    "Maintenance mode and removal of nodes",
+		state.FeatureIdentity:     "Nodes and tools prove who they are; connections of older versions are refused",
+		state.FeatureQuorum:       "Declarations of quorum queues become mirrored queues",
+		state.FeatureMoves:        "rebalance gives nodes that were added copies of queues with ha-mode exactly",
+		state.FeatureStorage:      "Messages are stored in a format that no message body can imitate; older versions cannot read it",
+		state.FeatureParameters:   "Runtime parameters of virtual hosts: shovels and federation",
+		state.FeatureAdoption:     "Virtual hosts can be taken over from another cluster; exchanges of type x-recent-history",
+		state.FeatureProtection:   "Queues and virtual hosts can be protected from deletion",
+		state.FeatureTransient:    "A transient queue without a mirror that may be promoted is deleted with its master",
+		state.FeatureIncarnations: "A node can take the name of a forgotten one, whatever its clock shows",
+		state.FeatureImport:       "Definitions are imported as a whole or not at all",
+		state.FeatureOperators:    "Limits, topic permissions, global parameters, promotion by hand",
 	}
 	a.n.View(func(s *state.State) {
 		for _, name := range state.SupportedFeatures() {

@@ -57,7 +57,7 @@ func leave(n *Node, rng *rand.Rand) (mend func()) {
 }
 
 // olderFeatures are those of the version that some clusters begin with: it writes the first format of messages.
-var olderFeatures = []string{state.FeatureLifecycle, state.FeatureOperators}
+var olderFeatures = []string{state.FeatureIncarnations, state.FeatureLifecycle, state.FeatureOperators}
 
 // upgrade restarts a node with the present version. Before that, the new feature flags cannot be enabled.
 func (n *Node) upgrade() {

@@ -11,6 +11,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
 	"warren/dataplane/info"
@@ -258,5 +259,35 @@ func TestStagedMemberEntersAgain(t *testing.T) {
 			})
 		}
 		all.Wait()
+	})
+}
+
+// A machine whose clock is behind can take the name of a node that was forgotten.
+func TestStagedSuccessorWithASlowClock(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, lost, _ := c.roles()
+		lost.wipe()
+		insist(leader, admin.ForgetNode, admin.Named{Name: lost.Name()})
+		lost.ahead.Store(int64(-time.Hour))
+		lost.ensure()
+		time.Sleep(20 * time.Second)
+		conn := lost.Connect()
+		if time.Sleep(5 * time.Second); conn.IsClosed() {
+			t.Error("the node does not stay up")
+		}
+	})
+}
+
+// A clock that was set does not end a message's life, neither at once nor after a restart.
+func TestStagedClockIsSet(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		must(t, setPolicy(n, `{"message-ttl":60000}`))
+		c.fill(n, "q", 1)
+		n.ahead.Store(int64(time.Hour))
+		time.Sleep(2 * time.Second)
+		must(t, n.Stop())
+		n.Start()
+		n.takes("0", false)
 	})
 }

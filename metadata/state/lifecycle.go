@@ -67,13 +67,15 @@ const (
 	FeatureAdoption = "warren_adoption"
 	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
 	FeatureTransient = "warren_transient"
+	// FeatureIncarnations: the highest incarnation of the nodes that were forgotten is remembered.
+	FeatureIncarnations = "warren_incarnations"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
 func SupportedFeatures() []string {
 	return []string{
-		FeatureAdoption, FeatureIdentity, FeatureImport, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters, FeatureProtection,
-		FeatureQuorum, FeatureStorage, FeatureTransient,
+		FeatureAdoption, FeatureIdentity, FeatureImport, FeatureIncarnations, FeatureLifecycle, FeatureMoves, FeatureOperators, FeatureParameters,
+		FeatureProtection, FeatureQuorum, FeatureStorage, FeatureTransient,
 	}
 }
 
@@ -212,6 +214,10 @@ func (s *State) reassign(index uint64) {
 	}
 }
 
+// ForgottenIncarnation is the highest incarnation of a node that was forgotten. A new node must begin above it: it may have that node's
+// name, and the others take a lower incarnation for one that has ended.
+func (s *State) ForgottenIncarnation() uint64 { return s.forgotten }
+
 func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 	n, ok := s.nodes.get(c.Node)
 	switch {
@@ -221,6 +227,9 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 		return Result{Err: &Error{Code: CodeInUse, Kind: KindNode, Name: c.Node, Detail: fmt.Sprintf("it is %s", n.Status)}}
 	}
 	s.nodes.del(c.Node)
+	if s.FeatureEnabled(FeatureIncarnations) {
+		s.forgotten = max(s.forgotten, n.Incarnation)
+	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
 	for _, was := range s.queues.all() {
 		s.forgetInQueue(index, was, c.Node)

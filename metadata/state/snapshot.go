@@ -34,6 +34,7 @@ type snapshot struct {
 	Features    []string           `msgpack:"features,omitempty"`
 	Parameters  []*Parameter       `msgpack:"parameters,omitempty"`
 	LastQueue   uint64             `msgpack:"last_queue,omitempty"`
+	Forgotten   uint64             `msgpack:"forgotten,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -46,7 +47,7 @@ func (s *State) Image() *Image {
 		Nodes: s.nodes.all(), Vhosts: s.vhosts.all(), Users: s.users.all(), Permissions: s.permissions.all(),
 		Exchanges: s.exchanges.all(), Bindings: s.bindings.all(), Policies: s.policies.all(), Operators: s.operators.all(),
 		Queues: s.queues.all(), Topics: s.topics.all(), VhostLimits: s.vhostLimits.all(), UserLimits: s.userLimits.all(),
-		Globals: s.globals.all(), Parameters: s.parameters.all(), Features: s.Features(), LastQueue: s.lastQueue}}
+		Globals: s.globals.all(), Parameters: s.parameters.all(), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -127,7 +128,7 @@ func (snap *snapshot) state() *State {
 }
 
 func (s *State) loadOperators(snap *snapshot) {
-	s.features, s.lastQueue = snap.Features, snap.LastQueue
+	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	for _, p := range snap.Topics {
 		s.topics.put(key(p.Vhost, p.User, p.Exchange), p)
 	}

@@ -24,6 +24,7 @@ type State struct {
 	parameters  table[string, *Parameter] // vhost, component, name
 	features    []string                  // enabled flags, sorted
 	lastQueue   uint64                    // newest queue ID that is not the index of its command (Import)
+	forgotten   uint64                    // see ForgottenIncarnation
 
 	// Derived, not in snapshots.
 	bindingsTo table[string, *Binding] // vhost, kind, destination, then as above

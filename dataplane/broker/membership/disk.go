@@ -70,16 +70,18 @@ func (m *Members) checkDisk(known uint64) error {
 
 // CheckDisk looks into the metadata, once all of them are here, whether the disk is as new as the node, and incarnation is new.
 func (m *Members) CheckDisk(incarnation uint64) error {
-	known := uint64(0)
+	var known, forgotten uint64
 	m.metadata.View(func(s *state.State) {
 		if r, ok := s.Node(m.cfg.Self); ok {
 			known = r.Incarnation
+		} else {
+			forgotten = s.ForgottenIncarnation()
 		}
 	})
 	if err := m.checkDisk(known); err != nil {
 		return err
 	}
-	if known >= incarnation { // the clock of a node that lost its disk is behind
+	if known = max(known, forgotten); known >= incarnation { // the clock of a node that lost its disk is behind
 		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.Skip(known))
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"syscall"
+	"time"
 )
 
 // Errors that callers tell apart with errors.Is.
@@ -79,6 +80,8 @@ func (k CauseKind) String() string {
 type Cause struct {
 	Kind CauseKind
 	Err  error
+	// Silence is for how long nothing had arrived.
+	Silence time.Duration
 }
 
 // String is for logs.
@@ -89,13 +92,13 @@ func causeOf(err error) Cause {
 	var ne net.Error
 	switch {
 	case errors.Is(err, ErrFrame), errors.Is(err, ErrTooLarge):
-		return Cause{CauseProtocol, err}
+		return Cause{Kind: CauseProtocol, Err: err}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return Cause{CauseLost, err}
+		return Cause{Kind: CauseLost, Err: err}
 	case errors.As(err, &ne) && ne.Timeout(), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return Cause{CauseTimeout, err}
+		return Cause{Kind: CauseTimeout, Err: err}
 	}
-	return Cause{CauseLost, err}
+	return Cause{Kind: CauseLost, Err: err}
 }
 
 // refusal codes of the peer handshake (doc.go). 0 accepts.

@@ -64,7 +64,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 func (t *Transport) Rehello() {
 	t.gen.Add(1)
 	for _, p := range t.peerList() {
-		p.closeSession(Cause{CauseLocal, errors.New("link: the node's hello changed")})
+		p.closeSession(Cause{Kind: CauseLocal, Err: errors.New("link: the node's hello changed")})
 		p.wakeUp()
 	}
 }
@@ -72,7 +72,7 @@ func (t *Transport) Rehello() {
 // Reset closes the link to a node with a goodbye, if there is one, and has it made again.
 func (t *Transport) Reset(node string) {
 	if s, err := t.live(node); err == nil {
-		s.close(Cause{CauseReset, errors.New("link: reset asked for")}, true)
+		s.close(Cause{Kind: CauseReset, Err: errors.New("link: reset asked for")}, true)
 	}
 }
 
@@ -112,7 +112,7 @@ func (p *peer) revoke() {
 	p.mu.Lock()
 	p.declared = false
 	p.mu.Unlock()
-	p.closeSession(Cause{CauseLocal, fmt.Errorf("%w: %s", ErrUnknownPeer, p.node)})
+	p.closeSession(Cause{Kind: CauseLocal, Err: fmt.Errorf("%w: %s", ErrUnknownPeer, p.node)})
 }
 
 func (p *peer) wakeUp() {
@@ -396,7 +396,7 @@ func (p *peer) asked(h wireHello) {
 	}
 	p.mu.Unlock()
 	if s != nil && s.id.Incarnation < h.Incarnation {
-		s.close(Cause{CauseReplaced, fmt.Errorf("link: incarnation %d of %s asks for a link", h.Incarnation, h.Node)}, false)
+		s.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: incarnation %d of %s asks for a link", h.Incarnation, h.Node)}, false)
 	}
 	p.wakeUp()
 }
@@ -409,7 +409,7 @@ func (p *peer) serve(s *session) {
 	old := p.cur
 	p.mu.Unlock()
 	if old != nil {
-		old.close(Cause{CauseReplaced, fmt.Errorf("link: a newer connection of %s", p.node)}, false)
+		old.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: a newer connection of %s", p.node)}, false)
 	}
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()

@@ -30,7 +30,8 @@ type session struct {
 	done   chan struct{} // closed after LinkDown
 	silent atomic.Bool   // frames are not delivered any more
 
-	maxFrame int // largest body that the peer takes
+	awaited  time.Time // since when the reader waits for bytes
+	maxFrame int       // largest body that the peer takes
 
 	mu      sync.Mutex
 	closing bool
@@ -82,6 +83,7 @@ func (s *session) run() {
 		}
 	})
 	s.close(causeOf(s.readLoop()), false)
+	silence := time.Since(s.awaited)
 	_ = s.conn.Close()
 	s.signal()
 	writer.Wait()
@@ -91,6 +93,7 @@ func (s *session) run() {
 	s.mu.Lock()
 	cause := s.cause
 	s.mu.Unlock()
+	cause.Silence = silence
 	s.t.log.Info("link down", "peer", s.id.Node, "incarnation", s.id.Incarnation, "cause", cause.Kind.String(), "error", cause.Err)
 	for _, w := range watchers {
 		w.LinkDown(s.id, cause)
@@ -122,8 +125,8 @@ func (s *session) close(cause Cause, orderly bool) {
 type deadlineReader struct{ s *session }
 
 func (d deadlineReader) Read(b []byte) (int, error) {
-	if !d.s.silent.Load() {
-		_ = d.s.conn.SetReadDeadline(time.Now().Add(d.s.t.cfg.Timeout))
+	if d.s.awaited = time.Now(); !d.s.silent.Load() {
+		_ = d.s.conn.SetReadDeadline(d.s.awaited.Add(d.s.t.cfg.Timeout))
 		if d.s.silent.Load() { // closed in between: the farewell's deadline was overwritten
 			_ = d.s.conn.SetReadDeadline(time.Now().Add(farewell))
 		}
@@ -142,7 +145,7 @@ func (s *session) readLoop() error {
 			return fmt.Errorf("link: read from %s: %w", s.id.Node, err)
 		}
 		if kind == kindGoodbye {
-			s.close(Cause{CauseGoodbye, fmt.Errorf("link: %s said: %.200q", s.id.Node, body)}, false)
+			s.close(Cause{Kind: CauseGoodbye, Err: fmt.Errorf("link: %s said: %.200q", s.id.Node, body)}, false)
 			return io.EOF
 		}
 		if s.silent.Load() {

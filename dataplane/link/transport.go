@@ -174,7 +174,7 @@ func (t *Transport) Close() error {
 	t.cancel()
 	err := t.ln.Close()
 	for _, p := range peers {
-		p.closeSession(Cause{CauseLocal, ErrClosed})
+		p.closeSession(Cause{Kind: CauseLocal, Err: ErrClosed})
 	}
 	for _, p := range peers {
 		p.waitDown()

@@ -96,22 +96,34 @@ func oneMaster(t *testing.T, fault func(p *Path, on bool)) {
 func TestMasterIsCutOffAndDies(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		t.Run(fmt.Sprint("cut=", cut), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { cutOffAndDies(t, cut) })
+			synctest.Test(t, func(t *testing.T) { cutOffAndDies(t, cut, false) })
 		})
+	}
+	t.Run("the network heals at once", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { cutOffAndDies(t, true, true) })
+	})
+}
+
+// dropUnsent resets the connections on which bytes are under way, as Linux does with those of a dead process when the peer sends.
+func (n *network) dropUnsent(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for p := range n.path(from, to).pipes {
+		if len(p.packets) > 1 {
+			p.reset()
+		}
 	}
 }
 
-func cutOffAndDies(t *testing.T, cut bool) {
+func cutOffAndDies(t *testing.T, cut, heals bool) {
 	const messages, taken = 100, 30
 	c := mirroredCluster(t)
 	ch, err := c.Nodes[0].Connect().Channel()
 	must(t, err)
 	must(t, ch.Confirm(false))
 	publish(t, ch, "q1", 0, messages)
-	if cut {
-		defer c.cut(func(from, to string) bool { return from+to == "n1n2" || from+to == "n2n1" })()
-	}
-	time.Sleep(500 * time.Millisecond)
+	heal := c.cut(func(from, to string) bool { return cut && (from+to == "n1n2" || from+to == "n2n1") })
+	time.Sleep(550 * time.Millisecond)
 	for range taken + 1 { // the first is from mirroredCluster
 		_, ok, err := ch.Get("q1", true)
 		must(t, err)
@@ -121,6 +133,12 @@ func cutOffAndDies(t *testing.T, cut bool) {
 	}
 	time.Sleep(100 * time.Millisecond)
 	c.Nodes[0].Kill()
+	if heals {
+		c.net.dropUnsent("n1", "n2")
+		heal()
+	} else {
+		defer heal()
+	}
 	ch, err = c.Nodes[2].Connect().Channel()
 	must(t, err)
 	last := fmt.Sprint(messages - 1)

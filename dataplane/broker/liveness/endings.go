@@ -1,6 +1,8 @@
 package liveness
 
 import (
+	"errors"
+	"io"
 	"sync"
 	"time"
 
@@ -15,6 +17,18 @@ const (
 
 // heardWait is how long heardAll waits for the signs of a process's end, which arrive one after the other.
 const heardWait = 250 * time.Millisecond
+
+// heartbeatSlack is how late a heartbeat may be before it counts as missed.
+const heartbeatSlack = 100 * time.Millisecond
+
+// kindOf takes a reset after a missed heartbeat for a timeout. The peer was cut off, and died before the network healed: what it sent
+// meanwhile is gone. An orderly end of the stream comes after all of it.
+func kindOf(c link.Cause, heartbeat time.Duration) link.CauseKind {
+	if c.Kind == link.CauseLost && c.Silence >= heartbeat+heartbeatSlack && !errors.Is(c.Err, io.EOF) {
+		return link.CauseTimeout
+	}
+	return c.Kind
+}
 
 // endings is how this node's links to others ended.
 type endings struct {

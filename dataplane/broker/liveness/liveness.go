@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"time"
 
 	"warren/dataplane/lifeline"
 	"warren/dataplane/link"
@@ -43,6 +44,8 @@ type Config struct {
 	Incarnation func() uint64 // the present one
 	Log         *slog.Logger
 	Links       *link.Transport
+	// Heartbeat is the time between two heartbeats.
+	Heartbeat time.Duration
 	// Address is where a node's inter-node listener is, "" if nobody knows.
 	Address func(node string) string
 }
@@ -130,7 +133,7 @@ func (p *Peers) LinkUp(peer link.PeerID) {
 // LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	p.lifelines.Disconnect(peer.Node)
-	p.endings.linkDown(peer, cause.Kind)
+	p.endings.linkDown(peer, kindOf(cause, p.cfg.Heartbeat))
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
 		p.detector.LinkEnded(peer.Node, peer.Incarnation)
 	}

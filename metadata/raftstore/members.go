@@ -166,14 +166,28 @@ func (s *Store) StepDown(ctx context.Context, to []string) error {
 		if !m.Voter || m.Name == s.cfg.Self || !slices.Contains(to, m.Name) || ctx.Err() != nil {
 			continue
 		}
-		err = s.await(ctx, func() raft.Future {
-			return s.raft.LeadershipTransferToServer(raft.ServerID(m.Name), raft.ServerAddress(m.Addr))
-		})
-		if err == nil || !s.IsLeader() {
+		if err = s.transfer(ctx, m); err == nil || !s.IsLeader() {
 			return nil
 		}
 	}
 	return fmt.Errorf("hand the leadership of the metadata over: %w", err)
+}
+
+// transfer hands leadership to a member. Raft refuses that for a moment after it has answered an earlier attempt.
+func (s *Store) transfer(ctx context.Context, to Member) error {
+	for {
+		err := s.await(ctx, func() raft.Future {
+			return s.raft.LeadershipTransferToServer(raft.ServerID(to.Name), raft.ServerAddress(to.Addr))
+		})
+		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+			return err
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 // Yield is what a node does last before it stops in good order, when others go on: where they would lose their majority by

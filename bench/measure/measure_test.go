@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/bench/fakebroker"
+	"warren/bench/hist"
 	"warren/bench/ledger"
 	"warren/bench/load"
 	"warren/bench/peer"
@@ -223,6 +224,30 @@ func TestSyncFailsWhenTheBrokerBreaksItsWord(t *testing.T) {
 				t.Errorf("%+v, %d killed", r.Sync, c.killed)
 			}
 		})
+	}
+}
+
+func TestConfirmAfterTheSyncCounts(t *testing.T) {
+	t.Parallel()
+	const pause = 200 * time.Millisecond
+	tg, _ := target(t, fakebroker.Faults{Pause: 1, PauseFor: pause}, Mirrored)
+	g := load.New(t.Context())
+	defer g.Close()
+	s := startSide(g, tg, queue{name: "q"}, params(), ConnectMaster, false)
+	s.confirms, s.waits = new(hist.Hist), new(hist.Hist)
+	got := s.after()
+	for s.p.Book().Counts().Confirmed == 0 {
+		if err := g.Run(t.Context(), time.Millisecond); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := g.StopPublishers(t.Context(), settleLimit); err != nil {
+		t.Fatal(err)
+	}
+	s.c.Stop()
+	<-s.c.Done()
+	if got.complete(s); got.ConfirmDuring.Max < float64(pause.Milliseconds()) {
+		t.Errorf("the longest confirm took %v ms, but the broker paused for %v", got.ConfirmDuring.Max, pause)
 	}
 }
 

@@ -77,6 +77,7 @@ type side struct {
 
 	confirms, waits *hist.Hist // before
 	rate            float64
+	during          *hist.Hist // confirms
 	since           time.Time
 	confirmed       uint64
 }
@@ -114,13 +115,18 @@ func (s *side) before() { s.confirms, s.waits, s.rate = s.cut() }
 
 func (s *side) after() Beside {
 	confirms, waits, rate := s.cut()
+	s.during = confirms
 	return Beside{
-		ConfirmBefore: latency(s.confirms), ConfirmDuring: latency(confirms), DeliverBefore: latency(s.waits), DeliverDuring: latency(waits),
+		ConfirmBefore: latency(s.confirms), DeliverBefore: latency(s.waits), DeliverDuring: latency(waits),
 		ConfirmedBefore: s.rate, ConfirmedDuring: rate,
 	}
 }
 
-func (b *Beside) series(s *side) {
+// complete adds what is known once the clients have ended. Confirms that were outstanding at the end of the synchronisation
+// count as well: they have waited longest.
+func (b *Beside) complete(s *side) {
+	s.during.Add(s.p.Cut())
+	b.ConfirmDuring = latency(s.during)
 	b.ConfirmSeries, b.DeliverSeries = points(s.p.Series()), points(s.c.Series())
 }
 
@@ -155,8 +161,8 @@ func (b sides) end(ctx context.Context, g *load.Group, t Target, p Params, q que
 	}
 	b.neighbour.c.Stop()
 	<-b.neighbour.c.Done()
-	s.Queue.series(b.own)
-	s.Neighbour.series(b.neighbour)
+	s.Queue.complete(b.own)
+	s.Neighbour.complete(b.neighbour)
 	return nil
 }
 

@@ -95,7 +95,7 @@ func TestCost(t *testing.T) {
 		allocations      float64
 	}{
 		{5000, 1000, 85},
-		{300, 1, 350},
+		{300, 1, 270},
 	} {
 		got := costOf(t, c.messages, c.window)
 		t.Logf("window %d: %.1f allocations and %v of processor time per message", c.window, got.allocations, got.cpu)

@@ -60,9 +60,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		all = append(all, Reason{Kind: kind, Text: lossPhrase(r)})
 	}
 	if r.Status != "running" {
-		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)},
-			Text: fmt.Sprintf("The queue is down: its last master was %s. It can be recovered from the disk of %s, when one of them is back.",
-				r.Master, strings.Join(r.Recoverers, ", "))})
+		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
 	}
 	return append(all,
 		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
@@ -101,6 +99,14 @@ func kindOf(s admin.Successor) string {
 		return Warn
 	}
 	return OK
+}
+
+func downPhrase(r admin.RingInfo) string {
+	down := "The queue is down: its last master was " + r.Master + ". "
+	if len(r.Recoverers) == 0 {
+		return down + "No copy is known to have all its messages, so it waits for an operator to promote one."
+	}
+	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, ", ") + ", when one of them is back."
 }
 
 func lossPhrase(r admin.RingInfo) string {

@@ -164,6 +164,18 @@ func (r *Replica) DiskDamaged() error {
 	return nil
 }
 
+// AcceptDamage is for the last copy that the record of a queue which is down vouches for. If it knows exactly which messages its disk has
+// lost, it gives them up, as a master without a synchronised mirror does, and is Synchronised again: waiting brings no better copy, and
+// those that return are asked for the messages. Any other copy stays as it is.
+func (r *Replica) AcceptDamage() error {
+	if r.role != Idle || !r.torn || r.unknown || r.damaged || r.meta.unreconciled {
+		return nil
+	}
+	r.torn, r.missing = false, 0
+	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
+	return r.giveUp()
+}
+
 // giveUp counts what the disk has lost as lost for the queue, since no copy is known to have it.
 func (r *Replica) giveUp() error {
 	lost := r.q.Lost()

@@ -103,7 +103,7 @@ func (r *Replica) act() error {
 	}
 	lost := r.q.Lost()
 	if lossy {
-		r.term.Lost = r.missing
+		r.term.Lost, r.unknown = r.missing, r.unknown || r.leftBehind()
 		if err := r.settleContent(); err != nil {
 			return err
 		}
@@ -149,6 +149,12 @@ func (r *Replica) act() error {
 	}
 	r.announce()
 	return nil
+}
+
+// leftBehind tells, at a promotion with loss, whether this copy was whole when it left the view and has heard nothing since. It cannot know
+// what the queue has taken meanwhile.
+func (r *Replica) leftBehind() bool {
+	return r.Synchronised() && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
 }
 
 // newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.

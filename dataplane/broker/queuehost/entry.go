@@ -22,19 +22,19 @@ type entry struct {
 	cancel context.CancelFunc // of what is under way
 }
 
-func (e *entry) start() {
+func (e *entry) start() error {
 	c, q := e.c, e.c.q
 	if q.Status == state.QueueDown {
-		e.recover()
-		return
+		return e.recover()
 	}
 	master, ok := q.MasterMember()
 	if !ok || master.Node == c.host.cfg.Self.Name {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithCancel(c.host.ctx)
 	e.cancel = cancel
 	c.host.tasks.Go(func() { e.offer(ctx, master.Node) })
+	return nil
 }
 
 // stop ends what an older record began.
@@ -65,12 +65,17 @@ func (e *entry) offer(ctx context.Context, master string) {
 
 // recover proposes that this copy continues a queue that is down, from its own disk: the last master at once, another member of the
 // last synchronised set when the last master has not come back for a while (docs/design/metadata.md, Promotion). A copy that does not
-// have what the record vouches for says so instead.
-func (e *entry) recover() {
+// have what the record vouches for says so instead, unless it is the last one and knows what it lacks.
+func (e *entry) recover() error {
 	c := e.c
+	if last := c.q.LastSynchronised; len(last) == 1 && last[0].Node == c.host.cfg.Self.Name {
+		if err := c.replica.AcceptDamage(); err != nil {
+			return err
+		}
+	}
 	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, c.found && c.replica.Synchronised(), c.host.cfg.RecoveryWait)
 	if cmd == nil {
-		return
+		return nil
 	}
 	if wait > 0 {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)
@@ -78,6 +83,7 @@ func (e *entry) recover() {
 	ctx, cancel := context.WithCancel(c.host.ctx)
 	e.cancel = cancel
 	c.host.tasks.Go(func() { e.proposeRecovery(ctx, wait, cmd) })
+	return nil
 }
 
 // recovery decides what the copy on node self, which has a place in q, proposes about q, which is down, and after what wait; nil: nothing.

@@ -48,8 +48,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		return err
 	}
 	if m.State == state.MemberJoining {
-		c.entry.start()
-		return nil
+		return c.entry.start()
 	}
 	c.process.SetInSync(mastership.InSync(q))
 	if q.HadConsumers {

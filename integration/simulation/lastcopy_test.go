@@ -1,0 +1,134 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/ctl/why"
+	"warren/dataplane/info"
+	"warren/dataplane/vfs"
+)
+
+// store publishes persistent messages to the queue q and waits for their confirms.
+func (n *Node) store(bodies ...string) {
+	ch := n.channel()
+	for _, body := range bodies {
+		d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(body)})
+		if err != nil || !d.Wait() {
+			n.c.t.Fatalf("%q is not confirmed: %v", body, err)
+		}
+	}
+}
+
+// spoil flips a bit of a stored message.
+func (n *Node) spoil(body string) {
+	for _, p := range below(n.disk.mem, dataDir+"/queues") {
+		b, _ := vfs.ReadFile(n.disk.mem, p)
+		if at := bytes.Index(b, []byte(body)); at >= 0 {
+			must(n.c.t, n.disk.mem.FlipBit(p, int64(at), 0))
+			return
+		}
+	}
+	n.c.t.Fatalf("%s does not have %q", n.Name(), body)
+}
+
+// delivers checks that the queue q has these messages and no others, and takes them.
+func (n *Node) delivers(want ...string) {
+	n.c.t.Helper()
+	var got []string
+	for ch := n.channel(); ; {
+		d, ok, err := ch.Get("q", true)
+		if must(n.c.t, err); !ok {
+			break
+		}
+		got = append(got, string(d.Body))
+	}
+	if !slices.Equal(got, want) {
+		n.c.t.Errorf("the queue has %q, want %q", got, want)
+	}
+}
+
+// The only synchronised copy returns with damage. It continues whatever the policy says, though a mirror that fell behind is older, and
+// gets from that mirror what it can.
+func TestStagedLastCopyIsDamaged(t *testing.T) {
+	for _, promote := range []string{"when-synced", "always"} {
+		t.Run(promote, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, first, last := c.roles()
+				must(t, setPolicy(leader, strings.ReplaceAll(placed(first), "when-synced", promote)))
+				c.fill(first, "q", 0)
+				first.store("early, whole", "early, damaged")
+				must(t, setPolicy(leader, strings.ReplaceAll(placed(first, last), "when-synced", promote)))
+				first.seesInSync(1)
+				must(t, first.Stop())
+				last.store("late, damaged", "late, whole")
+				time.Sleep(time.Second) // the digests are written
+				last.Kill()
+				last.spoil("early, damaged")
+				last.spoil("late, damaged")
+				first.Start()
+				first.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
+				last.Start()
+				leader.seesInSync(1)
+				leader.delivers("early, whole", "early, damaged", "late, whole")
+				if q := (&damaged{}).queue(leader, "q"); q.Lost != 1 || q.LostMore {
+					t.Errorf("%d messages count as lost, perhaps more: %t; want 1", q.Lost, q.LostMore)
+				}
+			})
+		})
+	}
+}
+
+// The only synchronised copy is gone for good. Under when-synced the queue waits for an operator, and says so. The mirror that is promoted
+// cannot know what it has missed.
+func TestStagedLastCopyIsLost(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, first, last := c.roles()
+		must(t, setPolicy(leader, placed(first, last)))
+		c.fill(first, "q", 0)
+		first.seesInSync(1)
+		first.store("early")
+		must(t, first.Stop())
+		last.store("late")
+		last.Kill()
+		must(t, last.disk.mem.RemoveAll(dataDir+"/queues"))
+		first.Start()
+		last.Start()
+		says := func(text string) {
+			c.Eventually(10*time.Second, "why says: "+text, func() bool { return strings.Contains(leader.why(), text) })
+		}
+		says("it waits for an operator to promote one")
+		must(t, first.Connect().Close())
+		must(t, leader.Ask(func(ctx context.Context, a admin.Node) error {
+			plan, err := admin.PlanPromotion.Ask(ctx, a, admin.QueueOnNode{VHost: "/", Name: "q"})
+			if err != nil {
+				return err
+			}
+			return admin.PromoteQueue.Do(ctx, a, plan)
+		}))
+		leader.seesInSync(1)
+		leader.delivers("early")
+		says("nobody knows how many")
+	})
+}
+
+// why is what operators are told about the queue q.
+func (n *Node) why() (text string) {
+	q := admin.Named{VHost: "/", Name: "q"}
+	_ = n.Ask(func(ctx context.Context, a admin.Node) error { // no answer, no text
+		ring, err := admin.Ring.Ask(ctx, a, q)
+		if err == nil {
+			text = fmt.Sprint(why.Explain(q, ring))
+		}
+		return err
+	})
+	return text
+}

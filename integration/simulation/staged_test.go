@@ -122,6 +122,46 @@ func TestStagedJoinWithoutMajority(t *testing.T) {
 	})
 }
 
+// A mirror cannot be dropped while the metadata have no majority. The attempts do not lengthen the time for which it is kept out.
+func TestStagedDropWithoutMajority(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		master, mirror, third := c.roles()
+		must(t, setPolicy(master, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		ch := master.channel()
+		third.Kill()
+		mend := c.paths(mirror.touches, refusing)
+		send(t, ch, 1)
+		c.logs(`(?s)(taking it out of the view.*){4}`)
+		if strings.Count(c.log.text(), "back_in=5s") != strings.Count(c.log.text(), "back_in=") {
+			t.Error("the mirror's pause has grown, though it never left")
+		}
+		mend()
+		master.seesInSync(1)
+	})
+}
+
+// A message expires by when its master hands it out: not by when a client asked for it, nor by when it arrives.
+func TestStagedExpiryUnderWay(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, master, other := c.roles()
+		ch, getter := master.channel(), other.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-message-ttl": 300})
+		must(t, err)
+		for _, way := range [][2]*Node{{master, other}, {other, master}} {
+			_, _, err := getter.Get("q", true) // the channel is attached to the queue
+			must(t, err)
+			publish(t, ch, "q", 0, 1)
+			time.AfterFunc(time.Second/2, c.cut(func(from, to string) bool { return from == way[0].Machine.Name && to == way[1].Machine.Name }))
+			asked := time.Now()
+			if _, got, err := getter.Get("q", true); err != nil || got != (way[0] == master) || time.Since(asked) < time.Second/2 {
+				t.Errorf("held up on the way from %s: after %s a message came: %t, %v", way[0].Name(), time.Since(asked), got, err)
+			}
+		}
+	})
+}
+
 // A message that a length limit had pushed out when its master died may be in the queue again. It has the mark of a repeated delivery
 // then, since its letter may have arrived, and later messages may have been delivered.
 func TestStagedDroppedMessageReturns(t *testing.T) {

@@ -160,25 +160,30 @@ func Downstream(q *state.Queue) []state.Member {
 }
 
 type keepOut struct {
-	pause time.Duration
-	until time.Time
+	pause  time.Duration
+	until  time.Time
+	joined uint64 // the join index of the membership that this is for
 }
 
 // again is for how long a mirror is kept out that holds up the ring once more.
-func (k keepOut) again(now time.Time) keepOut {
-	pause := min(2*k.pause, keepOutMax)
-	if k.until.IsZero() || now.Sub(k.until) > keepOutMax {
+func (k keepOut) again(now time.Time, joined uint64) keepOut {
+	pause := k.pause
+	switch {
+	case k.until.IsZero() || now.Sub(k.until) > keepOutMax:
 		pause = keepOutMin
+	case joined != k.joined:
+		pause = min(2*pause, keepOutMax)
 	}
-	return keepOut{pause, now.Add(pause)}
+	return keepOut{pause, now.Add(pause), joined}
 }
 
-// KeepOut keeps a mirror that was dropped out of the view for the time that it returns.
-func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID) time.Duration {
+// KeepOut keeps a mirror that was dropped out of the view for the time that it returns. joined is its join index: another attempt to end
+// the same membership does not make the time longer.
+func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) time.Duration {
 	if w.keptOut == nil {
 		w.keptOut = map[protocol.NodeID]keepOut{}
 	}
-	k := w.keptOut[n].again(now)
+	k := w.keptOut[n].again(now, joined)
 	w.keptOut[n] = k
 	return k.pause
 }

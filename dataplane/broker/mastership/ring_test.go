@@ -164,8 +164,9 @@ func TestKeepOut(t *testing.T) {
 		t.Error("kept out without a reason")
 	}
 	var got []time.Duration
-	for range 8 {
-		pause := w.KeepOut(now, n)
+	for joined := range uint64(8) {
+		w.KeepOut(now, n, joined) // an attempt that was not committed
+		pause := w.KeepOut(now, n, joined)
 		got = append(got, pause)
 		if !w.KeptOut(now.Add(pause-1), n) || w.KeptOut(now.Add(pause), n) {
 			t.Errorf("not kept out for just %v", pause)
@@ -176,7 +177,7 @@ func TestKeepOut(t *testing.T) {
 	if want := []time.Duration{5 * s, 10 * s, 20 * s, 40 * s, 80 * s, 160 * s, 300 * s, 300 * s}; !slices.Equal(got, want) {
 		t.Errorf("kept out for %v, want %v", got, want)
 	}
-	if pause := w.KeepOut(now.Add(keepOutMax), n); pause != keepOutMin {
+	if pause := w.KeepOut(now.Add(keepOutMax), n, 8); pause != keepOutMin {
 		t.Errorf("after five good minutes: %v", pause)
 	}
 	if w.Forget(n); w.KeptOut(now.Add(keepOutMax), n) {

@@ -129,7 +129,7 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 // drop takes a mirror out of the view and keeps it out for a while.
 func (s *stall) drop(m state.Member) {
 	c := s.c
-	pause := s.ring.KeepOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
+	pause := s.ring.KeepOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex)
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)
 	cmd := &state.DropMirror{Queue: uint64(c.id), Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}

@@ -57,8 +57,8 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 // noticed is how long a client may take to notice that it has lost its connection: a node that is cut off closes its clients when it knows.
 const noticed = 5 * time.Second
 
-// slack is for what is on its way while a time to live ends.
-const slack = time.Second
+// skew is by how much the nodes may differ in the time that they share.
+const skew = 200 * time.Millisecond
 
 // judge goes through a history.
 type judge struct {
@@ -200,11 +200,11 @@ func (j *judge) rank(e *Event) {
 	}
 }
 
-// expiry checks the time of a message that expires, or has.
+// expiry checks the time of a message that expires, or has. What counts is when it was asked for: the network may hold up the answer.
 func (j *judge) expiry(e *Event, published time.Duration) {
 	confirmed, sure := j.confirmed[e.Message]
-	if ttl := j.t.queue(e.Queue).TTL; ttl > 0 && sure && e.At > confirmed+ttl+slack {
-		j.complain(e, fmt.Sprintf("it has expired: it was confirmed at %s", confirmed))
+	if ttl := j.t.queue(e.Queue).TTL; ttl > 0 && sure && e.At-e.Waited > confirmed+ttl+skew {
+		j.complain(e, fmt.Sprintf("it has expired: it was confirmed at %s, and asked for at %s", confirmed, e.At-e.Waited))
 	}
 	for _, q := range j.t.Queues {
 		if q.TTL > 0 && slices.Contains(q.Letters, e.Queue) && e.At < published+q.TTL {

@@ -105,6 +105,24 @@ func TestChecks(t *testing.T) {
 	}
 }
 
+func TestChecksOfExpiry(t *testing.T) {
+	m, end := forge().late, topology.queue("expiring").TTL+skew
+	for name, c := range map[string]struct {
+		asked, came time.Duration
+		wrong       int
+	}{
+		"asked for in time, and long under way":  {end, time.Minute, 0},
+		"asked for too late":                     {end + 1, end + 1, 1},
+		"asked for too late, and long under way": {end + 1, time.Minute, 1},
+	} {
+		e := at(c.came, on(Delivered, m, "expiring", 1))
+		e.Waited = c.came - c.asked
+		if got := topology.Judge([]Event{{Kind: Published, Message: m}, {Kind: Confirmed, Message: m}, e}); len(got) != c.wrong {
+			t.Errorf("%s: the checks say %q", name, got)
+		}
+	}
+}
+
 func TestChecksOfPriorities(t *testing.T) {
 	for _, c := range []struct {
 		order []int // the priority of each is its number modulo 3

@@ -197,7 +197,7 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 			var ds []rabbit.Delivery
 			ds, open = gather(ctx, in, prefetch)
 			for i := range ds {
-				s.delivered(q, session, &ds[i], i+1, prefetch)
+				s.delivered(q, session, &ds[i], i+1, prefetch, 0)
 			}
 			// A consumer that keeps up hides losses: it has the message before the fault comes.
 			if s.ctx.Err() == nil && rng.IntN(3) == 0 {
@@ -216,9 +216,9 @@ func (s *clients) event(kind Kind, q *Queue, session int, d *rabbit.Delivery) Ev
 	return Event{Kind: kind, Message: parseMessage(d.Body), Queue: q.Name, Session: session, Redelivered: d.Redelivered}
 }
 
-func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, limit int) {
+func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, limit int, waited time.Duration) {
 	e := s.event(Delivered, q, session, d)
-	e.Count, e.Limit = count, limit
+	e.Count, e.Limit, e.Waited = count, limit, waited
 	s.h.add(e)
 }
 
@@ -254,6 +254,7 @@ func (s *clients) poll(q *Queue, rng *rand.Rand) {
 			}
 			s.h.add(Event{Kind: Counted, Queue: q.Name, Count: state.Messages})
 			for left := rng.IntN(3); left > 0 || s.ctx.Err() != nil; left-- { // all in the end
+				asked := time.Now()
 				d, ok, err := ch.Get(q.Name, false)
 				if err != nil {
 					return
@@ -261,7 +262,7 @@ func (s *clients) poll(q *Queue, rng *rand.Rand) {
 				if !ok {
 					break
 				}
-				s.delivered(q, session, &d, 1, 1)
+				s.delivered(q, session, &d, 1, 1, time.Since(asked))
 				if s.settle(q, session, &d, rng) != nil {
 					return
 				}

@@ -77,8 +77,9 @@ type Event struct {
 	Queue       string // of a delivery and what follows it
 	Session     int    // the consumer's connection
 	Redelivered bool
-	Count       int // Counted: how many; Delivered: how many the consumer has that are not settled, this one among them
-	Limit       int // Delivered: its prefetch
+	Count       int           // Counted: how many; Delivered: how many the consumer has that are not settled, this one among them
+	Limit       int           // Delivered: its prefetch
+	Waited      time.Duration // Delivered by basic.get: for the answer. The message left its queue within that time
 }
 
 // History is what all clients did and saw, in order.

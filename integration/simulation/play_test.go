@@ -31,6 +31,7 @@ type stage struct {
 	policies  []string
 	brittle   *Node   // the only one that loses data
 	older     []*Node // those that are still to be upgraded
+	upgraded  bool    // the cluster began with the older version
 	operators sync.WaitGroup
 	struck    int           // faults so far
 	stall     time.Duration // the longest wait until all were served
@@ -60,7 +61,7 @@ func newStage(t *testing.T, p plot) *stage {
 		for _, n := range c.Nodes {
 			n.features = olderFeatures
 		}
-		s.older = c.Nodes
+		s.older, s.upgraded = c.Nodes, true
 	}
 	for _, n := range c.Nodes {
 		n.Start()
@@ -183,9 +184,12 @@ func (s *stage) storm() {
 		s.c.Note(what)
 		s.struck++
 		undo := f.Do(n, s.rng)
-		if mend := func() { s.c.Note("mend " + what); undo() }; f.Traits&Operated != 0 {
+		switch mend := func() { s.c.Note("mend " + what); undo() }; {
+		case f.Traits&Operated != 0:
 			operated = append(operated, mend)
-		} else {
+		case f.Traits&Corrupting != 0 && s.upgraded:
+			mend() // damage in the first format may cost the rest of a file, and so what this node alone stores after the next fault
+		default:
 			mends = append(mends, mend)
 		}
 		if alarm {

@@ -65,7 +65,7 @@ func httpAPIWorks(t *testing.T, c *cluster.Cluster) {
 		{2, "POST", "exchanges/web/x/publish", `{"routing_key":"a.b","properties":{"headers":{"n":1}},"payload":"aGk=","payload_encoding":"base64"}`, 200, `{"routed":true}`},
 		{2, "POST", "exchanges/web/x/publish", `{"routing_key":"b","properties":{},"payload":"hi","payload_encoding":"string"}`, 200, `{"routed":false}`},
 		{3, "POST", "queues/web/q%2F1/get", `{"count":"5","ackmode":"ack_requeue_true","encoding":"auto"}`, 200, `"properties":{"headers":{"n":1}},"payload":"hi"`},
-		{3, "POST", "queues/web/q%2F1/get", `{"count":5,"ackmode":"what","encoding":"auto"}`, 400, "ackmode is"},
+		{3, "POST", "queues/web/q%2F1/get", `{"count":5,"ackmode":"what","encoding":"auto"}`, 400, "ackmode must be"},
 		{1, "GET", "queues/web/q%2F1?columns=messages,policy,slave_nodes", "", 200, `"messages":1,"policy":"all","slave_nodes":["`},
 		{1, "POST", "queues/web/q%2F1/peek", `{"count":3}`, 200, `"redelivered":true,"unacknowledged":false,"exchange":"x","routing_key":"a.b","properties":{"headers":{"n":1}},"payload":"hi","payload_encoding":"string"}]`},
 		{1, "POST", "queues/web/q%2F1/peek", `{"offset":1}`, 200, `[]`},

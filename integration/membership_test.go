@@ -34,7 +34,7 @@ func TestLeaveAndJoin(t *testing.T) {
 	refusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 64, "requires the 'rabbit' app to be stopped")
 	c.Ctl(gone, "stop_app")
 	c.Ctl(gone, "stop_app") // again changes nothing
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 69, "A node does not start against the majority here")
+	refusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 69, "A node cannot start without a majority")
 	allAgree(t, c, a, b)
 	refusedWith(t, c.Tool("rabbitmqctl", gone, "list_queues"), 64, "requires the 'rabbit' app to be running")
 	refusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", c.Name(a)), 0, "already a member of this cluster")

@@ -174,7 +174,7 @@ func TestPromotionOnShutdown(t *testing.T) {
 	})
 	// B07: nobody can know whether it is empty, but it can be deleted, and its old master does not bring it back.
 	r := c.Tool("rabbitmqctl", 2, "delete_queue", "deleted", "--if-empty")
-	if r.Code == 0 || !strings.Contains(r.Stderr, "cannot be known") {
+	if r.Code == 0 || !strings.Contains(r.Stderr, "cannot check whether it is empty") {
 		t.Errorf("delete_queue --if-empty of a queue that is down: exit %d, %q", r.Code, r.Stderr)
 	}
 	c.Ctl(2, "delete_queue", "deleted")

@@ -66,7 +66,7 @@ func salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 	refused("no queue 'nosuch' in vhost '/'", set, "--to-queue", "nosuch")
 	refused("name a queue or an exchange", asideOf(t, c, i, "").Set) // of the queue that was deleted
 	refused("no exchange 'nosuch' in vhost '/'", set, "--exchange", "nosuch")
-	refused("no queue takes a message with routing key 'nobody'", set, "--exchange", "amq.direct", "--routing-key", "nobody")
+	refused("no queue is bound for routing key 'nobody'", set, "--exchange", "amq.direct", "--routing-key", "nobody")
 	c.Ctl(i, "set_policy", "full", "^full$", `{"max-length":5,"overflow":"reject-publish"}`)
 	declareQueue(t, c, 2, "full")
 	declareQueue(t, c, 2, "other")
@@ -75,7 +75,7 @@ func salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 		t.Errorf("%d messages count as published", n)
 	}
 	again := c.Ctl(i, "-q", "salvage", set, "--to-queue", "other", "--keep")
-	if want := "15 messages are published to queue 'other' in vhost '/' and confirmed; 5 were before. The set is kept\n"; again != want {
+	if want := "15 messages are published to queue 'other' in vhost '/' and confirmed; 5 were published earlier. The set is kept\n"; again != want {
 		t.Errorf("salvage said %q, want %q", again, want)
 	}
 	wantSalvaged(t, c, "full", set, queue, 1, 5)

@@ -109,7 +109,7 @@ func TestAccessTokens(t *testing.T) {
 			conn.Close()
 		}
 	}
-	if log := c.Log(1); strings.Contains(log, short) || !strings.Contains(log, "another user, b, not of a") {
+	if log := c.Log(1); strings.Contains(log, short) || !strings.Contains(log, "another user: b instead of a") {
 		t.Errorf("the log has a token, or not why one was refused:\n%s", log)
 	}
 }

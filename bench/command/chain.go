@@ -21,7 +21,7 @@ const chainNode = "chain-node"
 func runChain(ctx context.Context, o *options, command string, stdout, stderr io.Writer) error {
 	own, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program, which is the chain's too: %w", err)
+		return fmt.Errorf("find the executable for the chain's nodes: %w", err)
 	}
 	progress := newProgress(stderr)
 	var results []*measure.Result
@@ -56,7 +56,7 @@ func serveChain(args []string, stdout, stderr io.Writer) error {
 	}
 	defer ln.Close()
 	if _, err := fmt.Fprintln(stdout, ln.Addr()); err != nil {
-		return fmt.Errorf("say the address: %w", err)
+		return fmt.Errorf("print the address: %w", err)
 	}
 	return chain.Serve(ln, *next, *file)
 }

@@ -75,7 +75,7 @@ func runSuite(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 	fs.BoolVar(&s.full, "full", false, "the full set, which takes hours")
 	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq")
 	fs.StringVar(&s.page, "page", "docs/benchmarks-clusters.md", "the `file` to write, with pictures in the directory benchmarks beside it")
-	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results, begun anew")
+	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results; it is overwritten")
 	fs.StringVar(&s.only, "only", "", "only measurements whose command holds this `text`; the results are added to the file")
 	fs.Usage = func() {
 		fmt.Fprintf(stderr, "usage: warren-bench suite [flags] [-- flags of every measurement]\n\nThe short set:\n  %s\n\n",

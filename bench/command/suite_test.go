@@ -29,7 +29,7 @@ func TestSuite(t *testing.T) {
 	}
 	const good = "throughput -c 20 -s 100 -z 0.2 --warmup 0.1 --rate 1000"
 	if code, out := run("failover -z 0.1", good); code != exitFailed || !strings.Contains(out, "named plain") ||
-		!strings.Contains(out, "What failed") || !strings.Contains(out, "failover of a queue that has one copy") {
+		!strings.Contains(out, "What failed") || !strings.Contains(out, "failover needs a replicated queue") {
 		t.Errorf("one fails: status %d\n%s", code, out)
 	}
 	if code, out := run(good); code != exitOK || !strings.Contains(out, "named plain") || strings.Contains(out, "What failed") {

@@ -88,7 +88,7 @@ func returnOf(ctx context.Context, g *load.Group, t Target, p Params, name strin
 // copy that does not come back.
 func Rolling(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	if t.Kind == Plain {
-		return nil, fmt.Errorf("a rolling restart under a queue that has one copy")
+		return nil, fmt.Errorf("a rolling restart needs a replicated queue")
 	}
 	queues, err := prepare(ctx, t, "rolling", 1)
 	if err != nil {

@@ -44,7 +44,7 @@ const recoverLimit = 150 * time.Second // for a confirm and a delivery after the
 // is lost, and starts the node again. Error: load.ErrLost, load.ErrClaim, nothing was confirmed or delivered any more.
 func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	if t.Kind == Plain {
-		return nil, fmt.Errorf("failover of a queue that has one copy")
+		return nil, fmt.Errorf("failover needs a replicated queue")
 	}
 	home, err := victim(ctx, t, p.Victim)
 	if err != nil {

@@ -363,7 +363,7 @@ func holdToWord(ctx context.Context, g *load.Group, t Target, p Params, q queue,
 	c := g.Consume(load.ConsumerConfig{URIs: uris(t, q, ConnectOther), Queue: q.name, Prefetch: 2000, AckEvery: 500, Reconnect: true})
 	err = g.Drain(ctx, p.Idle)
 	if p.Prove && errors.Is(err, load.ErrLost) {
-		err = fmt.Errorf("a mirror was promoted and does not have what it should: %w: %w", ErrNotSynced, err)
+		err = fmt.Errorf("the promoted mirror lacks messages: %w: %w", ErrNotSynced, err)
 	}
 	c.Stop()
 	<-c.Done()

@@ -93,7 +93,7 @@ func (w *warren) pid(node int) (int, error) {
 	n := w.cluster.Nodes()[node]
 	p, ok := n.Process()
 	if !ok {
-		return 0, fmt.Errorf("%s does not run (log: %s)", n.Name, n.LogFile())
+		return 0, fmt.Errorf("%s is not running (log: %s)", n.Name, n.LogFile())
 	}
 	return p.PID, nil
 }

@@ -27,7 +27,7 @@ type Event struct {
 	Body        []byte // good until the next call of Next
 }
 
-var errContent = errors.New("a content that does not follow the protocol")
+var errContent = errors.New("malformed content frames")
 
 // Buffered says whether the next frame is here already, so that Next would not wait for the network.
 func (c *Conn) Buffered() bool { return c.in.buffered() }

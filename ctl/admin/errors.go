@@ -80,7 +80,7 @@ func PlainJSON(err error) error {
 		want = "a whole number"
 	}
 	if field := wrong.Field[strings.LastIndex(wrong.Field, ".")+1:]; field != "" {
-		return fmt.Errorf("%s is %s, not a value of the type %s", field, want, wrong.Value)
+		return fmt.Errorf("%s must be %s, not a value of the type %s", field, want, wrong.Value)
 	}
-	return fmt.Errorf("it is %s, not a value of the type %s", want, wrong.Value)
+	return fmt.Errorf("it must be %s, not a value of the type %s", want, wrong.Value)
 }

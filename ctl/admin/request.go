@@ -86,7 +86,7 @@ func as[T any](v any) (t T, err error) {
 		}
 		return t, err
 	}
-	return t, fmt.Errorf("%T in the place of %T", v, t)
+	return t, fmt.Errorf("got %T, expected %T", v, t)
 }
 
 // Handler answers one request of a node; the methods By and From make it.

@@ -158,7 +158,7 @@ func (s *server) run(ctx context.Context, req request) (err error) {
 		}
 	}()
 	if req.Version != Version {
-		return Errorf(CodeBadRequest, "admin protocol version %d is not spoken here, but %d", req.Version, Version)
+		return Errorf(CodeBadRequest, "admin protocol version %d is not supported; this node uses version %d", req.Version, Version)
 	}
 	return s.node.Call(ctx, req.Command, req.Args, s.row)
 }

@@ -89,7 +89,7 @@ func (h here) declare(ctx context.Context, t topology) error {
 	}
 	r, err := h.Import(ctx, all, false, check.Options{Skip: h.skip})
 	if err == nil && !r.Report.Imported {
-		return fmt.Errorf("the old cluster has what Warren refuses: %s", r.Report.Refusals())
+		return fmt.Errorf("the old cluster has definitions that Warren does not support: %s", r.Report.Refusals())
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 // mostHeld is with how many queues whose messages are held no further one is begun: each has a window in memory.
 const mostHeld = 4 * lanes
 
-var errConsumers = errors.New("it still has consumers in the cluster that its messages are to leave: point them to Warren")
+var errConsumers = errors.New("it still has consumers in the source cluster: point them to Warren")
 
 // round moves what the queues hold now, and returns how many messages it found. While a destination refuses messages, the round holds them,
 // and passes over the other queues again and again.

@@ -141,8 +141,8 @@ func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admi
 	case c.Force, there && r.Phase == parameter.Preparing:
 		r.Adoption = r.SettledAt(!c.Back)
 	case there && r.Split():
-		return report, errors.New("it is moving the other way, and its oldest messages have left. Wait for the end, which keeps their order, " +
-			"or turn round now with --force, which does not")
+		return report, errors.New("it is moving the other way, and its oldest messages have left. Wait for the move to finish, " +
+			"or reverse it now with --force, which loses the order of messages")
 	case there, r.Phase != parameter.Settled:
 		return report, nil
 	default:
@@ -175,7 +175,7 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err == nil && !c.Force {
 		if err = s.nothingLeft(ctx, r, c.IgnoreClients); err != nil {
-			err = fmt.Errorf("%w (--force finishes all the same)", err)
+			err = fmt.Errorf("%w (--force finishes anyway)", err)
 		}
 	}
 	if err == nil {
@@ -189,7 +189,7 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 // nothingLeft makes sure that neither clients nor messages depend on the cluster that is not the home.
 func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool) error {
 	if r.Phase != parameter.Settled {
-		return errors.New("it is moving: wait for the end")
+		return errors.New("it is moving: wait for the move to finish")
 	}
 	if r.Here {
 		if err := s.noClients(ctx, r, ignoreClients); err != nil {
@@ -204,7 +204,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return err
 	}
 	if left := names(all, queue.holdsByQuorum); len(left) > 0 {
-		return fmt.Errorf("messages are left in the cluster that is given up, in the quorum queues %s", some(left))
+		return fmt.Errorf("messages are left in the cluster being retired, in the quorum queues %s", some(left))
 	}
 	conn, err := other.dial(ctx)
 	if err != nil {
@@ -213,7 +213,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	defer conn.Close()
 	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && q.Type != "stream" }), func(q amqp091.Queue) error {
 		if q.Messages > 0 || q.Consumers > 0 {
-			return fmt.Errorf("%d messages and %d consumers are left in the cluster that is given up", q.Messages, q.Consumers)
+			return fmt.Errorf("%d messages and %d consumers are left in the cluster being retired", q.Messages, q.Consumers)
 		}
 		return nil
 	})

@@ -173,7 +173,7 @@ func notes(vhost string, theirs stock, t topology, settings []entry) (out []stri
 	note("exclusive and auto-delete queues do not move; their clients declare them again",
 		names(theirs.queues, func(q queue) bool { return q.Exclusive || q.AutoDelete }))
 	note("consumers of long queues wait while these are copied", ahead)
-	note("limits of length or time apply while consumers wait; let these queues get short first",
+	note("length limits and TTLs still apply while consumers wait; drain these queues first",
 		names(theirs.queues, func(q queue) bool { return q.limited() && slices.Contains(ahead, q.Name) }))
 	note("a move that is interrupted counts towards the delivery limit of the messages under way; raise a low limit first",
 		names(theirs.queues, func(q queue) bool { return q.Type == "quorum" }))
@@ -229,7 +229,7 @@ func (s *Service) refresh(ctx context.Context, r record) (report admin.ImportRep
 		result, err = s.Import(ctx, all, false, o, r.update())
 	}
 	if err == nil && !result.Report.Imported {
-		err = fmt.Errorf("the old cluster has what Warren refuses: %s", result.Report.Refusals())
+		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", result.Report.Refusals())
 	}
 	return result.Report, err
 }

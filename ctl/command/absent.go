@@ -34,7 +34,7 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 
 func absentCommands() []command {
 	const tracing = "message tracing (the firehose) is not supported by Warren"
-	const erlang = "Warren is not written in Erlang: there is nothing that could evaluate an expression"
+	const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
 	const encryption = "encrypted configuration values are not supported by Warren"
 	return []command{
 		absent("trace_on", "Virtual hosts", "Not supported: message tracing", "[--vhost <vhost>]", 0, 0,

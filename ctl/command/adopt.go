@@ -32,7 +32,7 @@ func adoptCommand() command {
 			"--management", "the old cluster's HTTP API; otherwise port 15672 of its nodes",
 			"--skip-unsupported, --map-node", "as for import_definitions",
 			"--ignore-clients", "continues even if clients use the old cluster directly, unless they consume from a queue that moves",
-			"--force", "at once and without checks. After switch and back the messages follow, out of order",
+			"--force", "acts at once and without checks. After switch and back the messages follow, out of order",
 		},
 		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
 		least: 1, most: anyNumber, running: true, limit: admin.MaxTimeout,
@@ -189,7 +189,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 		}
 		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
-			return errorf(exitUnavailable, "The move of vhost '%s' was called off", change.VHost)
+			return errorf(exitUnavailable, "The move of vhost '%s' was cancelled", change.VHost)
 		}
 		if all[0].Problem == problem {
 			all[0].Problem = "" // it was said

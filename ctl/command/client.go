@@ -91,11 +91,11 @@ func clientPublish(ctx context.Context, ch *amqp.Channel, args []string) (string
 	case err != nil:
 		return "", fmt.Errorf("wait for the confirm of a message to queue %q: %w", args[0], err)
 	case !acked:
-		return "", fmt.Errorf("the broker did not take the message to queue %q", args[0])
+		return "", fmt.Errorf("the broker rejected the message for queue %q", args[0])
 	}
 	select {
 	case r := <-returned:
-		return "", fmt.Errorf("the message came back: %s (is there a queue %q?)", r.ReplyText, args[0])
+		return "", fmt.Errorf("the message was returned: %s (is there a queue %q?)", r.ReplyText, args[0])
 	default:
 		return "confirmed", nil
 	}

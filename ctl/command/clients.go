@@ -170,7 +170,7 @@ func consumerColumns() []column[info.Consumer] {
 
 func listConsumersCommand() command {
 	return command{
-		name: "list_consumers", tools: readOnly(), group: groupMonitoring, summary: "Shows who consumes from which queue of a virtual host",
+		name: "list_consumers", tools: readOnly(), group: groupMonitoring, summary: "Shows the consumers of a virtual host and their queues",
 		usage:   "[--vhost <vhost>] [--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(consumerColumns())}, guides: []string{"consumers"},
 		most: anyNumber, running: true, check: checkColumns(consumerColumns()),
@@ -257,8 +257,8 @@ func closeAllConnectionsCommand() command {
 		details: []string{
 			"<explanation>", "reason for connection closure, sent to the clients",
 			"--global", "connections to any virtual host",
-			"--limit <limit>", "at most so many of them",
-			"--per-connection-delay <milliseconds>", "pause after each, in milliseconds",
+			"--limit <limit>", "maximum number of connections to close",
+			"--per-connection-delay <milliseconds>", "delay after each connection, in milliseconds",
 		},
 		guides: []string{"connections"},
 		flags:  []flag{{"global", 0, flagBool}, {"limit", 0, flagInteger}, {"per-connection-delay", 0, flagInteger}},

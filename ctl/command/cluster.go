@@ -55,11 +55,11 @@ func clusterCommand(env Env) *cli.Command {
 				Action: func(cc *cli.Context) error { return startCluster(cc, env) },
 			},
 			{
-				Name: "stop", Usage: "stop all nodes in good order", Flags: []cli.Flag{dir},
+				Name: "stop", Usage: "stop all nodes cleanly", Flags: []cli.Flag{dir},
 				Action: func(cc *cli.Context) error { return stopCluster(cc, env) },
 			},
 			{
-				Name: "status", Usage: "show which nodes run", Flags: []cli.Flag{dir},
+				Name: "status", Usage: "show which nodes are running", Flags: []cli.Flag{dir},
 				Action: func(cc *cli.Context) error { return clusterProcesses(cc, env) },
 			},
 			clusterUpgradeCommand(env, dir),
@@ -74,10 +74,10 @@ func clusterCommand(env Env) *cli.Command {
 				func(ctx context.Context, r *localcluster.Runner, n localcluster.Node) error {
 					return r.StartNode(ctx, n)
 				}),
-			nodeCommand("stop-node", "stop node I in good order (SIGTERM)",
+			nodeCommand("stop-node", "stop node I cleanly (SIGTERM)",
 				func(ctx context.Context, r *localcluster.Runner, n localcluster.Node) error {
 					if _, ok := n.Process(); !ok {
-						r.Progress("%s does not run", n.Name)
+						r.Progress("%s is not running", n.Name)
 					}
 					return r.StopNode(ctx, n)
 				}),

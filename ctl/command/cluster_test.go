@@ -114,7 +114,7 @@ func TestClusterOfProcesses(t *testing.T) {
 		}
 	}
 	step(exitOK, "rabbit3@localhost is up", "warren cluster start --dir DIR --port-offset "+offset+" --nodes 3 --detach")
-	step(exitSoftware, "all 3 nodes in "+dir+" run already", "warren cluster start --dir DIR")
+	step(exitSoftware, "all 3 nodes in "+dir+" are already running", "warren cluster start --dir DIR")
 	for i := 1; i <= 3; i++ {
 		name := fmt.Sprintf("rabbit%d@localhost", i)
 		step(exitOK, "the-user-of-"+name, "rabbitmqctl -n "+name+" -s list_users")
@@ -127,11 +127,11 @@ func TestClusterOfProcesses(t *testing.T) {
 	step(exitOK, "rabbit2@localhost  stopped", "warren cluster status --dir DIR")
 	step(exitUsage, "there is no node 4", "warren cluster kill 4 --dir DIR")
 	step(exitUsage, "is not a node number", "warren cluster kill two --dir DIR")
-	step(exitSoftware, "it does not run", "warren cluster kill 2 --dir DIR")
+	step(exitSoftware, "it is not running", "warren cluster kill 2 --dir DIR")
 	step(exitOK, "rabbit2@localhost is up", "warren cluster start-node 2 --dir DIR")
 	step(exitOK, "Ping succeeded", "rabbitmqctl -n rabbit2@localhost ping")
 	step(exitOK, "rabbit2@localhost stopped", "warren cluster stop-node 2 --dir DIR")
-	step(exitOK, "rabbit2@localhost does not run", "warren cluster stop-node 2 --dir DIR")
+	step(exitOK, "rabbit2@localhost is not running", "warren cluster stop-node 2 --dir DIR")
 	step(exitOK, "rabbit3@localhost stopped", "warren cluster stop --dir DIR")
 	step(exitOK, "", "warren cluster stop --dir DIR")
 }

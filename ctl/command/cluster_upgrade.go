@@ -32,7 +32,7 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 				return fmt.Errorf("binary: %w", err)
 			}
 			if info, err := os.Stat(r.Binary); err != nil || info.IsDir() || info.Mode()&0o111 == 0 {
-				return &exitError{exitDataErr, fmt.Sprintf("Error: %s is not a program that can be run", r.Binary)}
+				return &exitError{exitDataErr, fmt.Sprintf("Error: %s is not an executable file", r.Binary)}
 			}
 			return upgradeCluster(cc.Context, r, env)
 		},
@@ -44,7 +44,7 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error {
 	for _, n := range r.Nodes() {
 		if _, ok := n.Process(); !ok {
-			return fmt.Errorf("%s does not run; all nodes have to, so that the others carry the queues meanwhile", n.Name)
+			return fmt.Errorf("%s is not running; start it first: the other nodes serve the queues while one restarts", n.Name)
 		}
 	}
 	for _, n := range r.Nodes() {
@@ -52,7 +52,7 @@ func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error 
 			return fmt.Errorf("upgrade %s: %w", n.Name, err)
 		}
 	}
-	r.Progress("all nodes run %s; when they shall not go back any more: %s -n %s enable_feature_flag all",
+	r.Progress("all nodes run %s; once you no longer need to roll back: %s -n %s enable_feature_flag all",
 		r.Binary, localcluster.Tool(r.Binary), r.Nodes()[0].Name)
 	return nil
 }
@@ -139,7 +139,7 @@ func queueNames(queues []admin.QueueName) string {
 func lacking(r *localcluster.Runner, n localcluster.Node, step string, err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeUnsupported, admin.CodeRefused:
-		r.Progress("%s: no %s in this version (%v); going on without", n.Name, step, err)
+		r.Progress("%s: no %s in this version (%v); skipping this step", n.Name, step, err)
 		return nil
 	}
 	return err

@@ -98,7 +98,7 @@ func completionCommand(env Env) *cli.Command {
 			shell := cc.Args().First()
 			script, ok := map[string]string{"bash": bashCompletion, "zsh": zshCompletion}[shell]
 			if !ok {
-				return &cliUsageError{fmt.Sprintf("no completion for the shell %q; there are bash and zsh", shell)}
+				return &cliUsageError{fmt.Sprintf("no completion for the shell %q; use bash or zsh", shell)}
 			}
 			var all, tools []string
 			for _, c := range cc.App.Commands {

@@ -46,7 +46,7 @@ func exportDefinitionsCommand() command {
 		usage:   `<file_path | "-"> [--format <json | erlang>] [--timeout <timeout>]`,
 		details: []string{
 			"<file>", "file to write; - is standard output",
-			"--format", "form of the file; only json is known",
+			"--format", "file format; only json is supported",
 		},
 		guides: []string{"definitions"}, flags: definitionFlags()[:1], least: 1, most: 1, running: true,
 		check: func(c *call) error {
@@ -98,9 +98,9 @@ func importDefinitionsCommand() command {
 			"[file]", "Local file path to load from. If omitted or a dash, load from stdin.",
 			"--dry-run", "says what an import would change, ignore and refuse, and changes nothing",
 			"--skip-unsupported", "skips refused definitions instead of failing the whole import",
-			"--map-node", "names of nodes in policies, and of those that take their places in this cluster",
-			"--vhost", "virtual host of objects that name none, as in a file that was exported of a single one",
-			"--format", "form of the file; only json is known",
+			"--map-node", "replaces node names in policies with the names of this cluster's nodes",
+			"--vhost", "virtual host of objects that name none, as in the export of a single virtual host",
+			"--format", "file format; only json is supported",
 			"--skip-if-unchanged", "has no effect: existing objects are never changed",
 		},
 		guides: []string{"definitions"}, flags: definitionFlags(), most: 1, running: true, dryRun: true,

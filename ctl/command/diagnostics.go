@@ -21,7 +21,7 @@ func diagnosticCommands() []command {
 		alarmsCommand("alarms", "Shows the memory and disk alarms that are in force", "any known", false, false),
 		alarmsCommand("check_alarms", "Fails while an alarm is in force anywhere in the cluster",
 			"any local", true, false),
-		alarmsCommand("check_local_alarms", "Fails while an alarm of this very node is in force",
+		alarmsCommand("check_local_alarms", "Fails while an alarm is in force on this node",
 			"any local", true, true),
 		checkPortConnectivityCommand(), checkPortListenerCommand(), checkProtocolListenerCommand(),
 		runningCommand("check_running", "Fails unless the broker runs on the node",

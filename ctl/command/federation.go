@@ -45,7 +45,7 @@ func federationCommands() []command {
 			}),
 		},
 		{
-			name: "restart_federation_link", tools: []string{toolCtl}, group: groupParameters, summary: "Has a federation link connect anew at once",
+			name: "restart_federation_link", tools: []string{toolCtl}, group: groupParameters, summary: "Restarts a federation link",
 			usage: "<link_id>", details: []string{"<link_id>", "ID of the link to restart"}, guides: []string{"federation"}, least: 1, most: 1, running: true,
 			banner: line(func(c *call) string {
 				return fmt.Sprintf("Restarting federation link %s on node %s", c.args[0], c.node)

@@ -38,7 +38,7 @@ func logLocationCommand() command {
 func rotateLogsCommand() command {
 	return command{
 		name: "rotate_logs", tools: []string{toolCtl}, group: "Nodes",
-		summary: "Begins a new log file; the one before gets the time in its name",
+		summary: "Starts a new log file, and adds a timestamp to the name of the old one",
 		banner:  line(func(c *call) string { return fmt.Sprintf("Rotating logs for node %s ...", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			if err := admin.RotateLogs.Do(ctx, node, admin.None{}); err != nil {
@@ -74,7 +74,7 @@ func logTailCommand() command {
 
 func (c *call) logLine(l admin.LogLine) error {
 	if l.Missed > 0 {
-		print(c.env.Stderr, fmt.Sprintf("Warning: %d lines came too fast and are left out\n", l.Missed))
+		print(c.env.Stderr, fmt.Sprintf("Warning: %d lines arrived too fast and were skipped\n", l.Missed))
 	}
 	_, err := io.WriteString(c.env.Stdout, l.Text+"\n") // an error ends the stream: the reader is gone
 	return err
@@ -119,7 +119,7 @@ func logTailStreamCommand() command {
 				return admin.Log.Each(ctx, node, admin.LogQuery{Follow: true, For: d}, c.logLine)
 			})
 		})
-	cmd.guides, cmd.details = nil, []string{"<duration_in_seconds>", "end after so many seconds; without it, at Ctrl-C"}
+	cmd.guides, cmd.details = nil, []string{"<duration_in_seconds>", "seconds to run; default: until Ctrl-C"}
 	cmd.flags = []flag{durationFlag}
 	cmd.check = func(c *call) error { _, err := c.duration(); return err }
 	cmd.banner = line(func(c *call) string {
@@ -141,7 +141,7 @@ func eventStreamCommand() command {
 		})
 	cmd.guides, cmd.banner = nil, nil
 	cmd.details = []string{
-		"<duration_in_seconds>", "end after so many seconds; without it, at Ctrl-C",
+		"<duration_in_seconds>", "seconds to run; default: until Ctrl-C",
 		"<pattern>", "only events whose names match",
 	}
 	cmd.flags = []flag{durationFlag, {"pattern", 0, flagText}}
@@ -152,7 +152,7 @@ func eventStreamCommand() command {
 // event prints one event as a JSON object on a line of its own: the name first, the time last, as RabbitMQ does.
 func (c *call) event(e admin.Event) error {
 	if e.Missed > 0 {
-		print(c.env.Stderr, fmt.Sprintf("Warning: %d events came too fast and are left out\n", e.Missed))
+		print(c.env.Stderr, fmt.Sprintf("Warning: %d events arrived too fast and were skipped\n", e.Missed))
 	}
 	name, err := format.JSON(e.Name)
 	if err != nil {

@@ -163,7 +163,7 @@ func refuseUnknown(cc *cli.Context) error {
 		}
 	}
 	if !cc.Args().Present() {
-		return &cliUsageError{"a command is missing; there are " + strings.Join(names, ", ")}
+		return &cliUsageError{"a command is missing; use one of " + strings.Join(names, ", ")}
 	}
 	t := &tool{}
 	for _, n := range names {
@@ -173,7 +173,7 @@ func refuseUnknown(cc *cli.Context) error {
 	if near := t.nearest(typed); near != "" {
 		return &cliUsageError{fmt.Sprintf("unknown command %q; did you mean %q?", typed, near)}
 	}
-	return &cliUsageError{fmt.Sprintf("unknown command %q; there are %s", typed, strings.Join(names, ", "))}
+	return &cliUsageError{fmt.Sprintf("unknown command %q; use one of %s", typed, strings.Join(names, ", "))}
 }
 
 // flagsFirst puts the flags of a command before its arguments, where the library looks for them.

@@ -199,7 +199,7 @@ func TestServerRefuses(t *testing.T) {
 		{[]string{"--log-level", "loud"}, exitUsage, "--log-level"},
 		{[]string{"--log-format", "xml"}, exitUsage, "neither text nor json"},
 		{[]string{"--cookie-file", open}, exitSoftware, "chmod 400 " + open},
-		{[]string{"--node", "taken"}, exitSoftware, "node taken@box runs already: process "},
+		{[]string{"--node", "taken"}, exitSoftware, "node taken@box is already running: process "},
 	} {
 		r := terminal(t, environment, server, append([]string{"server", "--data", data}, tc.argv...)...)
 		r.want(t, tc.status, "", tc.want)
@@ -215,9 +215,9 @@ func TestWarrenUsage(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"", exitUsage, "a command is missing; there are cluster, completion, client, ctl,"},
+		{"", exitUsage, "a command is missing; use one of cluster, completion, client, ctl,"},
 		{"clustr", exitUsage, `unknown command "clustr"; did you mean "cluster"?`},
-		{"cluster", exitUsage, "a command is missing; there are start, stop,"},
+		{"cluster", exitUsage, "a command is missing; use one of start, stop,"},
 		{"cluster strat", exitUsage, `did you mean "start"?`},
 		{"--bogus", exitUsage, "flag provided but not defined: -bogus"},
 		{"cluster start --bogus", exitUsage, "see warren cluster start --help"},

@@ -106,7 +106,7 @@ func appManual(app *cli.App) string {
 	describe("", app.Commands)
 	m.section("Files")
 	m.item("/etc/rabbitmq/rabbitmq.conf, /etc/rabbitmq/conf.d/*.conf, /etc/warren/warren.conf, /etc/warren/conf.d/*.conf",
-		"the configuration; what a later file says replaces what an earlier one says")
+		"the configuration; later files override earlier ones")
 	m.section("See also")
 	m.paragraph(strings.Join(append(allTools(), toolAdmin), "(8), ") + "(8)")
 	return m.String()
@@ -124,7 +124,7 @@ func manCommand(env Env) *cli.Command {
 			case slices.Contains(allTools(), name):
 				print(env.Stdout, newTool(name, name).manual())
 			default:
-				return &cliUsageError{fmt.Sprintf("no manual page for %q; there are warren, %s, %s", name, strings.Join(allTools(), ", "), toolAdmin)}
+				return &cliUsageError{fmt.Sprintf("no manual page for %q; use one of warren, %s, %s", name, strings.Join(allTools(), ", "), toolAdmin)}
 			}
 			return nil
 		},

@@ -100,8 +100,8 @@ func resetCommand(force bool) command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			err := admin.Reset.Do(ctx, node, admin.ResetQuery{Force: force})
 			if admin.CodeOf(err) == admin.CodeUnreachable {
-				return errorf(exitUnavailable, "none of the other members of its cluster can be asked to let %s go: %s\n"+
-					"force_reset does without; run forget_cluster_node on one of them then", c.node, textOf(err))
+				return errorf(exitUnavailable, "cannot remove %s from its cluster: no other member can be reached: %s\n"+
+					"Use force_reset, and later run forget_cluster_node on another member", c.node, textOf(err))
 			}
 			return err
 		}),
@@ -130,8 +130,8 @@ func joinClusterCommand() command {
 		usage:   "[--disc|--ram] <existing_cluster_member>",
 		details: []string{
 			"<existing_cluster_member>", "a running member of that cluster",
-			"--disc", "the only kind there is: every node keeps its metadata on disk",
-			"--ram", "accepted for old scripts; the node keeps its metadata on disk all the same",
+			"--disc", "the only node type: every node keeps its metadata on disk",
+			"--ram", "accepted for old scripts; the node keeps its metadata on disk anyway",
 		},
 		guides: []string{"clustering", "cluster-formation"},
 		flags:  []flag{{"disc", 0, flagBool}, {"ram", 0, flagBool}},
@@ -233,7 +233,7 @@ func requireOffline(ctx context.Context, c *call) error {
 	if err == nil {
 		return &usageError{status: exitUsage, state: true, text: "this command requires the target node to be stopped."}
 	}
-	return errorf(exitUnavailable, "%s is not done to the files of a stopped node here. If the others are lost for good, "+
+	return errorf(exitUnavailable, "%s is not supported on a stopped node. If the others are lost for good, "+
 		"make this node a cluster of its own with 'warren recover'; it forgets them", c.command.name)
 }
 
@@ -276,7 +276,7 @@ func forceBootCommand() command {
 			if errors.As(err, &usage) {
 				return err
 			}
-			return errorf(exitUnavailable, "A node does not start against the majority here: what the others decided since would be lost. "+
+			return errorf(exitUnavailable, "A node cannot start without a majority: changes that the other nodes have made would be lost. "+
 				"If they are lost for good, stop this node and run 'warren recover'")
 		},
 	}

@@ -46,7 +46,7 @@ func promoteCommand() command {
 		details: []string{
 			"<queue>", "Queue name",
 			"--on <node>", "node whose copy is to become the master; without it the copy that loses least is chosen",
-			"--yes", "do it; without this option nothing is changed",
+			"--yes", "promote the copy; without this option nothing is changed",
 		},
 		guides:  []string{"ha"},
 		flags:   []flag{{"on", 0, flagText}, {"yes", 0, flagBool}},
@@ -74,7 +74,7 @@ func promote(ctx context.Context, c *call, node Client) error {
 	}
 	print(c.env.Stdout, explainPlan(plan))
 	if !c.set["yes"] {
-		return errorf(exitUnavailable, "nothing was changed; the same command with --yes does it")
+		return errorf(exitUnavailable, "nothing was changed; repeat the command with --yes to promote the copy")
 	}
 	if err := admin.PromoteQueue.Do(ctx, node, plan); err != nil {
 		return err

@@ -203,7 +203,7 @@ func readPIDFile(file string) (locate.Process, error) {
 	first, _, _ := strings.Cut(string(content), "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	if err != nil || pid <= 0 {
-		return locate.Process{}, errorf(exitDataErr, "the pid file %s does not begin with a process number", file)
+		return locate.Process{}, errorf(exitDataErr, "the pid file %s does not begin with a process ID", file)
 	}
 	p, err := locate.ProcessOf(pid)
 	if err != nil {

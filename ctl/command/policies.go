@@ -47,7 +47,7 @@ func setPolicyCommand(w policyWords) command {
 		usage:   "[--vhost <vhost>] [--priority <priority>] [--apply-to <apply-to>] <name> <pattern> <definition>",
 		details: []string{
 			"<name>", "policy name (identifier)",
-			"<pattern>", "regular expression; what it matches gets the policy",
+			"<pattern>", "regular expression for the names that the policy applies to",
 			"<definition>", "JSON object of the policy's keys and values",
 			"--priority <priority>", "policy priority",
 			"--apply-to <queues | exchanges | all>", "whether it is for queues, exchanges or both",

@@ -46,7 +46,7 @@ func (c *call) lines(all []string) error {
 }
 
 func osEnvCommand() command {
-	return aboutProcess("os_env", groupConfiguration, "Shows the environment variables that the node looks at", timeoutUsage,
+	return aboutProcess("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
 		"Listing RabbitMQ-specific environment variables defined on node %s...", func(c *call, p admin.ProcessInfo) error {
 			if c.format != format.FormatJSON {
 				return c.lines(p.Environment)
@@ -62,7 +62,7 @@ func osEnvCommand() command {
 
 func commandLineCommand() command {
 	return aboutProcess("command_line_arguments", groupConfiguration,
-		"Shows with which arguments the node was started", "", "Command line arguments of node %s ...",
+		"Shows the node's command-line arguments", "", "Command line arguments of node %s ...",
 		func(c *call, p admin.ProcessInfo) error {
 			if c.format == format.FormatJSON {
 				return c.document(textList(p.Arguments))
@@ -304,7 +304,7 @@ func discoverPeersCommand() command {
 
 // tlsVersionsCommand and cipherSuitesCommand tell what the runtime can; the node is of the tool's version or close to it.
 func tlsVersionsCommand() command {
-	cmd := diagnostic("tls_versions", "Shows which TLS versions the node could speak", timeoutUsage, "", nil)
+	cmd := diagnostic("tls_versions", "Shows the TLS versions that the node supports", timeoutUsage, "", nil)
 	cmd.banner, cmd.guides = line(func(*call) string { return "Listing all TLS versions supported by the runtime..." }), nil
 	cmd.run = func(_ context.Context, c *call) error {
 		versions := []string{"tlsv1.3", "tlsv1.2"}
@@ -317,9 +317,9 @@ func tlsVersionsCommand() command {
 }
 
 func cipherSuitesCommand() command {
-	cmd := diagnostic("cipher_suites", "Shows the cipher suites that TLS uses, or with --all those that it could",
+	cmd := diagnostic("cipher_suites", "Shows the cipher suites that TLS uses, or with --all every supported one",
 		"[--format <openssl | erlang | map>] [--all] [--timeout <timeout>]", "", nil)
-	cmd.details = []string{"--format", "accepted for scripts; the names are always those of the IANA", "--all", "those too that are off"}
+	cmd.details = []string{"--format", "accepted for scripts; the names are always those of the IANA", "--all", "include disabled cipher suites"}
 	cmd.flags = []flag{{"format", 0, flagText}, {"all", 0, flagBool}}
 	cmd.guides = nil
 	cmd.check = func(c *call) error {

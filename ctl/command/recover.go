@@ -17,8 +17,8 @@ func recoverCommand(env Env, run launch.Run) *cli.Command {
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "make a stopped node a cluster of its own, after the others were lost with their disks",
-		Description: "What the lost nodes confirmed and this one does not have is lost. It is refused while another member answers that has data, " +
-			"and unless the nodes named with --lost leave no majority. The lost nodes must never start again on their old disks.",
+		Description: "Confirmed messages that only the lost nodes had are lost. The command fails if another member with data is reachable, " +
+			"or if a majority remains without the --lost nodes. The lost nodes must never start again on their old disks.",
 		Flags: append(nodeFlags(), &cli.StringSliceFlag{Name: "lost", Usage: "`NODE` that is lost for good; repeat it for each"}),
 		Action: func(cc *cli.Context) error {
 			s, err := serverSettings(cc, env)

@@ -19,7 +19,7 @@ func retireNodesCommand() command {
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
 		usage:   "<node> [<node> ...] [--timeout <timeout>]",
-		details: []string{"<node>", "another node than the one that is asked; one that has left already is passed over"},
+		details: []string{"<node>", "node to retire, other than --node; skipped if it has already left"},
 		guides:  []string{"clustering"},
 		least:   1,
 		most:    anyNumber,

@@ -34,12 +34,12 @@ func salvageCommand() command {
 		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart]",
 		details: []string{
 			"<set>", "name of a set, as the command lists it without this argument",
-			"--vhost <vhost>", "where to; without it the vhost of the set's queue",
-			"--to-queue <queue>", "queue to publish to; without it the set's own",
+			"--vhost <vhost>", "virtual host to publish to; default: the vhost of the set's queue",
+			"--to-queue <queue>", "queue to publish to; default: the original queue",
 			"--exchange <exchange>", "exchange to publish to",
-			"--routing-key <key>", "routing key for it; without it that of each message",
+			"--routing-key <key>", "routing key for --exchange; default: each message's own",
 			"--keep", "keep the set afterwards",
-			"--restart", "from the first message, though some were published before",
+			"--restart", "start from the first message, even if some were already published",
 		},
 		guides: []string{"ha"},
 		flags: []flag{
@@ -51,9 +51,9 @@ func salvageCommand() command {
 		check:   checkSalvage,
 		banner: func(c *call) []string {
 			if len(c.args) == 0 {
-				return []string{fmt.Sprintf("Listing what copies on node %s had to give up ...", c.node)}
+				return []string{fmt.Sprintf("Listing set-aside messages on node %s ...", c.node)}
 			}
-			return []string{fmt.Sprintf("Publishing what was set aside as %s on node %s again ...", c.args[0], c.node)}
+			return []string{fmt.Sprintf("Republishing set %s on node %s ...", c.args[0], c.node)}
 		},
 		run: withClient(salvage),
 	}
@@ -68,7 +68,7 @@ func checkSalvage(c *call) error {
 	case len(c.args) == 0 && (queue || exchange || key || c.set["keep"] || c.set["restart"]):
 		return badArguments("not enough arguments: which set?")
 	case queue && exchange:
-		return badArguments("--to-queue and --exchange exclude each other")
+		return badArguments("--to-queue and --exchange are mutually exclusive")
 	case key && !exchange:
 		return badArguments("--routing-key needs --exchange")
 	case exchange && c.text["exchange"] == "":
@@ -96,7 +96,7 @@ func salvage(ctx context.Context, c *call, node Client) error {
 	}
 	text := fmt.Sprintf("%d messages are published to %s and confirmed", done.Published, done.Target)
 	if done.Before > 0 {
-		text += fmt.Sprintf("; %d were before", done.Before)
+		text += fmt.Sprintf("; %d were published earlier", done.Before)
 	}
 	if done.Damage != "" {
 		return errorf(exitUnavailable, "%s.\nThe set is kept: parts of it could not be read:\n%s", text, done.Damage)

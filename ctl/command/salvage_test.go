@@ -17,12 +17,12 @@ func TestSalvage(t *testing.T) {
 		"set\tvhost\tqueue\tmessages\tmessage_bytes\tpublished\tset_aside\treason\tpath\n"+
 			"17-queue-9\t/\torders\t20\t300\t5\t2023-11-14T22:13:20Z\twhy\t/data/aside/17-queue-9\n", "")
 	s.run("rabbitmqctl", "-q", "salvage", "17-queue-9").want(t, exitOK,
-		"15 messages are published to queue 'orders' in vhost '/' and confirmed; 5 were before. The set is removed\n", "")
+		"15 messages are published to queue 'orders' in vhost '/' and confirmed; 5 were published earlier. The set is removed\n", "")
 	if want := (admin.Salvage{Set: "17-queue-9"}); s.node.salvage != want {
 		t.Errorf("asked for %+v", s.node.salvage)
 	}
 	s.run("rabbitmqctl", "-q", "salvage", "17-queue-9", "-p", "v", "--exchange", "x", "--routing-key", "k", "--keep", "--restart").
-		want(t, exitOK, "15 messages are published to queue 'orders' in vhost '/' and confirmed; 5 were before. The set is kept\n", "")
+		want(t, exitOK, "15 messages are published to queue 'orders' in vhost '/' and confirmed; 5 were published earlier. The set is kept\n", "")
 	if want := (admin.Salvage{Set: "17-queue-9", VHost: "v", Exchange: "x", RoutingKey: "k", Keep: true, Restart: true}); s.node.salvage != want {
 		t.Errorf("asked for %+v", s.node.salvage)
 	}

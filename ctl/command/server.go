@@ -35,7 +35,7 @@ func serverCommand(env Env, run launch.Run) *cli.Command {
 func nodeFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "node", Usage: "the node's `NAME`, name@host (or RABBITMQ_NODENAME; default rabbit@<this host>)"},
-		&cli.StringFlag{Name: "data", Usage: "data `DIR`ectory (or the node's below RABBITMQ_MNESIA_BASE; default /var/lib/warren/NAME, for users but root ~/.local/share/warren/NAME)"},
+		&cli.StringFlag{Name: "data", Usage: "data `DIR`ectory (or RABBITMQ_MNESIA_BASE/NAME; default /var/lib/warren/NAME for root, otherwise ~/.local/share/warren/NAME)"},
 		&cli.StringFlag{Name: "config", Usage: "configuration `FILE`, rabbitmq.conf syntax (or RABBITMQ_CONFIG_FILE; default the files in /etc/rabbitmq and /etc/warren)"},
 		&cli.StringFlag{Name: "cookie-file", Usage: "`FILE` with the cluster's cookie (default .cookie in the data directory)"},
 		&cli.StringFlag{Name: "log-format", Usage: "`FORMAT`: text or json (default from the configuration)"},
@@ -92,7 +92,7 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	case errors.As(err, &taken):
 		return nil, err
 	case err != nil:
-		s.Log.Warn("tools will not find this node by its name", "node", s.Node, "error", err)
+		s.Log.Warn("could not register the node; tools will not find it by name", "node", s.Node, "error", err)
 		return func() error { return nil }, nil
 	}
 	return unregister, nil

@@ -64,7 +64,7 @@ func shovelNamed(c *call) admin.ParameterName {
 
 func restartShovelCommand() command {
 	return command{
-		name: "restart_shovel", tools: []string{toolCtl}, group: groupParameters, summary: "Has a shovel connect anew at once, on whichever node it runs",
+		name: "restart_shovel", tools: []string{toolCtl}, group: groupParameters, summary: "Restarts a shovel, on whichever node it runs",
 		usage: "[--vhost <vhost>] <name>", details: []string{"<name>", "name of the Shovel to restart"}, guides: []string{"shovel"},
 		least: 1, most: 1, running: true,
 		banner: line(func(c *call) string {

@@ -18,7 +18,7 @@ func syncQueueCommand() command {
 		name: "sync_queue", tools: []string{toolCtl}, group: "Replication",
 		summary: "Synchronises the mirrors of a queue",
 		usage:   "[--vhost <vhost>] <queue>",
-		details: []string{"<queue>", "name of the queue", "--wait", "accepted: the command always waits, and shows on a terminal how far it is"},
+		details: []string{"<queue>", "name of the queue", "--wait", "has no effect: the command always waits, and shows its progress on a terminal"},
 		flags:   []flag{{"wait", 0, flagBool}},
 		guides:  []string{"ha"},
 		least:   1,
@@ -110,7 +110,7 @@ func cancelSyncQueueCommand() command {
 func setSyncThroughputCommand() command {
 	return command{
 		name: "set_sync_throughput", tools: []string{toolCtl}, group: "Replication",
-		summary: "Limits how fast each node synchronises mirrors; valid at once, on all nodes, until it is changed",
+		summary: "Limits how fast each node synchronises mirrors; applies at once, on all nodes, until it is changed",
 		usage:   "<throughput> | none",
 		details: []string{"<throughput>", "bytes per second for all synchronisations of a node together, or with a unit: 20MB", "none", "no limit"},
 		guides:  []string{"ha"}, least: 1, most: 1, running: true,

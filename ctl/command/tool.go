@@ -200,7 +200,7 @@ func (c *call) prepare() error {
 	if name, ok := c.text["formatter"]; ok {
 		f, known := format.Lookup(name)
 		if !known {
-			return &exitError{exitFormatter, fmt.Sprintf("Error: the formatter %q is not supported; there are table, pretty_table, json, csv and erlang", name)}
+			return &exitError{exitFormatter, fmt.Sprintf("Error: the formatter %q is not supported; use table, pretty_table, json, csv or erlang", name)}
 		}
 		c.format = f
 	}
@@ -308,11 +308,11 @@ func (c *call) requireRunning(ctx context.Context) error {
 			"majority again; cluster_status shows what it sees", status.Name, cluster.Paused)
 	}
 	if status.Waiting != "" {
-		return errorf(exitUsage, "node %s is starting, and takes commands when it is up. It waits: %s", status.Name, status.Waiting)
+		return errorf(exitUsage, "node %s is starting, and takes commands when it is up. It is waiting because: %s", status.Name, status.Waiting)
 	}
 	if status.State == "starting" {
 		return errorf(exitUsage, "node %s is starting, and takes commands when it is up: 'await_startup' waits for that. If it "+
-			"lasts, its log says what the node waits for, such as a majority of its cluster", status.Name)
+			"takes long, its log says what the node waits for, such as a majority of its cluster", status.Name)
 	}
 	if !status.Running {
 		return &usageError{status: exitUsage, state: true, text: "this command requires the 'rabbit' app to be running on the " +

@@ -297,7 +297,7 @@ func waitCommand() command {
 		name: "wait", tools: []string{toolCtl, toolDiagnostics}, group: "Nodes",
 		summary: "Waits until the process named in a pid file serves clients",
 		usage:   "[<pidfile>] [--pid|-P <pid>] [--timeout <timeout>]",
-		details: []string{"<pidfile>", "PID file path", "--pid <pid>", "the process's number, instead of a file"},
+		details: []string{"<pidfile>", "PID file path", "--pid <pid>", "the process ID, instead of a file"},
 		flags:   []flag{{"pid", 'P', flagInteger}},
 		most:    1,
 		check: func(c *call) error {

@@ -48,7 +48,7 @@ func addUserCommand() command {
 		usage:   "<username> <password>",
 		details: []string{
 			"<username>", "name of the user",
-			"<password>", "the password; an empty one lets no password log in; " +
+			"<password>", "the password; an empty one disables login by password; " +
 				"read from standard input if it is left out",
 		},
 		guides: []string{"access-control"}, least: 1, most: 2, running: true,

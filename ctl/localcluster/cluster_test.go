@@ -156,14 +156,14 @@ func TestLifeOfACluster(t *testing.T) {
 	if alive(r) != "1 2 3" {
 		t.Fatalf("alive: %s\n%s", alive(r), log.text())
 	}
-	if err := r.Start(ctx); err == nil || !strings.Contains(err.Error(), "run already") {
+	if err := r.Start(ctx); err == nil || !strings.Contains(err.Error(), "are already running") {
 		t.Errorf("start again: %v", err)
 	}
 	n2, err := r.Node(2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.StartNode(ctx, n2); err == nil || !strings.Contains(err.Error(), "runs already") || strings.Contains(err.Error(), "waiting") {
+	if err := r.StartNode(ctx, n2); err == nil || !strings.Contains(err.Error(), "is already running") || strings.Contains(err.Error(), "waiting") {
 		t.Errorf("start-node again: %v", err)
 	}
 	if err := r.Kill(ctx, n2); err != nil || alive(r) != "1 3" {
@@ -302,7 +302,7 @@ func TestNodeThatDoesNotStopIsKilled(t *testing.T) {
 	if err := r.Stop(t.Context()); err != nil || alive(r) != "" {
 		t.Errorf("stop: %v, alive: %s", err, alive(r))
 	}
-	if !strings.Contains(log.text(), "does not stop within 100ms, killing it") {
+	if !strings.Contains(log.text(), "did not stop within 100ms, killing it") {
 		t.Error(log.text())
 	}
 }

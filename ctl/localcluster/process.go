@@ -74,7 +74,7 @@ type child struct {
 func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	fail := func(err error) (*child, error) { return nil, fmt.Errorf("start %s: %w", n.Name, err) }
 	if p, ok := n.Process(); ok {
-		return nil, fmt.Errorf("start %s: it runs already, as process %d", n.Name, p.PID)
+		return nil, fmt.Errorf("start %s: it is already running, as process %d", n.Name, p.PID)
 	}
 	if err := n.checkPorts(binary); err != nil {
 		return nil, err

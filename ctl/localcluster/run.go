@@ -47,7 +47,7 @@ func (r *Runner) Start(ctx context.Context) error {
 		missing = append(missing, n)
 	}
 	if len(missing) == 0 {
-		return fmt.Errorf("all %d nodes in %s run already", len(nodes), r.dir)
+		return fmt.Errorf("all %d nodes in %s are already running", len(nodes), r.dir)
 	}
 	started, err := r.start(ctx, missing, len(nodes))
 	if err == nil {
@@ -120,7 +120,7 @@ func (r *Runner) waitUp(ctx context.Context, c *child, running int) error {
 		case <-tell:
 			r.Progress("%s is not up yet: %v; waiting for %v at most", c.node.Name, last, r.StartLimit)
 		case <-c.ended:
-			return fmt.Errorf("%s ended while it started: %s (log: %s)", c.node.Name, c.node.lastLog(), c.node.LogFile())
+			return fmt.Errorf("%s exited during startup: %s (log: %s)", c.node.Name, c.node.lastLog(), c.node.LogFile())
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return fmt.Errorf("start %s: %w", c.node.Name, ctx.Err())
@@ -165,7 +165,7 @@ func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("stop %s: %w", n.Name, ctx.Err())
 			}
-			r.Progress("%s does not stop within %v, killing it (log: %s)", n.Name, r.StopLimit, n.LogFile())
+			r.Progress("%s did not stop within %v, killing it (log: %s)", n.Name, r.StopLimit, n.LogFile())
 			if err := r.Kill(ctx, n); err != nil && p.Alive() {
 				return err
 			}
@@ -182,7 +182,7 @@ func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 func (r *Runner) Kill(ctx context.Context, n Node) error {
 	p, ok := n.Process()
 	if !ok {
-		return fmt.Errorf("kill %s: it does not run", n.Name)
+		return fmt.Errorf("kill %s: it is not running", n.Name)
 	}
 	if err := p.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("kill %s: %w", n.Name, err)

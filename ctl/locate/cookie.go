@@ -107,7 +107,7 @@ func EnsureCookie(file string) ([]byte, error) {
 	}
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
-		return nil, &CookieError{file, fmt.Errorf("find randomness: %w", err)}
+		return nil, &CookieError{file, fmt.Errorf("generate random bytes: %w", err)}
 	}
 	secret := []byte(hex.EncodeToString(random))
 	// A link fails if somebody was faster, and never shows half a file.

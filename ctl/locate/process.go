@@ -90,7 +90,7 @@ func stat(pid int) (start uint64, state byte, err error) {
 	fields := strings.Fields(string(content[end+1:]))
 	const stateField, startField = 0, 19
 	if end < 0 || len(fields) <= startField {
-		return 0, 0, fmt.Errorf("process %d: /proc has an unknown form", pid)
+		return 0, 0, fmt.Errorf("process %d: /proc has an unknown format", pid)
 	}
 	start, err = strconv.ParseUint(fields[startField], 10, 64)
 	if err != nil {

@@ -18,7 +18,7 @@ type TakenError struct{ Running Entry }
 
 // Error implements error.
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("node %s runs already: process %d, data directory %s", e.Running.Node, e.Running.Process.PID, e.Running.DataDir)
+	return fmt.Sprintf("node %s is already running: process %d, data directory %s", e.Running.Node, e.Running.Process.PID, e.Running.DataDir)
 }
 
 // maxEntry is the largest registry file that is read, in bytes.

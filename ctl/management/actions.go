@@ -63,13 +63,13 @@ func (r *request) actOnQueue() (any, error) {
 		return done, unless(admin.CancelSyncQueue.Do(r.Context(), r.node(), name), admin.CodeNotSyncing)
 	case "transfer":
 		if node == "" {
-			return nil, badRequest("transfer needs a node, to which the master shall move")
+			return nil, badRequest("transfer needs a node to move the master to")
 		}
 		return done, admin.TransferQueue.Do(r.Context(), r.node(), admin.QueueOnNode{VHost: name.VHost, Name: name.Name, Node: node})
 	case "promote":
 		return r.promote(b, admin.QueueOnNode{VHost: name.VHost, Name: name.Name, Node: node})
 	}
-	return nil, badRequest("action is sync, cancel_sync, transfer or promote, not %q", action)
+	return nil, badRequest("action must be sync, cancel_sync, transfer or promote, not %q", action)
 }
 
 // unless passes over an error that means that there is nothing to do.
@@ -95,7 +95,7 @@ func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 		if plan.Messages < 0 {
 			held = "holds an unknown number of messages"
 		}
-		return nil, badRequest("the copy on %s %s, but may lack some that %s had; to promote it all the same, set accept_loss to true",
+		return nil, badRequest("the copy on %s %s, but may lack some that %s had; to promote it anyway, set accept_loss to true",
 			plan.Node, held, plan.LastMaster)
 	}
 	return done, admin.PromoteQueue.Do(r.Context(), r.node(), plan)

@@ -49,7 +49,7 @@ func (b body) need(keys ...string) error {
 
 func (b body) text(key string) (text string, err error) {
 	if b.has(key) && json.Unmarshal(b[key], &text) != nil {
-		return "", badRequest("%s is a string, not %s", key, b[key])
+		return "", badRequest("%s must be a string, not %s", key, b[key])
 	}
 	return text, nil
 }
@@ -61,7 +61,7 @@ func (b body) flag(key string) (on bool, err error) {
 	}
 	text, err := b.text(key)
 	if err != nil || text != "true" && text != "false" {
-		return false, badRequest("%s is true or false, not %s", key, b[key])
+		return false, badRequest("%s must be true or false, not %s", key, b[key])
 	}
 	return text == "true", nil
 }
@@ -76,7 +76,7 @@ func (b body) number(key string) (n int64, err error) {
 		n, err = strconv.ParseInt(text, 10, 64)
 	}
 	if err != nil {
-		return 0, badRequest("%s is a whole number, not %s", key, b[key])
+		return 0, badRequest("%s must be a whole number, not %s", key, b[key])
 	}
 	return n, nil
 }

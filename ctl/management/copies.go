@@ -95,7 +95,7 @@ func (g grid) answer(q url.Values) (any, error) {
 		}
 		q.Set("sort_reverse", map[bool]string{true: "false", false: "true"}[reverse]) // the longest first
 	default:
-		return nil, badRequest("sort is risk, name or messages, not %q", q.Get("sort"))
+		return nil, badRequest("sort must be risk, name or messages, not %q", q.Get("sort"))
 	}
 	rows, err := g.list.answer(q)
 	if err != nil {

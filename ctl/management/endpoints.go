@@ -39,7 +39,7 @@ func clusterEndpoints() []endpoint {
 		{"deprecated-features/used", []method{get(user, "always empty", (*request).nothing)}},
 		{"extensions", []method{get(user, "always empty", (*request).nothing)}},
 		{"adoptions", []method{get(admins, "virtual hosts that are taken over from another cluster", (*request).listAdoptions)}},
-		{"shovels", []method{get(monitor, "shovels, and how they fare", (*request).listShovels)}},
+		{"shovels", []method{get(monitor, "shovels and their status", (*request).listShovels)}},
 		{"shovels/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listShovels)}},
 		{"shovels/vhost/{vhost}/{name}", []method{
 			get(monitor, "one shovel, in a list", (*request).getShovel), remove(policyInVHost, "delete it", (*request).deleteShovel),
@@ -47,15 +47,15 @@ func clusterEndpoints() []endpoint {
 		{"shovels/vhost/{vhost}/{name}/restart", []method{remove(policyInVHost, "reconnect it now", (*request).restartShovel)}},
 		{"federation-links", []method{get(monitor, "links from upstreams to queues and exchanges", (*request).listLinks)}},
 		{"federation-links/{vhost}", []method{get(monitor, "those of a virtual host", (*request).listLinks)}},
-		{"federation-links/state/down", []method{get(monitor, "links that do not run", (*request).listLinksDown)}},
+		{"federation-links/state/down", []method{get(monitor, "links that are down", (*request).listLinksDown)}},
 		{"federation-links/{vhost}/state/down", []method{get(monitor, "those of a virtual host", (*request).listLinksDown)}},
 		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "reconnect a link now", (*request).restartLink)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
 		{"definitions", []method{
-			get(admins, "everything that outlives a restart", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
+			get(admins, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
 		}},
 		{"definitions/{vhost}", []method{
-			get(admins, "what lies in a virtual host", (*request).getDefinitions), post(admins, "import a file into it, in the same ways", (*request).postDefinitions),
+			get(admins, "export the definitions of a virtual host", (*request).getDefinitions), post(admins, "import a file into it, in the same ways", (*request).postDefinitions),
 		}},
 		{"all-configuration", []method{
 			get(admins, "old name of definitions", (*request).getDefinitions), post(admins, "", (*request).postDefinitions),
@@ -89,7 +89,7 @@ func healthEndpoints() []endpoint {
 		}},
 		{"healthchecks/node", []method{get(user, "this node runs and has no alarm", (*request).checkNode)}},
 		{"healthchecks/node/{node}", []method{get(user, "a node runs and has no alarm", (*request).checkNode)}},
-		{"aliveness-test/{vhost}", []method{get(inVHost, "a message can be published and got", (*request).checkAliveness)}},
+		{"aliveness-test/{vhost}", []method{get(inVHost, "a message can be published and fetched", (*request).checkAliveness)}},
 	}
 }
 
@@ -160,14 +160,14 @@ func queueEndpoints() []endpoint {
 		}},
 		{"queues/{vhost}/{name}/contents", []method{remove(inVHost, "purge it", (*request).purgeQueue)}},
 		{"queues/{vhost}/{name}/get", []method{post(inVHost, "get messages", (*request).getMessages)}},
-		{"queues/{vhost}/{name}/peek", []method{post(inVHost, "look at messages, which stay as they are", (*request).peek)}},
+		{"queues/{vhost}/{name}/peek", []method{post(inVHost, "peek at messages without changing the queue", (*request).peek)}},
 		{"queues/{vhost}/{name}/move", []method{post(inVHost, "move messages to another queue, or dead letters back to theirs", (*request).move)}},
 		{"queues/{vhost}/{name}/bindings", []method{get(inVHost, "its bindings", (*request).listQueueBindings)}},
 		{"queues/{vhost}/{name}/actions", []method{post(admins, "sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
 		{"queues/{vhost}/{name}/deletion/protection", []method{
 			post(admins, "protect it from deletion", (*request).protect), remove(admins, "let it be deleted again", (*request).protect),
 		}},
-		{"queues/{vhost}/{name}/ring", []method{get(inVHost, "its copies, why they are as they are, and what happens if its master fails", (*request).getRing)}},
+		{"queues/{vhost}/{name}/ring", []method{get(inVHost, "its copies, the reasons for their state, and what happens if its master fails", (*request).getRing)}},
 		{"copies", []method{get(user, "where the copies of queues are, those at risk first", (*request).listCopies)}},
 		{"events", []method{get(user, "what happened to nodes, queues and policies; ?since=, ?until=, ?kind=, ?vhost=, ?queue=, ?limit=", (*request).listEvents)}},
 		{"synchronisations", []method{get(user, "queues with mirrors that are not synchronised, and how far they are", (*request).listSynchronisations)}},

@@ -60,7 +60,7 @@ func (r *request) eventQuery() (q history.Query, err error) {
 		}
 		at, err := time.Parse(time.RFC3339, text)
 		if err != nil {
-			return q, badRequest("%s is a time such as 2026-01-31T12:00:00Z, not %q", key, text)
+			return q, badRequest("%s must be a time such as 2026-01-31T12:00:00Z, not %q", key, text)
 		}
 		*to = at.UnixMilli()
 	}
@@ -77,7 +77,7 @@ func (r *request) eventQuery() (q history.Query, err error) {
 			continue
 		}
 		if !slices.Contains(history.Kinds(), history.Kind(name)) {
-			return q, badRequest("kind is one or more of %v, with commas between them, not %q", history.Kinds(), name)
+			return q, badRequest("kind must be one or more of %v, separated by commas, not %q", history.Kinds(), name)
 		}
 		q.Kinds = append(q.Kinds, history.Kind(name))
 	}

@@ -228,6 +228,6 @@ func flagOf(q url.Values, key string) (bool, error) {
 	case "true":
 		return true, nil
 	default:
-		return false, badRequest("%s is true or false, not %q", key, text)
+		return false, badRequest("%s must be true or false, not %q", key, text)
 	}
 }

@@ -47,7 +47,7 @@ func (r *request) live() (any, error) {
 	for i, path := range asked {
 		u, err := url.Parse(r.api.cfg.Path + "/api/" + path)
 		if err != nil {
-			return nil, badRequest("get=%s is no path: %v", path, err)
+			return nil, badRequest("get=%s is not a path: %v", path, err)
 		}
 		if below, _, _ := strings.Cut(path, "?"); strings.Trim(below, "/") == "live" {
 			return nil, badRequest("live cannot follow itself")

@@ -108,8 +108,8 @@ func TestLive(t *testing.T) {
 func TestLiveLimits(t *testing.T) {
 	a := newAPI(t, nil)
 	for query, want := range map[string]string{
-		"": "give from 1 to 16 paths", strings.Repeat("get=whoami&", 17): "give from 1 to 16 paths", "get=live": "live cannot follow itself", "get=%25zz": "is no path",
-		"get=whoami&every=0": "every is a whole number from 1 to 300", "get=whoami&every=x": "every is a whole number from 1 to 300",
+		"": "give from 1 to 16 paths", strings.Repeat("get=whoami&", 17): "give from 1 to 16 paths", "get=live": "live cannot follow itself", "get=%25zz": "is not a path",
+		"get=whoami&every=0": "every must be a whole number from 1 to 300", "get=whoami&every=x": "every must be a whole number from 1 to 300",
 	} {
 		if w := ask(a, "GET", "/api/live?"+query, "management", ""); w.Code != 400 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%q: %d %s", query, w.Code, w.Body)

@@ -49,11 +49,11 @@ func (r *request) getMessages() (any, error) {
 	case err != nil:
 		return nil, err
 	case !slices.Contains([]string{"ack_requeue_true", "ack_requeue_false", "reject_requeue_true", "reject_requeue_false"}, mode):
-		return nil, badRequest("ackmode is ack_requeue_true, ack_requeue_false, reject_requeue_true or reject_requeue_false, not %q", mode)
+		return nil, badRequest("ackmode must be ack_requeue_true, ack_requeue_false, reject_requeue_true or reject_requeue_false, not %q", mode)
 	case encoding != "auto" && encoding != "base64":
-		return nil, badRequest("encoding is auto or base64, not %q", encoding)
+		return nil, badRequest("encoding must be auto or base64, not %q", encoding)
 	case count < 0 || truncate < 0:
-		return nil, badRequest("count and truncate are not negative")
+		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
 	err = r.withChannel(func(ch *amqp.Channel) error {
@@ -179,7 +179,7 @@ func publishing(b body) (p amqp.Publishing, err error) {
 			return p, badRequest("payload is not base64: %v", err)
 		}
 	default:
-		return p, badRequest("payload_encoding is string or base64, not %q", encoding)
+		return p, badRequest("payload_encoding must be string or base64, not %q", encoding)
 	}
 	var given body
 	if string(b["properties"]) != "[]" { // PHP writes an empty object so
@@ -209,7 +209,7 @@ func setProperties(p *amqp.Publishing, given body) error {
 		return err
 	}
 	if mode < 0 || mode > 255 || priority < 0 || priority > 255 {
-		return badRequest("delivery_mode and priority are between 0 and 255")
+		return badRequest("delivery_mode and priority must be between 0 and 255")
 	}
 	p.DeliveryMode, p.Priority = uint8(mode), uint8(priority)
 	if given.has("timestamp") {

@@ -73,7 +73,7 @@ func (r *request) move() (any, error) {
 	case err != nil:
 		return nil, err
 	case count < 1 || count > mostMoved:
-		return nil, badRequest("count is from 1 to %d, not %d", mostMoved, count)
+		return nil, badRequest("count must be from 1 to %d, not %d", mostMoved, count)
 	case to == r.path["name"]:
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}

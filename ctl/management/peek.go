@@ -44,11 +44,11 @@ func (r *request) peek() (any, error) {
 		}
 	}
 	if count < 1 || count > mostPeeked || truncate < 0 || truncate > mostPayload || offset < 0 || offset > 1<<40 {
-		return nil, badRequest("count is from 1 to %d, truncate from 0 to %d, and offset not negative", mostPeeked, mostPayload)
+		return nil, badRequest("count must be from 1 to %d, truncate from 0 to %d, and offset not negative", mostPeeked, mostPayload)
 	}
 	encoding, err := b.text("encoding")
 	if err != nil || encoding != "" && encoding != "auto" && encoding != "base64" {
-		return nil, badRequest("encoding is auto or base64, not %s", b["encoding"])
+		return nil, badRequest("encoding must be auto or base64, not %s", b["encoding"])
 	}
 	if err := r.may("read", r.path["name"]); err != nil {
 		return nil, err

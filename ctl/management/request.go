@@ -188,7 +188,7 @@ func (r *request) may(permission, queue string) error {
 func wholeNumber(text string, least, most int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("is a whole number from %d to %d, not %q", least, most, text)
+		return 0, fmt.Errorf("must be a whole number from %d to %d, not %q", least, most, text)
 	}
 	return n, nil
 }

@@ -38,7 +38,7 @@ func rangesOf(q url.Values) (map[string]sampleRange, error) {
 		a, err1 := strconv.Atoi(age)
 		i, err2 := strconv.Atoi(incr)
 		if err1 != nil || err2 != nil || a < 0 || i < 1 || a/i > mostSamples || a > 1<<30 {
-			return nil, badRequest("Invalid range parameters: %s_age and %[1]s_incr are seconds, with %d samples at most", class, mostSamples)
+			return nil, badRequest("Invalid range parameters: %s_age and %[1]s_incr must be seconds, with %d samples at most", class, mostSamples)
 		}
 		ranges[class] = sampleRange{time.Duration(a) * time.Second, time.Duration(i) * time.Second}
 	}

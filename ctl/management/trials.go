@@ -14,7 +14,7 @@ func (r *request) tryStop() (any, error) {
 	case "failure":
 		trial.Failure = true
 	default:
-		return nil, badRequest("reason is shutdown or failure, not %q", reason)
+		return nil, badRequest("reason must be shutdown or failure, not %q", reason)
 	}
 	return admin.TryStop.Ask(r.Context(), r.node(), trial)
 }

@@ -127,7 +127,7 @@ func (r *request) putVHost() (any, error) {
 		}
 	}
 	if kind, err := b.text("default_queue_type"); err != nil || !slices.Contains([]string{"", "undefined", "classic", "quorum", "stream"}, kind) {
-		return nil, badRequest("default_queue_type is classic, quorum or stream, not %s", b["default_queue_type"])
+		return nil, badRequest("default_queue_type must be classic, quorum or stream, not %s", b["default_queue_type"])
 	}
 	if err := r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata}); err != nil || existed {
 		return changed(existed), err

@@ -80,7 +80,7 @@ func (f figures) leads() bool {
 // ofWarren are metrics without labels that RabbitMQ has not.
 var ofWarren = []metric[figures]{
 	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},
-	{"warren", "paused", "1 if the node serves no clients, because it has no majority or an operator wants it so", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
+	{"warren", "paused", "1 if the node serves no clients, because it has no majority or an operator took it out of service", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
 }
 
 // ofHead are the metrics of queues whose oldest message has a timestamp. Their sum would mean nothing.
@@ -114,7 +114,7 @@ var ofConnection = []metric[info.Connection]{
 	{"connection_coarse_metrics", "connection_outgoing_bytes_total", "Bytes sent", func(c *info.Connection) float64 { return float64(c.Sent) }},
 	{"connection_metrics", "connection_incoming_packets_total", "Packets received", func(c *info.Connection) float64 { return float64(c.Reads) }},
 	{"connection_metrics", "connection_outgoing_packets_total", "Packets sent", func(c *info.Connection) float64 { return float64(c.Writes) }},
-	{"connection_metrics", "connection_pending_packets", "Bytes that the client has not taken yet", func(c *info.Connection) float64 { return float64(c.Pending) }},
+	{"connection_metrics", "connection_pending_packets", "Bytes waiting to be sent to the client", func(c *info.Connection) float64 { return float64(c.Pending) }},
 	{"connection_metrics", "connection_channels", "Channels", func(c *info.Connection) float64 { return float64(c.Channels) }},
 }
 
@@ -142,21 +142,21 @@ var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "queue_mirrors", "Mirrors", func(q *info.Queue) float64 { return float64(len(q.Mirrors)) }},
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},
 	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
-	{"queue_mirrors", "sync_remaining_bytes", "What synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
-	{"queue_mirrors", "queue_messages_lost", "Messages that disks and promotions of unsynchronised mirrors have cost", func(q *info.Queue) float64 { return float64(q.Lost) }},
+	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
+	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors", func(q *info.Queue) float64 { return float64(q.Lost) }},
 }
 
 // worstOfMirrors are figures of which the sum over queues says nothing: their greatest is sent.
 var worstOfMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "mirror_lag_operations", "Operations of the master that the slowest mirror has not received yet", func(q *info.Queue) float64 { return float64(q.MirrorLag) }},
 	{"queue_mirrors", "mirror_lag_seconds", "For how long the slowest mirror is behind its master", func(q *info.Queue) float64 { return q.MirrorLagSeconds }},
-	{"queue_mirrors", "mirror_window_ratio", "How full the window is that holds publishers back: 1 is full", func(q *info.Queue) float64 { return q.MirrorWindow }},
+	{"queue_mirrors", "mirror_window_ratio", "Share of the flow-control window in use; at 1 publishers wait", func(q *info.Queue) float64 { return q.MirrorWindow }},
 	{"queue_mirrors", "sync_seconds_to_go", "Time that synchronisations still need", func(q *info.Queue) float64 { return q.SyncTimeToGo }},
 }
 
 // ofEvents are the helps of counters of what happened to queues.
 var ofEvents = map[string]string{
-	"promotions": "Queues whose master came to this node", "lossy_promotions": "Queues that went on here from a copy that was not synchronised",
+	"promotions": "Queues whose master came to this node", "lossy_promotions": "Promotions of unsynchronised mirrors on this node",
 	"mirrors_dropped": "Mirrors that left queues whose masters are on this node", "mirrors_synchronised": "Mirrors that were synchronised from this node",
 	"messages_lost": "Messages that are known to be lost",
 }

@@ -19,16 +19,16 @@ var (
 		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
 		{"routed_total", routedHelp, []info.Deed{info.Enqueued}},
 		{"confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
-		{"unroutable_dropped_total", "Messages that no queue took", []info.Deed{info.Dropped}},
-		{"unroutable_returned_total", "Messages that no queue took, returned to their publishers", []info.Deed{info.Returned}},
+		{"unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
+		{"unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
 	}
 	consumed = []deeds{
 		{"acknowledged_total", "Messages acknowledged", []info.Deed{info.Acked}},
 		{"delivered_total", "Messages delivered", []info.Deed{info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck}},
 		{"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
 		{"delivered_consume_manual_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
-		{"delivered_get_auto_ack_total", "Messages got without acknowledgement", []info.Deed{info.GotNoAck}},
-		{"delivered_get_manual_ack_total", "Messages got with acknowledgement", []info.Deed{info.Got}},
+		{"delivered_get_auto_ack_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
+		{"delivered_get_manual_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
 		{"get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
 		{"redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
 	}
@@ -36,10 +36,10 @@ var (
 	ofVHost = []deeds{
 		{"channel_messages_published_total", "Messages published", []info.Deed{info.Published}},
 		{"channel_messages_confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
-		{"channel_messages_unroutable_returned_total", "Messages that no queue took, returned to their publishers", []info.Deed{info.Returned}},
-		{"channel_messages_unroutable_dropped_total", "Messages that no queue took", []info.Deed{info.Dropped}},
-		{"channel_get_ack_total", "Messages got with acknowledgement", []info.Deed{info.Got}},
-		{"channel_get_total", "Messages got without acknowledgement", []info.Deed{info.GotNoAck}},
+		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
+		{"channel_messages_unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
+		{"channel_get_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
+		{"channel_get_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
 		{"channel_get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
 		{"channel_messages_delivered_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
 		{"channel_messages_delivered_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
@@ -76,7 +76,7 @@ func (c *collector) global(f figures) {
 	}
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
 	for _, d := range f.Deaths {
-		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", "Messages that queues gave up for this reason"
+		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", "Messages dropped or dead-lettered for this reason"
 		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", "rabbit_classic_queue"))
 		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", "rabbit_classic_queue"))
 	}

@@ -54,7 +54,7 @@ func accessRefusal(err error) error {
 func hash(password string) ([]byte, error) {
 	var salt [4]byte
 	if _, err := rand.Read(salt[:]); err != nil {
-		return nil, fmt.Errorf("draw a salt: %w", err)
+		return nil, fmt.Errorf("generate a salt: %w", err)
 	}
 	return state.HashPassword(salt, password), nil
 }

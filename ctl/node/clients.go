@@ -18,7 +18,7 @@ func (a *adapter) clientHandlers() []admin.Handler {
 // silence is what a list says at its end of nodes that did not answer.
 func silence(nodes int, err error) error {
 	if err == nil && nodes > 0 {
-		return admin.Errorf(admin.CodeTimeout, "some nodes did not answer for their clients")
+		return admin.Errorf(admin.CodeTimeout, "some nodes did not list their clients")
 	}
 	return err
 }

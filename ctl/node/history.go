@@ -52,7 +52,7 @@ func (a *adapter) followEvents() {
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
 			if lost := about["messages"].(int64); lost < 0 {
-				e.Text = fmt.Sprintf("queue '%s' lost messages, nobody knows how many", e.Queue)
+				e.Text = fmt.Sprintf("queue '%s' lost an unknown number of messages", e.Queue)
 			} else {
 				a.web.tally.Add(history.MessagesLost, uint64(lost))
 			}

@@ -24,7 +24,7 @@ import (
 const stoppedState = "stopped"
 
 func (a *adapter) clusterHandlers() []admin.Handler {
-	runs := admin.Errorf(admin.CodeRefused, "the application runs; stop it with stop_app first")
+	runs := admin.Errorf(admin.CodeRefused, "the application is running; stop it with stop_app first")
 	return []admin.Handler{
 		admin.Status.By(a.status), admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
 		admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),

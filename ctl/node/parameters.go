@@ -20,7 +20,7 @@ func (a *adapter) parameterHandlers() []admin.Handler {
 				return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost})
 			}
 			if p.Component == state.ComponentAdoption {
-				return admin.Errorf(admin.CodeRefused, "an adoption ends with warren adopt finish")
+				return admin.Errorf(admin.CodeRefused, "this parameter cannot be cleared; end the adoption with warren adopt finish")
 			}
 			if !a.hasVhost(p.VHost) {
 				return noVhost(p.VHost)

@@ -12,7 +12,7 @@ import (
 
 func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMessage, error) {
 	if p.Offset < 0 || p.Count < 0 || p.Truncate < 0 {
-		return nil, admin.Errorf(admin.CodeBadRequest, "offset, count and truncate are not negative")
+		return nil, admin.Errorf(admin.CodeBadRequest, "offset, count and truncate must not be negative")
 	}
 	q, err := a.queue(p.VHost, p.Name)
 	if err != nil {

@@ -48,7 +48,7 @@ func (p process) setLogLevel(_ context.Context, t admin.Named) error {
 
 func (p process) rotateLogs(context.Context, admin.None) error {
 	if p.cfg.RotateLog == nil {
-		return admin.Errorf(admin.CodeRefused, "the node logs to standard error, whose reader rotates; log.dir or log.file in the configuration gives it a file")
+		return admin.Errorf(admin.CodeRefused, "the node logs to standard error, so there is no file to rotate; set log.dir or log.file to log to a file")
 	}
 	if err := p.cfg.RotateLog(); err != nil {
 		return fmt.Errorf("begin a new log file %s: %w", p.cfg.LogFile, err)
@@ -85,7 +85,7 @@ func lasting(ctx context.Context, d time.Duration) (context.Context, context.Can
 
 func (p process) resolve(ctx context.Context, q admin.HostQuery) (out []string, _ error) {
 	if q.Network != "ip4" && q.Network != "ip6" {
-		return nil, admin.Errorf(admin.CodeValidation, "addresses are of ip4 or ip6, not of %q", q.Network)
+		return nil, admin.Errorf(admin.CodeValidation, "the address family must be ip4 or ip6, not %q", q.Network)
 	}
 	all, err := net.DefaultResolver.LookupIP(ctx, q.Network, q.Host)
 	var dns *net.DNSError

@@ -36,12 +36,12 @@ func (a *adapter) series(_ context.Context, queries []admin.SeriesQuery) ([]admi
 	total := 0
 	for _, q := range queries {
 		if q.Step < time.Second || q.Age < 0 {
-			return nil, admin.Errorf(admin.CodeBadRequest, "samples are a second apart at least")
+			return nil, admin.Errorf(admin.CodeBadRequest, "samples must be at least a second apart, and their age must not be negative")
 		}
 		total += int(q.Age / q.Step)
 	}
 	if total > seriesLimit {
-		return nil, admin.Errorf(admin.CodeBadRequest, "%d samples are asked for; %d are the limit", total, seriesLimit)
+		return nil, admin.Errorf(admin.CodeBadRequest, "%d samples requested; the limit is %d", total, seriesLimit)
 	}
 	out := make([]admin.FigureSeries, len(queries))
 	for i, q := range queries {

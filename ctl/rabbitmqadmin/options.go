@@ -28,13 +28,13 @@ type options struct {
 var given = []struct{ name, short, usual, about string }{
 	{"host", "H", "localhost", "host"},
 	{"port", "P", "15672", "port"},
-	{"path-prefix", "", "", "what comes before /api"},
+	{"path-prefix", "", "", "path prefix before /api"},
 	{"vhost", "V", "", "virtual host (all for list, / for everything else)"},
 	{"username", "u", "guest", "user"},
 	{"password", "p", "guest", "password"},
 	{"ssl-key-file", "", "", "key of the client's certificate"},
 	{"ssl-cert-file", "", "", "the client's certificate"},
-	{"ssl-ca-cert-file", "", "", "certificates of authorities that may sign the server's"},
+	{"ssl-ca-cert-file", "", "", "CA certificates to verify the server with"},
 	{"declare-vhost", "", "", ""}, // for configuration files only
 }
 
@@ -50,18 +50,18 @@ func newOptions() *options {
 		o.text[g.name] = f.StringP(g.name, g.short, g.usual, g.about)
 	}
 	_ = f.MarkHidden("declare-vhost") // it exists
-	o.text["base-uri"] = f.StringP("base-uri", "U", "", "URI of the HTTP API, in the place of host, port and prefix")
-	f.BoolVarP(&o.quiet, "quiet", "q", false, "say nothing of what succeeds")
+	o.text["base-uri"] = f.StringP("base-uri", "U", "", "URI of the HTTP API, instead of host, port and prefix")
+	f.BoolVarP(&o.quiet, "quiet", "q", false, "suppress status messages")
 	f.BoolP("ssl", "s", false, "use TLS")
 	f.Bool("ssl-disable-hostname-verification", false, "accept a certificate for another name")
 	f.BoolP("ssl-insecure", "k", false, "do not check the certificate")
 	f.Float64P("request-timeout", "t", 120, "seconds")
-	f.StringVarP(&o.format, "format", "f", "table", "of lists: "+strings.Join(formatNames(), ", "))
-	f.StringVarP(&o.sort, "sort", "S", "", "column that orders a list")
-	f.BoolVarP(&o.down, "sort-reverse", "R", false, "order it the other way round")
-	f.IntVarP(&o.depth, "depth", "d", 1, "of nested columns")
+	f.StringVarP(&o.format, "format", "f", "table", "output format: "+strings.Join(formatNames(), ", "))
+	f.StringVarP(&o.sort, "sort", "S", "", "column to sort by")
+	f.BoolVarP(&o.down, "sort-reverse", "R", false, "reverse the sort order")
+	f.IntVarP(&o.depth, "depth", "d", 1, "maximum depth of nested columns")
 	f.Bool("version", false, "print the version")
-	f.Bool("bash-completion", false, "print a script for bash")
+	f.Bool("bash-completion", false, "print the bash completion script")
 	f.BoolP("help", "h", false, "print this")
 	return o
 }
@@ -72,7 +72,7 @@ func readOptions(args []string) (*options, error) {
 		return nil, usagef("%v", err)
 	}
 	if !isFormat(o.format) {
-		return nil, usagef("format is one of %s, not %q", strings.Join(formatNames(), ", "), o.format)
+		return nil, usagef("format must be one of %s, not %q", strings.Join(formatNames(), ", "), o.format)
 	}
 	o.words = o.set.Args()
 	if err := o.configure(); err != nil {

@@ -152,7 +152,7 @@ func (t *tool) declare(words []string) (string, error) {
 			delete(given, "queue_type")
 			var args object
 			if err := json.Unmarshal(given["arguments"], &args); err != nil {
-				return "", fmt.Errorf("*** arguments are an object: %w", err)
+				return "", fmt.Errorf("*** arguments must be an object: %w", err)
 			}
 			args["x-queue-type"] = kind
 			given["arguments"], _ = json.Marshal(args) // it was read from JSON
@@ -287,7 +287,7 @@ func (t *tool) get(words []string) (string, error) {
 	file := given.text("payload_file")
 	delete(given, "payload_file")
 	if file != "" && given.text("count") != "1" {
-		return "", usagef("payload_file is for one message")
+		return "", usagef("payload_file needs count=1")
 	}
 	body, _ := json.Marshal(given) // all values are JSON
 	answer, err := t.api.call("POST", pathOf("queues/{vhost}/{queue}/get", given, t.declareVHost()), string(body))

@@ -121,7 +121,7 @@ func lossPhrase(r admin.RingInfo) string {
 	case r.LossEpoch == 0 && r.Lost == 0:
 		return "Messages may have been lost: a file was damaged, and it is not known what it held."
 	case !r.LossKnown || r.LostMore && r.Lost == 0:
-		return "Messages were lost " + when + ", nobody knows how many."
+		return "Messages were lost " + when + "; their number is unknown."
 	case r.LostMore:
 		return fmt.Sprintf("At least %d messages were lost %s.%s", r.Lost, when, positions)
 	case r.Lost == 0:
@@ -149,7 +149,7 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands
 	case m.State == "joining":
-		return "shall carry a mirror and is about to join" + stands
+		return "is assigned a mirror and is about to join" + stands
 	case m.Node == r.Master:
 		return "is the master" + stands
 	case m.Synchronised:
@@ -161,7 +161,7 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	if r.ByHand {
 		cause = "; they are copied when someone asks for it, because ha-sync-mode is manual"
 	}
-	return "is a mirror that is not synchronised: it lacks" + Lacks(m, " %s") + " messages that are older than its joining" + stands + cause
+	return "is a mirror that is not synchronised: it lacks" + Lacks(m, " %s") + " messages from before it joined" + stands + cause
 }
 
 // Compared tells whether a mirror that is not synchronised lacks nothing that is known: the master is still comparing what both have.

@@ -204,7 +204,7 @@ func (c *conn) awaitBody(w *bodyWait) bool {
 		case <-tick.C:
 		}
 		if v, holds := c.srv.bodies.victim(time.Now()); v != nil {
-			v.fail(Errorf(ResourceError, "unfinished messages of this connection hold %d bytes that others wait for, and do not grow", holds))
+			v.fail(Errorf(ResourceError, "publish stalled: unfinished messages of this connection hold %d bytes that other publishers need", holds))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func Due(m *message.Message, delay int64) (message.Message, error) {
 	p, err := DecodeProperties(m.Properties)
 	if err != nil {
-		return message.Message{}, fmt.Errorf("let a delayed message go on: %w", err)
+		return message.Message{}, fmt.Errorf("release a delayed message: %w", err)
 	}
 	if p.Headers == nil {
 		p.Headers = Table{}
@@ -31,7 +31,7 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 		}
 	}
 	if out.Properties, err = AppendProperties(nil, p); err != nil {
-		return message.Message{}, fmt.Errorf("let a delayed message go on: %w", err)
+		return message.Message{}, fmt.Errorf("release a delayed message: %w", err)
 	}
 	return out, nil
 }

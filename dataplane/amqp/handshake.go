@@ -22,7 +22,7 @@ func (c *conn) handshake() error {
 		return err
 	}
 	if err := c.nc.SetDeadline(time.Now().Add(cfg.HandshakeTimeout)); err != nil {
-		return fmt.Errorf("set the handshake's limit: %w", err)
+		return fmt.Errorf("set the handshake deadline: %w", err)
 	}
 	if c.failed() != nil { // its deadline was just overwritten
 		return c.failed()
@@ -34,7 +34,7 @@ func (c *conn) handshake() error {
 	if string(header[:]) != protocolHeader {
 		_, _ = io.WriteString(c.nc, protocolHeader)                 // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
-			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not: listeners.ssl does", errQuiet, c.info.Local)
+			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errQuiet, c.info.Local)
 		}
 		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errQuiet, header[:])
 	}
@@ -58,7 +58,7 @@ func (c *conn) handshake() error {
 	}
 	if err := c.nc.SetDeadline(time.Time{}); err != nil {
 		c.closeSession()
-		return fmt.Errorf("lift the handshake's limit: %w", err)
+		return fmt.Errorf("clear the handshake deadline: %w", err)
 	}
 	return c.started()
 }

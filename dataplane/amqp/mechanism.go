@@ -32,7 +32,7 @@ func (c *conn) handshakeTLS() error {
 	case errors.As(err, &plainText):
 		return fmt.Errorf("%w: the client does not speak TLS, and this listener (%v) does: %w", errQuiet, c.info.Local, err)
 	case ctx.Err() != nil:
-		return fmt.Errorf("%w: TLS handshake: not done after %v", errQuiet, c.srv.cfg.TLSTimeout)
+		return fmt.Errorf("%w: TLS handshake: timed out after %v", errQuiet, c.srv.cfg.TLSTimeout)
 	case err != nil:
 		return fmt.Errorf("%w: TLS handshake: %w", errQuiet, err)
 	}

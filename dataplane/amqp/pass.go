@@ -100,7 +100,7 @@ func (c *conn) pass() {
 	both.Go(func() {
 		p.fromClient()
 		ended <- struct{}{}
-		_ = p.toFar.send(packetOf(0, &connectionClose{ReplyCode: 200, ReplyText: "the client has left"}), true) // fromFar notices a failure
+		_ = p.toFar.send(packetOf(0, &connectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromFar notices a failure
 	})
 	select {
 	case <-ended:
@@ -171,7 +171,7 @@ func (p *passage) withhold(next packet) (packet, error) {
 	case idBasicConsume:
 		if m := (basicConsume{}); next.is(&m) && withheld(m.Queue) {
 			if len(forConsume+m.ConsumerTag) > math.MaxUint8 {
-				return next, errors.New("the consumer tag is too long to wait for a queue that moves")
+				return next, errors.New("the consumer tag is too long while the queue is moving; use a shorter tag")
 			}
 			return packetOf(next.channel, &basicCancel{ConsumerTag: forConsume + m.ConsumerTag, NoWait: m.NoWait}), nil
 		}

@@ -72,7 +72,7 @@ func (f *far) logIn(login connectionStartOk, client *ConnectionInfo) error {
 		return err
 	}
 	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
-		return Errorf(NotAllowed, "the old cluster takes frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
+		return Errorf(NotAllowed, "the old cluster accepts frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
 	}
 	tuned := connectionTuneOk{ChannelMax: client.ChannelMax, FrameMax: client.FrameMax, Heartbeat: client.HeartbeatSeconds}
 	if offer.ChannelMax != 0 {
@@ -99,7 +99,7 @@ func (f *far) call(want method, send ...method) error {
 		case p.is(&refusal):
 			return Errorf(refusal.ReplyCode, "the old cluster says: %s", refusal.ReplyText)
 		case p.typ != frameHeartbeat:
-			return fmt.Errorf("wait for %s: another frame came", want.name())
+			return fmt.Errorf("wait for %s: unexpected frame", want.name())
 		}
 	}
 }

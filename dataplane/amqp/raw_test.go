@@ -258,7 +258,7 @@ func TestBadFrames(t *testing.T) {
 		{"method for body", append(append(m(1, pub), header(60, 3)...), m(1, pub)...), 505, "UNEXPECTED_FRAME - expected content body, got non content body frame instead"},
 		{"body too long", append(append(m(1, pub), header(60, 3)...), body(1, 4)...), 501, "the body is longer than its header says"},
 		{"bad properties", append(m(1, pub), closeFrame(append(openFrame(nil, frameHeader, 1), 0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff), 0)...), 501, "read content properties"},
-		{"short header", append(m(1, pub), closeFrame(append(openFrame(nil, frameHeader, 1), 0, 60), 0)...), 501, "a content header of 2 octets"},
+		{"short header", append(m(1, pub), closeFrame(append(openFrame(nil, frameHeader, 1), 0, 60), 0)...), 501, "content header too short: 2 octets"},
 	}
 	for _, tt := range tests {
 		r := rawDial(t, addr)

@@ -327,7 +327,7 @@ func (c *conn) headerFrame(f frame, s *slot) error {
 		return withMethod(Errorf(UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
 	}
 	if len(b) < headerFixed+2 {
-		return withMethod(Errorf(FrameError, "a content header of %d octets", len(b)), a.cmd.id)
+		return withMethod(Errorf(FrameError, "content header too short: %d octets", len(b)), a.cmd.id)
 	}
 	if class := binary.BigEndian.Uint16(b); class != basicClass {
 		return withMethod(Errorf(UnexpectedFrame, "expected content header for class 60, got one for class %d instead", class), a.cmd.id)

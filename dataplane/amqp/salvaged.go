@@ -21,7 +21,7 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 	if len(m.Properties) > 0 {
 		var err error
 		if p, err = DecodeProperties(m.Properties); err != nil {
-			return message.Message{}, fmt.Errorf("make a message to be published again: %w", err)
+			return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
 		}
 	}
 	if p.Headers == nil || p.Present&PropHeaders == 0 {
@@ -40,7 +40,7 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 	p.Present = p.Present&^PropExpiration | PropHeaders
 	b, err := AppendProperties(nil, p)
 	if err != nil {
-		return message.Message{}, fmt.Errorf("make a message to be published again: %w", err)
+		return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
 	}
 	out := *m
 	out.Exchange, out.RoutingKey, out.Expiry, out.Properties = exchange, key, 0, b

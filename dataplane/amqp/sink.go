@@ -32,7 +32,7 @@ func (ch *channel) Deliver(ds []Delivery) {
 	o.mu.Unlock()
 	o.ready()
 	if over {
-		ch.Fail(Errorf(InternalError, "more deliveries under way than the window allows"))
+		ch.Fail(Errorf(InternalError, "more deliveries in flight than the window allows"))
 	}
 }
 

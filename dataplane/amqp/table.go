@@ -45,7 +45,7 @@ func AppendTable(b []byte, t Table) ([]byte, error) {
 	b = append(b, 0, 0, 0, 0)
 	for _, name := range slices.Sorted(maps.Keys(t)) {
 		if len(name) > 255 {
-			return nil, fmt.Errorf("encode a field table: a name of %d octets", len(name))
+			return nil, fmt.Errorf("encode a field table: field name too long: %d octets", len(name))
 		}
 		b = appendShortstr(b, name)
 		var err error

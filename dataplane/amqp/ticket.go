@@ -52,7 +52,7 @@ func (c *conn) takeTicket() (err error) {
 	giveBack, revoked := sync.OnceFunc(c.ticket.Return), make(chan struct{})
 	stop := context.AfterFunc(c.ticket.Revoked, func() {
 		defer close(revoked)
-		c.fail(Errorf(ConnectionForced, "vhost '%s' moves to another cluster; connect again", c.info.VHost))
+		c.fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.info.VHost))
 		if len(c.ticket.Elsewhere) == 0 { // a client that is slow to answer must not hold up the others
 			c.awaitChannels()
 			giveBack()

@@ -68,7 +68,7 @@ func (ch *channel) txPublish(p Publish, ttl int64) error {
 	t := ch.tx
 	t.bytes += int64(len(p.Message.Body) + len(p.Message.Properties))
 	if len(t.publishes) >= maxTxEntries || t.bytes > maxTxBytes {
-		return Errorf(PreconditionFailed, "the transaction holds more than %d messages or %d bytes", maxTxEntries, maxTxBytes)
+		return Errorf(PreconditionFailed, "the transaction holds more than %d messages or %d bytes; commit more often", maxTxEntries, maxTxBytes)
 	}
 	t.publishes = append(t.publishes, txPublish{p, ttl})
 	ch.shown.publishes.Add(1)

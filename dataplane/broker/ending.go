@@ -22,7 +22,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	failed := storage.IsDisk(reason)
 	text := "broker forced connection closure with reason 'shutdown'"
 	if reason != nil {
-		text = "the node left the cluster for a moment: " + reason.Error()
+		text = "the node left the cluster temporarily: " + reason.Error()
 	}
 	if reason == nil && inc.ctx.Err() == nil || failed {
 		inc.stepDown()

@@ -114,7 +114,7 @@ func TestDiskFailsAndRecovers(t *testing.T) {
 		c.publish("ha", "1")
 		n[0].breakDisk()
 		c.publish("ha", "2")
-		fails(t, next(t, own.closed), "the node left the cluster for a moment")
+		fails(t, next(t, own.closed), "the node left the cluster temporarily")
 		time.Sleep(10 * time.Second)
 		if r := n[1].sees(n[0]); r.Status.Up() || !r.Fenced || n[0].Serving() {
 			t.Errorf("without a disk it is %+v", r)

@@ -177,7 +177,7 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if text := err.Error(); text != last {
-			inc.log.Info("waiting for a leader of the metadata", "reason", err)
+			inc.log.Info("waiting for a metadata leader", "reason", err)
 			last = text
 		}
 		n.members.LostMajority(ctx)

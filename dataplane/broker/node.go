@@ -133,7 +133,7 @@ func (n *Node) Run(ctx context.Context) error {
 			background.Wait()
 			_ = n.closeAll()
 		}()
-		return errors.Join(err, errors.New("the disk does not respond: the process has to end without closing its files"))
+		return errors.Join(err, errors.New("the disk does not respond: exiting without closing its files"))
 	}
 	background.Wait()
 	return errors.Join(err, n.closeAll())

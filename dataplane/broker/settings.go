@@ -79,7 +79,7 @@ func (c Config) raftPeers() []raftstore.Peer {
 func (c Config) initCluster() (*state.InitCluster, error) {
 	var b [20]byte
 	if _, err := rand.Read(b[:]); err != nil {
-		return nil, fmt.Errorf("draw a cluster id: %w", err)
+		return nil, fmt.Errorf("generate a cluster ID: %w", err)
 	}
 	name := c.ClusterName
 	if name == "" {

@@ -159,14 +159,14 @@ func (p *parsed) parseBatch(r *reader, maxMessage uint64) {
 	p.body = p.raw[r.Offset():]
 	for i := 0; i < p.count && r.Err() == nil; i++ {
 		if c := r.Uint(); c > uint64(Barrier) {
-			r.Fail("class of a message in a batch")
+			r.Fail("unknown message class in a batch")
 		}
 		if uint64(len(r.Bytes())) > maxMessage {
 			r.Fail("message too large")
 		}
 	}
 	if r.Err() == nil && (p.count == 0 || p.num == 0 || p.num+uint64(p.count) < p.num) {
-		r.Fail("numbers of a batch")
+		r.Fail("invalid message numbers in a batch")
 	}
 }
 

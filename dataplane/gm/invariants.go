@@ -30,7 +30,7 @@ func (g *Group) check() {
 		n++
 	}
 	if !unsent || n != g.log.count || bytes != g.log.bytes || own != g.unstable || ctl != g.control {
-		panic("gm: sums of the log")
+		panic("gm: the log's totals do not match its entries")
 	}
 	held := int64(0)
 	for _, list := range [][]*sender{g.senders, g.ghosts} {
@@ -42,7 +42,7 @@ func (g *Group) check() {
 		panic(fmt.Sprintf("gm: credit held %d, counted %d", g.held, held))
 	}
 	if g.out.started && g.succ == nil || g.in.started && g.pred == nil || g.out.started && g.fresh && g.rule == 0 {
-		panic("gm: a link is started that cannot be")
+		panic("gm: link started in an invalid state")
 	}
 }
 
@@ -51,7 +51,7 @@ func (g *Group) checkSender(s *sender) (held int64) {
 		panic(fmt.Sprintf("gm: %v received %d, stable %d, persisted %d", s.id, s.recv, s.stable, s.persisted))
 	}
 	if s.state == stateMember && (s.index < 0 || g.ring[s.index] != s) {
-		panic("gm: index of a member")
+		panic("gm: wrong member index")
 	}
 	for _, h := range s.queue[s.owed:] {
 		held += h.credit

@@ -113,7 +113,7 @@ func (a *Arguments) UnmarshalJSON(b []byte) error {
 		*a = argumentsOf(v)
 		return nil
 	}
-	return fmt.Errorf("arguments are an object, not %s", b)
+	return fmt.Errorf("arguments must be an object, not %s", b)
 }
 
 func argumentsOf(object map[string]any) Arguments {

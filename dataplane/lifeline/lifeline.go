@@ -141,7 +141,7 @@ func (k *Keeper) run(conn net.Conn) (ended bool) {
 		return false
 	}
 	if !l.direct {
-		k.cfg.Log.Info("peer is behind a proxy or an address translation: after its death, failover waits for its leases",
+		k.cfg.Log.Info("peer is behind a proxy or NAT: after its death, failover waits for its leases",
 			"peer", l.node)
 	}
 	if !k.hold(l) {
@@ -248,7 +248,7 @@ func (l *line) readGreeting(local, remote string) error {
 		return err
 	}
 	if kind != sayGreeting {
-		return fmt.Errorf("a greeting begins with %q", kind)
+		return fmt.Errorf("unexpected greeting %q", kind)
 	}
 	if l.incarnation, err = l.readNumber(); err != nil {
 		return err
@@ -302,7 +302,7 @@ func (l *line) listen() error {
 		case sayIncarnation:
 			n, err := l.readNumber()
 			if err != nil {
-				return fmt.Errorf("cut short: %v", err) // not wrapped: it is no end of the process
+				return fmt.Errorf("truncated: %v", err) // not wrapped: it is no end of the process
 			}
 			l.mu.Lock()
 			l.incarnation = max(l.incarnation, n)

@@ -32,7 +32,7 @@ func Answer[Q, A any](f func(context.Context, Q) (A, error)) CallHandler {
 	return func(ctx context.Context, from PeerID, body []byte) ([]byte, error) {
 		var question Q
 		if err := Unmarshal(body, &question); err != nil {
-			return nil, fmt.Errorf("read a question of %s: %w", from.Node, err)
+			return nil, fmt.Errorf("read a request from %s: %w", from.Node, err)
 		}
 		answer, err := f(ctx, question)
 		if err != nil {

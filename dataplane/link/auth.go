@@ -86,7 +86,7 @@ func (own Identity) refused(status byte, other Identity, remote bool) error {
 	e := &RefusedError{Node: other.Node, Remote: remote}
 	switch {
 	case status == statusNode && dialler.Node == dialled.Node:
-		e.code, e.Text = codeNameClash, fmt.Sprintf("%s was dialled, but a node with the name of the dialler answers, %s", dialler.To, dialler.Node)
+		e.code, e.Text = codeNameClash, fmt.Sprintf("%s was dialled, but the node that answers has the caller's own name, %s", dialler.To, dialler.Node)
 	case status == statusNode:
 		e.code, e.Text = codeWrongNode, fmt.Sprintf("%s expects %s there, but %s answers", nodeOrTool(dialler), dialler.To, dialled.Node)
 	case status == statusCluster:
@@ -230,7 +230,7 @@ func (own Identity) encode() ([]byte, error) {
 		err = fmt.Errorf("%d bytes, at most %d are allowed", len(b), maxIdentity)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("link: encode the own identity: %w", err)
+		return nil, fmt.Errorf("link: encode this node's identity: %w", err)
 	}
 	return b, nil
 }

@@ -116,7 +116,7 @@ func (s *session) newCall() (uint64, chan answer, error) {
 	case s.closing || s.calls == nil:
 		return 0, nil, ErrNotConnected
 	case len(s.calls) >= s.t.cfg.MaxCalls:
-		return 0, nil, fmt.Errorf("%w: %d own calls wait for it", ErrBusy, len(s.calls))
+		return 0, nil, fmt.Errorf("%w: %d calls to it are pending", ErrBusy, len(s.calls))
 	}
 	s.nextID++
 	ch := make(chan answer, 1)
@@ -180,7 +180,7 @@ func (s *session) serveCall(c callFrame) {
 		}
 	})
 	if !ok {
-		s.reply(c.id, CodeBusy, []byte("too many calls wait"))
+		s.reply(c.id, CodeBusy, []byte("too many pending calls"))
 	}
 }
 
@@ -198,7 +198,7 @@ func (s *session) sendCall(kind FrameKind, head, body []byte) (err error) {
 func (s *session) reply(id uint64, code int, body []byte) {
 	head := binary.AppendUvarint(binary.AppendUvarint(nil, id), uint64(code))
 	if err := s.sendCall(kindAnswer, head, body); err != nil {
-		s.t.log.Debug("answer not sent", "peer", s.id.Node, "error", err)
+		s.t.log.Debug("could not answer a peer's call", "peer", s.id.Node, "error", err)
 	}
 }
 

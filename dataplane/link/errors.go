@@ -13,7 +13,7 @@ import (
 // Errors that callers tell apart with errors.Is.
 var (
 	// ErrCookie: the two sides do not hold the same cookie.
-	ErrCookie = errors.New("link: the cookies of the two sides differ; all nodes and tools of a cluster need the same")
+	ErrCookie = errors.New("link: the cookies of the two sides differ; all nodes and tools of a cluster need the same cookie")
 	// ErrProtoUnknown: the other side's listener does not serve that protocol.
 	ErrProtoUnknown = errors.New("link: protocol not served by the other side")
 	// ErrAuthVersion: the other side speaks another version of the cookie handshake.
@@ -33,7 +33,7 @@ var (
 	// ErrStale: a newer incarnation of the dialing node is connected.
 	ErrStale = errors.New("link: a newer incarnation of that node is connected")
 	// ErrDirection: the node whose name sorts higher tried to dial a peer link.
-	ErrDirection = errors.New("link: the lower of the two names dials")
+	ErrDirection = errors.New("link: only the node whose name sorts first may dial")
 	// ErrHandshake: malformed or oversize data in a handshake.
 	ErrHandshake = errors.New("link: malformed handshake")
 	// ErrNotConnected: there is no link to that node, or not the one named.

@@ -133,7 +133,7 @@ func (f *frameReader) begin(head []byte) (o *openFrame, used int, err error) {
 	case size > uint64(f.max):
 		return nil, 0, fmt.Errorf("%w: %d bytes of kind %d, at most %d are allowed", ErrTooLarge, size, head[0], f.max)
 	case head[0] == byte(kindFirst) || head[0] == byte(kindNext):
-		return nil, 0, fmt.Errorf("%w: piece of a piece", ErrFrame)
+		return nil, 0, fmt.Errorf("%w: nested piece", ErrFrame)
 	}
 	return &openFrame{kind: FrameKind(head[0]), size: int(size)}, 1 + n, nil
 }

@@ -72,7 +72,7 @@ func (t *Transport) Rehello() {
 // Reset closes the link to a node with a goodbye, if there is one, and has it made again.
 func (t *Transport) Reset(node string) {
 	if s, err := t.live(node); err == nil {
-		s.close(Cause{Kind: CauseReset, Err: errors.New("link: reset asked for")}, true)
+		s.close(Cause{Kind: CauseReset, Err: errors.New("link: reset requested")}, true)
 	}
 }
 
@@ -409,7 +409,7 @@ func (p *peer) serve(s *session) {
 	old := p.cur
 	p.mu.Unlock()
 	if old != nil {
-		old.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: a newer connection of %s", p.node)}, false)
+		old.close(Cause{Kind: CauseReplaced, Err: fmt.Errorf("link: replaced by a newer connection from %s", p.node)}, false)
 	}
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()

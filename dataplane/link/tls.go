@@ -19,11 +19,11 @@ type TLSFiles struct {
 func (f TLSFiles) Load() (server, client *tls.Config, err error) {
 	pem, err := os.ReadFile(f.CA)
 	if err != nil {
-		return nil, nil, fmt.Errorf("link: read the inter-node authority: %w", err)
+		return nil, nil, fmt.Errorf("link: read the inter-node CA file: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, nil, fmt.Errorf("link: the inter-node authority %s holds no PEM certificate", f.CA)
+		return nil, nil, fmt.Errorf("link: the inter-node CA file %s holds no PEM certificate", f.CA)
 	}
 	cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 	if err != nil {

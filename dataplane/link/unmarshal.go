@@ -43,7 +43,7 @@ func checkClaims(b []byte) error {
 			return err
 		}
 		if skip > uint64(len(b)) || elements > uint64(len(b))-skip {
-			return fmt.Errorf("%w: it claims %d bytes and %d elements, of %d bytes that are there", ErrMalformed, skip, elements, len(b))
+			return fmt.Errorf("%w: it claims %d bytes and %d elements, but only %d bytes are present", ErrMalformed, skip, elements, len(b))
 		}
 		b = b[skip:]
 		if elements == 0 {

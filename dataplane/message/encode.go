@@ -75,7 +75,7 @@ func Parse(b []byte) (Message, error) {
 	r := wire.NewReader(b)
 	m, err := Decode(&r)
 	if err == nil && r.Len() != 0 {
-		err = fmt.Errorf("decode message: %w: %d bytes behind it", wire.ErrMalformed, r.Len())
+		err = fmt.Errorf("decode message: %w: %d trailing bytes", wire.ErrMalformed, r.Len())
 	}
 	return m, err
 }

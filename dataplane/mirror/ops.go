@@ -126,7 +126,7 @@ func readReturns(r *wire.Reader) (counts []returnCount) {
 		counts = append(counts, returnCount{seq: r.Uint()})
 	}
 	if r.Array() != len(counts) {
-		r.Fail("not one count for each position")
+		r.Fail("counts and positions differ in number")
 	}
 	for i := range counts {
 		counts[i].count = int(r.Uint())

@@ -57,7 +57,7 @@ func (r *Replica) WaitsFor() string {
 		streamUnknown:  "its neighbour in the ring",
 		senderOpen:     "the last messages of a member that left",
 		masterActs:     "the end of the previous master",
-		leasesLeft:     "the word of all members that the previous master's leases have ended",
+		leasesLeft:     "all members to confirm that the previous master's leases have expired",
 		contentLacking: "another master, since it lacks messages",
 		uncommitted:    "a majority of the nodes",
 	}[r.obstacle()]
@@ -69,7 +69,7 @@ func (r *Replica) tryAct() error {
 	case none:
 		return r.act()
 	case contentLacking:
-		r.contest("named master, but its content is not what the record vouches for")
+		r.contest("named master, but its content does not match the metadata")
 	case uncommitted:
 		if !r.acting {
 			r.acting = true
@@ -193,7 +193,7 @@ func (r *Replica) settleContent() error {
 			}
 		}
 	case stale && held > 0:
-		if err := r.setAside(held, "promoted without being synchronised, and this is of an earlier membership"); err != nil {
+		if err := r.setAside(held, "promoted without being synchronised, and these messages date from an earlier membership"); err != nil {
 			return err
 		}
 		r.term.Lost += held

@@ -129,7 +129,7 @@ func (r *Replica) Assign(a Assignment) error {
 	self, in := r.find(a.View)
 	if !in || r.role != Idle && self != r.self {
 		if r.role != Idle {
-			r.stop("the view does not hold this copy", true)
+			r.stop("this copy is not in the view", true)
 		}
 		return nil
 	}

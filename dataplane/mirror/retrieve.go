@@ -157,7 +157,7 @@ func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 		case r.recorded(m):
 			r.env.Propose(&state.MirrorUnsynchronised{
 				Queue: uint64(r.cfg.Queue), Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex,
-				Reason: fmt.Sprintf("the master has got %d lost messages back", len(v.got)),
+				Reason: fmt.Sprintf("the master has recovered %d lost messages", len(v.got)),
 			})
 		default:
 			r.beginAnew(m)

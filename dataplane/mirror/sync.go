@@ -126,7 +126,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 	r := wire.NewReader(b)
 	n := r.Array()
 	if v := r.Uint(); r.Err() == nil && (v != syncVersion || n < 5) {
-		return fmt.Errorf("%w: message of a synchronisation of version %d with %d fields", ErrDefect, v, n)
+		return fmt.Errorf("%w: synchronisation message of version %d with %d fields", ErrDefect, v, n)
 	}
 	m := &syncMessage{kind: syncKind(r.Uint()), epoch: r.Uint(), id: r.Uint()}
 	switch m.kind {
@@ -134,7 +134,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		m.returner, m.from, m.to = r.Bool(), r.Uint(), r.Uint()
 		m.held = roaring64.New()
 		if err := m.held.UnmarshalBinary(r.Bytes()); err != nil {
-			return fmt.Errorf("%w: read what a mirror offers: %w", ErrDefect, err)
+			return fmt.Errorf("%w: read a mirror's offer: %w", ErrDefect, err)
 		}
 		m.gives = n > 8 && r.Bool()
 	case syncBatch:
@@ -153,7 +153,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		return fmt.Errorf("%w: message %d of a synchronisation", ErrDefect, m.kind)
 	}
 	if err := r.Err(); err != nil {
-		return fmt.Errorf("%w: read a message of a synchronisation: %w", ErrDefect, err)
+		return fmt.Errorf("%w: read a synchronisation message: %w", ErrDefect, err)
 	}
 	if wanted, err := head(m); err != nil || !wanted {
 		return err
@@ -164,11 +164,11 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		e = backingqueue.Entry{Seq: r.Uint(), Ref: r.Uint(), Number: r.Uint(), Delivered: r.Bool()}
 		var err error
 		if e.Message, err = message.Decode(&r); err != nil {
-			return fmt.Errorf("%w: read a message that is synchronised: %w", ErrDefect, err)
+			return fmt.Errorf("%w: read a synchronised message: %w", ErrDefect, err)
 		}
 		r.SkipN(fields - 5)
 		if err := r.Err(); err != nil {
-			return fmt.Errorf("%w: read a batch of a synchronisation: %w", ErrDefect, err)
+			return fmt.Errorf("%w: read a synchronisation batch: %w", ErrDefect, err)
 		}
 		if err := entry(&e); err != nil {
 			return err
@@ -231,7 +231,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	if r.role == Expelled {
 		return err
 	}
-	return r.failed(fmt.Sprintf("take part of a synchronisation from %s", node), err)
+	return r.failed(fmt.Sprintf("receive synchronisation data from %s", node), err)
 }
 
 // SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised.

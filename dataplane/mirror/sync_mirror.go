@@ -136,7 +136,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	} else if errors.Is(err, backingqueue.ErrFull) {
 		return errNoRoom
 	} else if err != nil {
-		return r.failed("store a message that is synchronised", err)
+		return r.failed("store a synchronised message", err)
 	}
 	r.missing = max(0, r.missing-1)
 	return nil
@@ -258,7 +258,7 @@ func (r *Replica) keepShared(p *op) (kept int, err error) {
 	case loss && n == held:
 		why := fmt.Sprintf("a loss was counted in epoch %d, this copy ends with epoch %d", r.a.LastLossEpoch, r.meta.lastEpoch())
 		if r.a.LastLossEpoch <= r.meta.lastEpoch() {
-			why = fmt.Sprintf("a loss was counted in epoch %d: what the queue had before cannot be told from what it lost", r.a.LastLossEpoch)
+			why = fmt.Sprintf("a loss was counted in epoch %d: consumed messages cannot be distinguished from lost ones", r.a.LastLossEpoch)
 		}
 		return 0, r.setAside(n, why)
 	case loss:
@@ -267,7 +267,7 @@ func (r *Replica) keepShared(p *op) (kept int, err error) {
 			return 0, err
 		}
 	default:
-		r.env.Report(r.event(Discarded, r.self, n, "content of an earlier membership; the master's stands"))
+		r.env.Report(r.event(Discarded, r.self, n, "content of an earlier membership; the master's content replaces it"))
 		if _, _, err := r.drop(other); err != nil {
 			return 0, err
 		}

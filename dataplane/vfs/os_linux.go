@@ -35,7 +35,7 @@ func (f *osFile) Allocate(end int64) error {
 
 func (f *osFile) Uncache() error {
 	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
-		return fmt.Errorf("drop %s from the system's memory: %w", f.Name(), err)
+		return fmt.Errorf("drop %s from the page cache: %w", f.Name(), err)
 	}
 	return nil
 }

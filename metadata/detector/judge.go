@@ -52,7 +52,7 @@ func (c *core) minority(now time.Duration, voters []string, term uint64) (why st
 		}
 	}
 	if len(voters) > 0 && reached <= len(voters)/2 {
-		return "less than a majority of the voters can be reached"
+		return "cannot reach a majority of the voters"
 	}
 	for _, name := range c.order {
 		p := c.peers[name]

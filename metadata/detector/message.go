@@ -45,7 +45,7 @@ func (h *heartbeat) encode() []byte {
 
 func decodeHeartbeat(p []byte) (h heartbeat, err error) {
 	if len(p) > maxHeartbeat {
-		return h, fmt.Errorf("heartbeat of %d bytes", len(p))
+		return h, fmt.Errorf("heartbeat has an invalid size: %d bytes", len(p))
 	}
 	if err := msgpack.NewDecoder(bytes.NewReader(p)).Decode(&h); err != nil {
 		return h, fmt.Errorf("decode heartbeat: %w", err)

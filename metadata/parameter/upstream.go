@@ -75,12 +75,12 @@ func ParseSet(value string) (all []Member, err error) {
 		return nil, nil
 	}
 	if err := json.Unmarshal([]byte(value), &entries); err != nil {
-		return nil, fmt.Errorf("read the set: %w", err)
+		return nil, fmt.Errorf("read the upstream set: %w", err)
 	}
 	for _, e := range entries {
 		var m struct{ Upstream string }
 		if err := json.Unmarshal(e, &m); err != nil {
-			return nil, fmt.Errorf("read the set: %w", err)
+			return nil, fmt.Errorf("read the upstream set: %w", err)
 		}
 		all = append(all, Member{m.Upstream, string(e)})
 	}

@@ -24,7 +24,7 @@ func decode(text string) (any, error) {
 		return nil, err
 	}
 	if _, err := dec.Token(); err == nil {
-		return nil, fmt.Errorf("text after the value")
+		return nil, fmt.Errorf("unexpected text after the value")
 	}
 	return v, nil
 }

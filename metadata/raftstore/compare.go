@@ -107,7 +107,7 @@ func (s *Store) compare(ctx context.Context) {
 	switch {
 	case index == 0 || ctx.Err() != nil:
 	case len(odd) == 0:
-		s.log.Error("the nodes have different metadata, and no state that most of them have; compare export_definitions of each, and start "+
+		s.log.Error("metadata differ between the nodes, and no majority agrees; compare export_definitions of each, and start "+
 			"the wrong ones with an empty data directory", "nodes", slices.Sorted(maps.Keys(states)), "index", index)
 	default:
 		why := fmt.Sprintf("at index %d its state differs from that of most nodes", index)
@@ -164,7 +164,7 @@ func (s *Store) askNode(ctx context.Context, node string, req request) (rep repl
 		return rep, fmt.Errorf("answer of %s: %w", node, err)
 	}
 	if rep.Retry {
-		return rep, errors.New("it does not know the question")
+		return rep, errors.New("the node does not support metadata checksums")
 	}
 	return rep, rep.err()
 }

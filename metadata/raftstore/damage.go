@@ -110,7 +110,7 @@ func (s *Store) noteDamage(err error) {
 	}
 	s.log.Error("the metadata on disk are damaged; this node will get them from the others", "error", err)
 	if cerr := s.disk.Disk.Set(condemnedKey, []byte(err.Error())); cerr != nil {
-		s.log.Error("could not note the damage; the next start will find it again", "error", cerr)
+		s.log.Error("could not record the metadata damage; the next start will find it again", "error", cerr)
 	}
 	if s.cfg.Damaged != nil {
 		s.cfg.Damaged(err)

@@ -142,7 +142,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, doing string) {
 			"data directory away", own, r.settled.Name, r.cluster)
 	case r.settled != nil:
 		if err := s.enter(*r.settled); err != nil {
-			return false, fmt.Sprintf("%s belongs to a cluster, which did not let this node in yet: %v", r.settled.Name, err)
+			return false, fmt.Sprintf("%s belongs to a cluster, which has not admitted this node yet: %v", r.settled.Name, err)
 		}
 		return true, ""
 	case own != "":
@@ -153,7 +153,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, doing string) {
 		return false, fmt.Sprintf("%s did not answer, and may have the data of an existing cluster: start it. If it is lost for good, or "+
 			"never existed, stop this node and run 'warren recover' with --lost", strings.Join(r.silent, ", "))
 	case r.begun != nil && !slices.Equal(r.members, names(peers)):
-		return false, fmt.Sprintf("%s begins a cluster of %v, but the list of this node is %v: the configurations of all nodes need the same "+
+		return false, fmt.Sprintf("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes need the same "+
 			"cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
 	case r.begun != nil:
 		return s.bootstrap(peers, r.cluster), ""

@@ -361,7 +361,7 @@ func unprepared(err error) reply {
 	case errors.As(err, &refused):
 		return reply{Refused: refused}
 	case errors.Is(err, context.DeadlineExceeded):
-		return reply{Refused: &state.Error{Code: state.CodePattern, Kind: state.KindPolicy, Detail: "matching all names takes too long"}}
+		return reply{Refused: &state.Error{Code: state.CodePattern, Kind: state.KindPolicy, Detail: "matching all names takes too long; simplify the pattern"}}
 	}
 	return reply{Failed: err.Error()}
 }

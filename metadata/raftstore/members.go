@@ -105,7 +105,7 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 // loses its vote until then.
 func (s *Store) Admit(ctx context.Context, p Peer) error {
 	if _, err := s.ask(ctx, request{Kind: kindAdmit, Name: p.Name, Addr: p.Addr}); err != nil {
-		return fmt.Errorf("let %s into the metadata group: %w", p.Name, err)
+		return fmt.Errorf("admit %s to the metadata group: %w", p.Name, err)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (s *Store) StepDown(ctx context.Context, to []string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("hand the leadership of the metadata over: %w", err)
+	return fmt.Errorf("transfer Raft leadership: %w", err)
 }
 
 // transfer hands leadership to a member. Raft refuses that for a moment after it has answered an earlier attempt.

@@ -21,7 +21,7 @@ type stored struct {
 func openStored(dir, self, addr string) (*stored, error) {
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
 	if err != nil {
-		return nil, fmt.Errorf("%w (does the node run?)", err)
+		return nil, fmt.Errorf("%w (is the node still running?)", err)
 	}
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = raft.ServerID(self), hclog.NewNullLogger()
@@ -54,7 +54,7 @@ func StoredMembers(dir, self, addr string) ([]Member, error) {
 func Found(dir, self, addr string) error {
 	// A term that it heard of may be there, with which Raft would not begin.
 	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("begin a metadata group: %w", err)
+		return fmt.Errorf("create a metadata group: %w", err)
 	}
 	s, err := openStored(dir, self, addr)
 	if err != nil {
@@ -62,7 +62,7 @@ func Found(dir, self, addr string) error {
 	}
 	err = raft.BootstrapCluster(s.conf, s, s, s, s.trans, sole(self, addr))
 	if err = errors.Join(err, s.Close()); err != nil {
-		return fmt.Errorf("begin a metadata group in %s: %w", dir, err)
+		return fmt.Errorf("create a metadata group in %s: %w", dir, err)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func (s *snapshots) verifyOne(id string) error {
 	}
 	sum, err := os.ReadFile(filepath.Join(s.dir, id, sumName))
 	if err == nil && string(bytes.TrimSpace(sum)) != fmt.Sprintf("%x", checksum(meta)) {
-		return errors.New("the checksum of meta.json does not fit")
+		return errors.New("the checksum of meta.json does not match")
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // one of an earlier version has none
 		return err

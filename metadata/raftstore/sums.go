@@ -85,9 +85,9 @@ func (s *checked) GetLog(index uint64, l *raft.Log) error {
 		own, sum := splitSum(l.Extensions)
 		switch {
 		case l.Index != index:
-			err = fmt.Errorf("entry %d is in its place", l.Index)
+			err = fmt.Errorf("found entry %d instead", l.Index)
 		case sum != nil && !bytes.Equal(sum, entrySum(l, own)):
-			err = errors.New("its checksum does not fit")
+			err = errors.New("its checksum does not match")
 		}
 		l.Extensions = own
 	}
@@ -173,7 +173,7 @@ func (s *checked) repairStable(older bool) (repaired []string, err error) {
 		copied, good := splitCopy(kept)
 		switch {
 		case s.copyOnly && kept != nil && !good:
-			return repaired, &DamageError{Where: s.dir, What: name, Err: errors.New("its checksum does not fit")}
+			return repaired, &DamageError{Where: s.dir, What: name, Err: errors.New("its checksum does not match")}
 		case s.copyOnly && good, good && bytes.Equal(copied, value), value == nil && (older || !good):
 			continue
 		case good && !older:

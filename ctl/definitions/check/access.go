@@ -33,7 +33,7 @@ func (c *checker) user(d admin.Definition) error {
 			return admin.Errorf(admin.CodeValidation, "password_hash is not base64: %v", err)
 		}
 		if a := now.HashingAlgorithm(); a == "" || u.Algorithm != "" && u.Algorithm != a {
-			return admin.Errorf(admin.CodeValidation, "password_hash has %d bytes, which no hash by %s has", len(now.PasswordHash), u.Algorithm)
+			return admin.Errorf(admin.CodeValidation, "password_hash has %d bytes, the wrong length for %s", len(now.PasswordHash), u.Algorithm)
 		}
 	case u.Password != nil && exists && was.CheckPassword(*u.Password):
 		now.PasswordHash = was.PasswordHash

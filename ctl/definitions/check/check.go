@@ -293,7 +293,7 @@ func explain(err error) (reason, cure string) {
 	reason, cure = err.Error(), "correct it in the file"
 	switch {
 	case errors.Is(err, errHomeless):
-		return reason, "the file was exported of a single vhost: say which by --vhost NAME, or in the path definitions/NAME"
+		return reason, "the file was exported from a single vhost: name it with --vhost NAME, or in the path definitions/NAME"
 	case errors.As(err, &own):
 		reason = own.Text
 		if own.Code == admin.CodePattern {

@@ -77,8 +77,8 @@ func TestLines(t *testing.T) {
 			"ignored: queue 's' in vhost '/': it is a stream, which Warren does not have; 1 binding is left out with it (leave its clients where they are, or give them a queue)"}},
 		{"what federation left", `{"exchanges":[{"name":"federation: x -> y B","vhost":"/","type":"x-federation-upstream"}],
 			"queues":[{"name":"federation: x -> y","vhost":"/","durable":true}]}`, Options{}, []string{
-			"ignored: exchange 'federation: x -> y B' in vhost '/': a link of federation created it for itself (nothing: a link that still runs creates it again)",
-			"ignored: queue 'federation: x -> y' in vhost '/': a link of federation created it for itself (nothing: a link that still runs creates it again)"}},
+			"ignored: exchange 'federation: x -> y B' in vhost '/': a federation link created it for itself (nothing: a link that still runs creates it again)",
+			"ignored: queue 'federation: x -> y' in vhost '/': a federation link created it for itself (nothing: a link that still runs creates it again)"}},
 		{"policies of 3.12", `{"policies":[{"vhost":"/","name":"p","pattern":".","apply-to":"classic_queues","priority":0,
 			"definition":{"ha-mode":"all","federation-upstream-set":"all","consumer-timeout":5000}}]}`, Options{}, nil},
 		{"nodes that there are not", `{"policies":[{"vhost":"/","name":"p","pattern":".","definition":{"ha-mode":"nodes","ha-params":["old1","old2","a"]}}]}`,
@@ -90,7 +90,7 @@ func TestLines(t *testing.T) {
 		{"a user that differs", `{"users":[{"name":"guest","password":"guest","tags":"administrator"},{"name":"guest","password":"other","tags":""}]}`, Options{}, []string{
 			"changed: user 'guest': it exists, and gets the file's password and tags"}},
 		{"a file of one vhost", `{"queues":[{"name":"q"},{"name":"r"}]}`, Options{}, []string{
-			"refused: queue 'q': it names no vhost, nor do 1 other entry (the file was exported of a single vhost: say which by --vhost NAME, or in the path definitions/NAME)"}},
+			"refused: queue 'q': it names no vhost, nor do 1 other entry (the file was exported from a single vhost: name it with --vhost NAME, or in the path definitions/NAME)"}},
 		{"the same, and its vhost", `{"queues":[{"name":"q"},{"name":"r"}]}`, Options{VHost: "/"}, nil},
 		{"a binding without a queue", `{"bindings":[{"source":"amq.topic","vhost":"/","destination":"gone","destination_type":"queue","routing_key":"k"}]}`, Options{}, []string{
 			"ignored: binding from exchange 'amq.topic' to queue 'gone' with key 'k' in vhost '/': there is no queue 'gone' in vhost '/' (add it to the file, or bind it again where it is declared)"}},

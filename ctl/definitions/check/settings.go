@@ -145,7 +145,7 @@ func Global(name, value string) (*state.SetGlobalParameter, error) {
 	}
 	if name == admin.SyncThroughput {
 		if _, err := strconv.ParseUint(value, 10, 64); err != nil {
-			return nil, admin.Errorf(admin.CodeValidation, "%s is a whole number of bytes per second, or 0 for no limit, not %s", name, value)
+			return nil, admin.Errorf(admin.CodeValidation, "%s must be a whole number of bytes per second, or 0 for no limit, not %s", name, value)
 		}
 	}
 	return cmd, nil

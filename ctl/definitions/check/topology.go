@@ -44,7 +44,7 @@ func (c *checker) exchange(d admin.Definition) error {
 	}
 	o := object{x.VHost, state.KindExchange, x.Name}
 	if x.Type == "x-federation-upstream" || federated(x.Name) {
-		c.leaveOut(o, errors.New("a link of federation created it for itself"), "nothing: a link that still runs creates it again")
+		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
 	}
 	_, exists := c.s.Exchange(x.VHost, x.Name)
@@ -106,7 +106,7 @@ func (c *checker) queue(d admin.Definition) error {
 	switch {
 	case c.o.Single:
 	case federated(q.Name):
-		c.leaveOut(o, errors.New("a link of federation created it for itself"), "nothing: a link that still runs creates it again")
+		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
 	case args[queueType] == stream:
 		c.leaveOut(o, errors.New("it is a stream, which Warren does not have"), "leave its clients where they are, or give them a queue")

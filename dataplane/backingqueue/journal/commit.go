@@ -197,7 +197,7 @@ func (j *Journal) create(file *File) error {
 	}
 	f, err := j.o.FS.Create(j.path(file.ID))
 	if err != nil {
-		return fmt.Errorf("begin journal file %d: %w", file.ID, err)
+		return fmt.Errorf("create journal file %d: %w", file.ID, err)
 	}
 	j.files.Lock()
 	file.f = f

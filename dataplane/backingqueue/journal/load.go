@@ -71,7 +71,7 @@ func (j *Journal) openFiles() error {
 	for _, name := range names {
 		if strings.HasSuffix(name, droppedSuffix) {
 			if err := j.o.FS.Remove(j.o.Dir + "/" + name); err != nil {
-				return fmt.Errorf("remove what is left of a journal file that was dropped: %w", err)
+				return fmt.Errorf("remove the remains of a dropped journal file: %w", err)
 			}
 			continue
 		}
@@ -221,9 +221,9 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)):
 		return j.remove(file)
 	case key == nil && own == nil:
-		d.What = "has no header that can be read"
+		d.What = "has no readable header"
 	case key == nil, own != nil && *own != *key:
-		d.What = "is another file than the one that was written here"
+		d.What = "was replaced by a different file"
 	case own == nil:
 		file.frames = headed(uint64(file.ID), *key)
 	}
@@ -317,7 +317,7 @@ func (j *Journal) cut(file *File, end int64, zeroes bool) error {
 		j.o.Log.Warn("truncating the journal's torn end", "file", j.path(file.ID), "at", end)
 	}
 	if err := errors.Join(file.f.Truncate(end), file.f.Sync()); err != nil {
-		return fmt.Errorf("cut journal file %d at %d: %w", file.ID, end, err)
+		return fmt.Errorf("truncate journal file %d at %d: %w", file.ID, end, err)
 	}
 	return nil
 }

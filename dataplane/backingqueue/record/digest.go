@@ -99,7 +99,7 @@ func Digested(payload []byte, ops func(Op)) (end int64, err error) {
 		}
 	}
 	if r.bad {
-		return end, fmt.Errorf("digest is cut short: %w", backingqueue.ErrDamaged)
+		return end, fmt.Errorf("digest is truncated: %w", backingqueue.ErrDamaged)
 	}
 	return end, nil
 }

@@ -241,7 +241,7 @@ func Decode(p []byte) (Record, error) {
 		return rec, fmt.Errorf("record type %d: %w", rec.Type, ErrFormat)
 	}
 	if r.bad {
-		return rec, fmt.Errorf("record of type %d is cut short: %w", rec.Type, backingqueue.ErrDamaged)
+		return rec, fmt.Errorf("record of type %d is truncated: %w", rec.Type, backingqueue.ErrDamaged)
 	}
 	return rec, nil
 }
@@ -252,13 +252,13 @@ type Names struct{ exchange, key string }
 // DecodeEntry is Decode for an entry, with names to save allocations.
 func DecodeEntry(p []byte, names *Names) (Record, error) {
 	if len(p) == 0 || Type(p[0]) != TypeAppend && Type(p[0]) != TypeInsert {
-		return Record{}, fmt.Errorf("record is no entry: %w", backingqueue.ErrDamaged)
+		return Record{}, fmt.Errorf("record is not an entry: %w", backingqueue.ErrDamaged)
 	}
 	r := reader{b: p[1:]}
 	rec := Record{Type: Type(p[0]), Queue: backingqueue.ID(r.uvarint()), Number: r.uvarint()}
 	rec.Entry = r.entry(names)
 	if r.bad {
-		return rec, fmt.Errorf("record of an entry is cut short: %w", backingqueue.ErrDamaged)
+		return rec, fmt.Errorf("record of an entry is truncated: %w", backingqueue.ErrDamaged)
 	}
 	return rec, nil
 }
@@ -272,7 +272,7 @@ func DecodeSlim(p []byte) (Record, error) {
 	rec := Record{Type: Type(p[0]), Queue: backingqueue.ID(r.uvarint()), Number: r.uvarint()}
 	rec.Entry = r.entry(nil)
 	if r.bad {
-		return rec, fmt.Errorf("record of an entry is cut short: %w", backingqueue.ErrDamaged)
+		return rec, fmt.Errorf("record of an entry is truncated: %w", backingqueue.ErrDamaged)
 	}
 	return rec, nil
 }

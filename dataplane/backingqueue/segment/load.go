@@ -125,7 +125,7 @@ func (l *loading) reject(f *file, known record.Segment) error {
 		}
 		return nil
 	}
-	l.to.Damaged(known.File, "is not the file that was written here")
+	l.to.Damaged(known.File, "was replaced by a different file")
 	return l.to.Foreign(path)
 }
 
@@ -157,7 +157,7 @@ func (l *loading) read(f *file, known record.Segment, headless, last bool) error
 	f.Size = end
 	if end < size {
 		if err := errors.Join(f.f.Truncate(end), f.f.Sync()); err != nil {
-			return fmt.Errorf("cut segment %s: %w", s.path(f.ID), err)
+			return fmt.Errorf("truncate segment %s: %w", s.path(f.ID), err)
 		}
 	}
 	if end < known.Size {

@@ -195,7 +195,7 @@ func (s *Set) Undo() error {
 		s.files = s.files[:n-1]
 		s.bufOff = 0
 		if err := errors.Join(f.f.Close(), s.o.FS.Remove(s.path(f.ID)), s.o.FS.SyncDir(s.o.Dir)); err != nil {
-			return fmt.Errorf("take back %s: %w", s.path(f.ID), err)
+			return fmt.Errorf("roll back %s: %w", s.path(f.ID), err)
 		}
 		return nil
 	}
@@ -204,7 +204,7 @@ func (s *Set) Undo() error {
 	f.Live, s.bufOff = live, f.Size
 	// Durably: only the newest file may end in half a record, and the next record may begin another.
 	if err := errors.Join(f.f.Truncate(f.Size), f.f.Sync()); err != nil {
-		return fmt.Errorf("take back the end of %s: %w", s.path(f.ID), err)
+		return fmt.Errorf("roll back the end of %s: %w", s.path(f.ID), err)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (s *Set) begin() (*file, error) {
 	id := s.next | s.bit()
 	h, err := s.o.FS.Create(s.path(id))
 	if err != nil {
-		return nil, fmt.Errorf("begin segment: %w", err)
+		return nil, fmt.Errorf("create segment: %w", err)
 	}
 	version := record.Version2
 	if s.o.Version != nil {

@@ -35,7 +35,7 @@ func (s *Store) moveAside(file string) error {
 func (s *Store) sweepAside() {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
-		s.log.Warn("cannot list what was set aside", "error", err)
+		s.log.Warn("cannot list set-aside messages", "error", err)
 		return
 	}
 	for _, name := range names {
@@ -45,10 +45,10 @@ func (s *Store) sweepAside() {
 			continue
 		}
 		if err := s.fs.RemoveAll(s.dir("aside", name)); err != nil {
-			s.log.Warn("cannot delete what was set aside", "file", s.dir("aside", name), "error", err)
+			s.log.Warn("cannot delete set-aside messages", "file", s.dir("aside", name), "error", err)
 			continue
 		}
-		s.log.Info("deleted what was set aside seven days ago", "file", s.dir("aside", name))
+		s.log.Info("set-aside messages deleted after seven days", "file", s.dir("aside", name))
 	}
 }
 
@@ -172,7 +172,7 @@ func (q *queue) copyJournal(g *moving) error {
 		}
 		payload, err := q.payload(it.slot)
 		if errors.Is(err, backingqueue.ErrDamaged) {
-			q.st.log.Error("unreadable message not set aside", "queue", uint64(q.id), "position", seq, "error", err)
+			q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", seq, "error", err)
 			continue
 		} else if err != nil {
 			return err

@@ -60,7 +60,7 @@ func (s *Store) checkFormat() error {
 		return err
 	}
 	if len(b) > 0 && (!ok || by.From != 0) {
-		s.log.Error("a file is damaged, or is another store's, and is written again", "file", s.dir("FORMAT"))
+		s.log.Error("rewriting a file that is damaged or belongs to another store", "file", s.dir("FORMAT"))
 	}
 	if s.owner.Owner == (record.Owner{}) {
 		_, _ = rand.Read(s.owner.Owner[:]) // never fails

@@ -84,7 +84,7 @@ func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("move what is alive out of %s: %w", m.s.j.Path(id), err)
+		return nil, fmt.Errorf("move live messages out of %s: %w", m.s.j.Path(id), err)
 	}
 	return holes, nil
 }
@@ -128,7 +128,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("move what is alive out of %s: %w", q.segs.Path(id), err)
+		return nil, fmt.Errorf("move live messages out of %s: %w", q.segs.Path(id), err)
 	}
 	return holes, nil
 }

@@ -94,7 +94,7 @@ func (s *Store) noteBoot() {
 		return
 	}
 	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(s.boot())); err != nil {
-		s.log.Warn("could not note the machine's boot", "error", err)
+		s.log.Warn("could not record the boot ID", "error", err)
 	}
 }
 

@@ -66,10 +66,10 @@ type AsideSet struct {
 func (s *Store) writeNote(dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
 	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes})
 	if err != nil {
-		return fmt.Errorf("note what is set aside: %w", err)
+		return fmt.Errorf("record set-aside messages: %w", err)
 	}
 	if err := s.fs.Remove(dir + "/" + noteFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("note what is set aside: %w", err)
+		return fmt.Errorf("record set-aside messages: %w", err)
 	}
 	return vfs.WriteFile(s.fs, dir+"/"+noteFile, b)
 }
@@ -84,7 +84,7 @@ func (s *Store) asideInUse(name string) bool {
 func (s *Store) Asides() ([]AsideSet, error) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
-		return nil, fmt.Errorf("list what was set aside: %w", err)
+		return nil, fmt.Errorf("list set-aside messages: %w", err)
 	}
 	var all []AsideSet
 	for _, name := range names {
@@ -92,7 +92,7 @@ func (s *Store) Asides() ([]AsideSet, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // it has just been removed
 		} else if err != nil {
-			return nil, fmt.Errorf("list what was set aside: %s: %w", name, err)
+			return nil, fmt.Errorf("list set-aside messages: %s: %w", name, err)
 		}
 		if ok {
 			all = append(all, set)

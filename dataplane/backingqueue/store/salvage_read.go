@@ -40,12 +40,12 @@ func (s *Store) OpenAside(name string) (*Aside, error) {
 	}
 	s.asideMu.Unlock()
 	if busy {
-		return nil, fmt.Errorf("open what was set aside as %s: %w", name, backingqueue.ErrOpen)
+		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
 	}
 	a, err := s.openAside(name)
 	if err != nil {
 		s.endAside(name)
-		return nil, fmt.Errorf("open what was set aside as %s: %w", name, err)
+		return nil, fmt.Errorf("open set-aside messages %s: %w", name, err)
 	}
 	return a, nil
 }
@@ -97,29 +97,29 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 		}
 		f, err := a.s.fs.Open(path)
 		if err != nil {
-			return backingqueue.Entry{}, fmt.Errorf("read what was set aside: %w", err)
+			return backingqueue.Entry{}, fmt.Errorf("read set-aside messages: %w", err)
 		}
 		header := make([]byte, record.MaxHeader)
 		n, err := f.ReadAt(header, 0)
 		if n < len(header) {
-			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read what was set aside, %s: %w", path, err), f.Close())
+			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read set-aside messages, %s: %w", path, err), f.Close())
 		}
 		if a.frames, err = record.ReadHeader(header, uint64(p.file)); err != nil {
-			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read what was set aside, %s: %w", path, err), f.Close())
+			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read set-aside messages, %s: %w", path, err), f.Close())
 		}
 		a.file, a.opened = f, p.file
 	}
 	b := make([]byte, p.size)
 	if _, err := a.file.ReadAt(b, p.off); err != nil {
-		return backingqueue.Entry{}, fmt.Errorf("read what was set aside, %s at %d: %w", path, p.off, err)
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
 	}
 	payload, err := a.frames.Payload(b, p.off)
 	if err != nil {
-		return backingqueue.Entry{}, fmt.Errorf("read what was set aside, %s at %d: %w", path, p.off, err)
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
 	}
 	rec, err := record.Decode(payload)
 	if err != nil {
-		return backingqueue.Entry{}, fmt.Errorf("read what was set aside, %s at %d: %w", path, p.off, err)
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
 	}
 	return rec.Entry, nil
 }
@@ -129,7 +129,7 @@ func (a *Aside) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
 	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published})
 	if err != nil {
-		return fmt.Errorf("mark what was published again: %w", err)
+		return fmt.Errorf("record the salvage progress: %w", err)
 	}
 	to := a.Set.Path + "/" + progressFile
 	if err = a.s.fs.Remove(to + ".new"); errors.Is(err, fs.ErrNotExist) {
@@ -142,7 +142,7 @@ func (a *Aside) Mark(last uint64, n int) error {
 		err = errors.Join(a.s.fs.Rename(to+".new", to), a.s.fs.SyncDir(a.Set.Path))
 	}
 	if err != nil {
-		return fmt.Errorf("mark what was published again of %s: %w", a.Set.Path, err)
+		return fmt.Errorf("record the salvage progress of %s: %w", a.Set.Path, err)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (a *Aside) Remove() error {
 		err = a.s.fs.SyncDir(a.s.dir("aside"))
 	}
 	if err != nil {
-		return fmt.Errorf("remove what was set aside as %s: %w", a.Set.Name, err)
+		return fmt.Errorf("remove set-aside messages %s: %w", a.Set.Name, err)
 	}
 	return nil
 }

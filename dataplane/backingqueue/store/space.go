@@ -58,13 +58,13 @@ func Release(files vfs.FS, dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("measure the disk: %w", err)
+		return fmt.Errorf("measure free disk space: %w", err)
 	}
 	if int64(sp.Free) >= reserveOf(sp.Total) {
 		return nil
 	}
 	if err := files.Remove(dir + "/" + reserveFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("give back reserved space: %w", err)
+		return fmt.Errorf("release reserved space: %w", err)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (s *Store) measure() error {
 	pending, moving := s.unwritten(), d.moving.Load()
 	sp, err := s.fs.Space(s.o.Dir)
 	if err != nil {
-		return fmt.Errorf("measure the disk: %w", err)
+		return fmt.Errorf("measure free disk space: %w", err)
 	}
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
 	free := int64(sp.Free)

@@ -49,7 +49,7 @@ func newService(name string, cfg config.Auth, a *asked) (service, error) {
 	case config.BackendOAuth2:
 		return newIssuer(cfg.OAuth2, a.log)
 	}
-	return nil, fmt.Errorf("auth_backends: there is no %q", name)
+	return nil, fmt.Errorf("auth_backends: unknown backend %q", name)
 }
 
 // LogIn returns the user whose password it is; nil: nobody's. An access token names the user itself. The log says why a service refused a

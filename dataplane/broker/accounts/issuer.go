@@ -74,7 +74,7 @@ func (h *holder) Renew(ctx context.Context, secret string) error {
 		return err
 	}
 	if old := h.token.Load().User; token.User != old {
-		return fmt.Errorf("the new token is that of another user, %s, not of %s", token.User, old)
+		return fmt.Errorf("the new token belongs to another user: %s instead of %s", token.User, old)
 	}
 	h.token.Store(&heldToken{Token: token})
 	return nil

@@ -29,7 +29,7 @@ type remembered struct {
 func newMemory(ttl time.Duration) (*memory, error) {
 	m := &memory{ttl: ttl, all: map[[32]byte]remembered{}}
 	if _, err := rand.Read(m.salt[:]); err != nil {
-		return nil, fmt.Errorf("find randomness: %w", err)
+		return nil, fmt.Errorf("generate random bytes: %w", err)
 	}
 	return m, nil
 }

@@ -132,7 +132,7 @@ func explain(err error, to parameter.URI) error {
 	case errors.As(err, &refused) && refused.Code == amqp.AccessRefused:
 		return fmt.Errorf("the user or the password in the URI is refused: %w", err)
 	case errors.As(err, &refused) && refused.Code == amqp.NotAllowed:
-		return fmt.Errorf("the user may not enter the virtual host, or there is none of that name: %w", err)
+		return fmt.Errorf("the virtual host does not exist, or the user has no access to it: %w", err)
 	}
 	return err
 }

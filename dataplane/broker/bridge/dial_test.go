@@ -60,7 +60,7 @@ func TestFailedDialsAreExplained(t *testing.T) {
 	_, address := listening(t, nil)
 	for text, want := range map[string]string{
 		"amqp://guest:not" + bt.Password + "@" + address:        "the user or the password in the URI is refused",
-		"amqp://guest:" + bt.Password + "@" + address + "/none": "may not enter the virtual host",
+		"amqp://guest:" + bt.Password + "@" + address + "/none": "the user has no access to it",
 		"amqp://guest:" + bt.Password + "@127.0.0.1:1":          "connect to amqp://127.0.0.1:1: dial tcp",
 		"amqp://guest:" + bt.Password + "@":                     "connection refused",
 	} {

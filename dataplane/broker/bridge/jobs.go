@@ -223,7 +223,7 @@ func (r *Runner) work(ctx context.Context, now *running) {
 			continue
 		}
 		if text := err.Error(); text != last {
-			log.Warn("moving messages interrupted", "error", err, "retry_after", now.Retry)
+			log.Warn("message transfer interrupted", "error", err, "retry_after", now.Retry)
 			last = text
 		}
 		state := Starting

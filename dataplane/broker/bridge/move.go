@@ -74,7 +74,7 @@ func (f *Flow) Run(ctx context.Context) error {
 	return err
 }
 
-var errIdle = errors.New("nothing has come")
+var errIdle = errors.New("no message has arrived")
 
 type run struct {
 	*Flow

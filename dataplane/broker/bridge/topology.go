@@ -23,7 +23,7 @@ func EnsureQueue(c *amqp.Connection, name string, predeclared bool, args map[str
 	}
 	var refused *amqp.Error
 	if !errors.As(err, &refused) || refused.Code != amqp.NotFound || predeclared {
-		return q, fmt.Errorf("look at queue '%s': %w", name, err)
+		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
 	}
 	if ch, err = c.Channel(); err != nil { // the refusal has closed the first one
 		return q, err

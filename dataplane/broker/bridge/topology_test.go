@@ -18,7 +18,7 @@ func TestEnsureQueue(t *testing.T) {
 		b := bt.New(t, "b")
 		_, c := b.Channel()
 		_, err := EnsureQueue(c, "q", true, nil)
-		bt.Says(t, err, "look at queue 'q'")
+		bt.Says(t, err, "inspect queue 'q'")
 		_, err = EnsureQueue(c, "q", false, map[string]any{"x-max-length": "many"})
 		bt.Says(t, err, "declare queue 'q'")
 		_, err = EnsureQueue(c, "q", false, map[string]any{"x-max-length": json.Number("2")})

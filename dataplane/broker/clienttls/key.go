@@ -20,7 +20,7 @@ import (
 // maxIterations bounds the work that a file may ask for.
 const maxIterations = 10_000_000
 
-var errPassword = errors.New("the key cannot be deciphered: ssl_options.password is wrong or missing")
+var errPassword = errors.New("the key cannot be decrypted: ssl_options.password is wrong or missing")
 
 // decipher returns a PEM text whose private key is not encrypted. It understands PKCS #8 (RFC 5958) with PBES2, PBKDF2 and AES or Triple DES
 // (RFC 8018), which is what OpenSSL writes since 1.0, and the encrypted PEM of RFC 1421 from before.
@@ -97,7 +97,7 @@ func decipherPKCS8(der, password []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the key is encrypted with %v, but only PBES2 is supported: convert it with openssl pkcs8 -topk8 -v2 aes256", e.Algorithm.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(e.Algorithm.Parameters.FullBytes, &p); err != nil {
-		return nil, fmt.Errorf("read how the key is encrypted: %w", err)
+		return nil, fmt.Errorf("read the key's encryption parameters: %w", err)
 	}
 	by, known := schemes[p.Scheme.Algorithm.String()]
 	if !p.Derivation.Algorithm.Equal(oidPBKDF2) || !known {
@@ -105,22 +105,22 @@ func decipherPKCS8(der, password []byte) ([]byte, error) {
 			p.Derivation.Algorithm, p.Scheme.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(p.Derivation.Parameters.FullBytes, &k); err != nil {
-		return nil, fmt.Errorf("read how the key is encrypted: %w", err)
+		return nil, fmt.Errorf("read the key's encryption parameters: %w", err)
 	}
 	if _, err := asn1.Unmarshal(p.Scheme.Parameters.FullBytes, &iv); err != nil {
-		return nil, fmt.Errorf("read how the key is encrypted: %w", err)
+		return nil, fmt.Errorf("read the key's encryption parameters: %w", err)
 	}
 	prf := prfs[k.PRF.Algorithm.String()]
 	if prf == nil || k.Iterations < 1 || k.Iterations > maxIterations {
-		return nil, errors.New("the key is encrypted in a way that is not understood")
+		return nil, errors.New("the key's encryption is not supported: convert it with openssl pkcs8 -topk8 -v2 aes256")
 	}
 	key, err := pbkdf2.Key(prf, string(password), k.Salt, k.Iterations, by.keySize)
 	if err != nil {
-		return nil, fmt.Errorf("derive the key's key: %w", err)
+		return nil, fmt.Errorf("derive the decryption key: %w", err)
 	}
 	block, err := by.open(key)
 	if err != nil {
-		return nil, fmt.Errorf("decipher the key: %w", err)
+		return nil, fmt.Errorf("decrypt the key: %w", err)
 	}
 	return decipherCBC(e.Data, block, iv)
 }

@@ -24,8 +24,8 @@ func TestImpossibleKeys(t *testing.T) {
 	}{
 		{cbc, 1, 16, 32, "password is wrong"},
 		{gcm, 1, 16, 32, "convert it with openssl"},
-		{cbc, 0, 16, 32, "not understood"},
-		{cbc, maxIterations + 1, 16, 32, "not understood"},
+		{cbc, 0, 16, 32, "encryption is not supported"},
+		{cbc, maxIterations + 1, 16, 32, "encryption is not supported"},
 		{cbc, 1, 8, 32, "damaged"},
 		{cbc, 1, 16, 0, "damaged"},
 		{cbc, 1, 16, 31, "damaged"},

@@ -52,7 +52,7 @@ func (p *parser) setBackend(name, value string, parts ...string) error {
 func setPart(b *AuthBackend, value string, parts ...string) error {
 	backend := strings.TrimPrefix(value, "rabbit_auth_backend_")
 	if !slices.Contains([]string{BackendInternal, BackendLDAP, BackendHTTP, BackendOAuth2, backendCache}, backend) {
-		return fmt.Errorf("%q is not supported; there are internal, ldap, http, oauth2 and cache", clip(value))
+		return fmt.Errorf("%q is not supported; use internal, ldap, http, oauth2 or cache", clip(value))
 	}
 	for _, part := range parts {
 		if part == "authn" {
@@ -81,11 +81,11 @@ func (p *parser) finishAuth() {
 		}
 		switch {
 		case b.Authn == "" && e.value.Authn != "" || b.Authn == backendCache || b.Authz == backendCache:
-			p.fail(fmt.Errorf("auth_backends.%s: cache needs auth_cache.cached_backend, which is another service", e.name))
+			p.fail(fmt.Errorf("auth_backends.%s: cache needs auth_cache.cached_backend, set to a backend other than cache", e.name))
 		case b.Authn == "" || b.Authz == "":
 			p.fail(fmt.Errorf("auth_backends.%s: authn and authz must be set together", e.name))
 		case b.Authz == BackendLDAP:
-			p.fail(fmt.Errorf("auth_backends.%[1]s: ldap checks passwords, and does not say what users may do. Write auth_backends.%[1]s.authn = %[2]s "+
+			p.fail(fmt.Errorf("auth_backends.%[1]s: ldap checks passwords, but not permissions. Write auth_backends.%[1]s.authn = %[2]s "+
 				"and auth_backends.%[1]s.authz = internal, and add the users with add_user and set_permissions", e.name, b.Authn))
 		default:
 			p.c.Auth.Backends = append(p.c.Auth.Backends, b)
@@ -108,14 +108,14 @@ func (p *parser) checkAuth() {
 		p.fail(errors.New("auth_backends: ldap needs auth_ldap.servers.1 and auth_ldap.user_dn_pattern"))
 	}
 	if l.SSL && l.StartTLS {
-		p.fail(errors.New("auth_ldap.use_ssl and auth_ldap.use_starttls exclude each other"))
+		p.fail(errors.New("auth_ldap.use_ssl and auth_ldap.use_starttls are mutually exclusive"))
 	}
 	if slices.Contains(all, BackendHTTP) && h.UserPath == "" {
 		p.fail(errors.New("auth_backends: http needs auth_http.user_path"))
 	}
 	if slices.Contains(authz, BackendHTTP) && (h.VHostPath == "" || h.ResourcePath == "" || h.TopicPath == "") {
-		p.fail(errors.New("auth_backends: http needs auth_http.vhost_path, auth_http.resource_path and auth_http.topic_path to say what users may do; " +
-			"with authz = internal the cluster does"))
+		p.fail(errors.New("auth_backends: http needs auth_http.vhost_path, auth_http.resource_path and auth_http.topic_path to check permissions; " +
+			"set them, or use authz = internal"))
 	}
 	if slices.Contains(all, BackendOAuth2) {
 		if o.ResourceServer == "" {

@@ -18,7 +18,7 @@ func (p *parser) setDiscovery(_, value string) error {
 		p.numberedPeers = &at
 		return nil
 	}
-	return fmt.Errorf("%q is not supported; there are classic_config, dns and k8s", clip(value))
+	return fmt.Errorf("%q is not supported; use classic_config, dns or k8s", clip(value))
 }
 
 func (p *parser) setSizeHint(_, value string) error {
@@ -42,7 +42,7 @@ func (p *parser) finishDiscovery() {
 	}
 	if p.sizeHint == 0 {
 		p.fail(errors.New("cluster_formation.peer_discovery_backend: set cluster_formation.target_cluster_size_hint to the number of " +
-			"nodes that the cluster is to have"))
+			"nodes in the cluster"))
 		return
 	}
 	before, after, err := numberedName(p.node)
@@ -65,7 +65,7 @@ func numberedName(node string) (before, after string, err error) {
 	host, domain, _ := strings.Cut(node[at:], ".")
 	dash := strings.LastIndexByte(host, '-') + 1
 	if _, err := strconv.ParseUint(host[dash:], 10, 31); err != nil || dash == 0 {
-		return "", "", fmt.Errorf("the host of %s has no number, as the pods of a StatefulSet have (NAME-0, NAME-1, …); list the nodes by "+
+		return "", "", fmt.Errorf("the host of %s has no number (expected NAME-0, NAME-1, … as in a StatefulSet); list the nodes in "+
 			"cluster_formation.classic_config instead", node)
 	}
 	if domain != "" {

@@ -82,7 +82,7 @@ func TestWhenHTTPIsOn(t *testing.T) {
 // A cache cannot stand for itself, in either half.
 func TestCacheOfACache(t *testing.T) {
 	for _, half := range []string{"authn", "authz"} {
-		refused(t, "auth_backends.1 = cache\nauth_cache.cached_backend = internal\nauth_cache.cached_backend."+half+" = cache", "another service")
+		refused(t, "auth_backends.1 = cache\nauth_cache.cached_backend = internal\nauth_cache.cached_backend."+half+" = cache", "other than cache")
 	}
 }
 

@@ -19,19 +19,19 @@ type foreignKey struct {
 const (
 	noPlugins   = "Warren has no plugins"
 	ownRights   = "Warren's authentication backends have no such setting"
-	oneIssuer   = "there is one issuer of tokens, and one resource server"
+	oneIssuer   = "Warren supports only one token issuer and one resource server"
 	noSignIn    = "the console logs users in with a name and a password"
 	noSuchAPI   = "Warren's HTTP API has no such setting"
-	noErlang    = "it is about Erlang's runtime"
-	oneLog      = "log.level sets the level of all that is logged"
-	noSyslog    = "there are standard error, which systemd's journal reads, and a file: log.file"
-	otherStore  = "Warren's store of messages has no such setting"
-	otherMeta   = "Warren's store of metadata has no such setting"
+	noErlang    = "Warren does not run on Erlang"
+	oneLog      = "Warren has one log, with one level (log.level)"
+	noSyslog    = "Warren logs to standard error, which systemd's journal reads, or to log.file"
+	otherStore  = "Warren's message store has no such setting"
+	otherMeta   = "Warren's metadata store has no such setting"
 	byList      = "nodes form a cluster by cluster_formation.classic_config"
 	byNumber    = "the names of the nodes follow from this node's own name and cluster_formation.target_cluster_size_hint"
 	kernelsWork = "the system's setting applies"
 	goTLS       = "Go's TLS has no such setting"
-	notThere    = "Warren has no such thing"
+	notThere    = "Warren has no such setting"
 )
 
 // foreign is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
@@ -40,16 +40,16 @@ func foreign() []foreignKey {
 	never := []string{}
 	return []foreignKey{
 		{"credential_validator.validation_backend", "new passwords are not checked", []string{"rabbit_credential_validator_accept_everything"}},
-		{"credential_validator.min_length", "it needs a validation_backend, which is refused", nil},
-		{"credential_validator.regexp", "it needs a validation_backend, which is refused", nil},
+		{"credential_validator.min_length", "it needs a validation_backend, which Warren does not support", nil},
+		{"credential_validator.regexp", "it needs a validation_backend, which Warren does not support", nil},
 		{"default_limits.**", "set limits with set_vhost_limits", never},
 		{"default_policies.**", "set policies with set_operator_policy", never},
 		{"default_users.**", "add users with add_user", never},
-		{"message_interceptors.**", "messages are not changed on their way", never},
+		{"message_interceptors.**", "Warren has no message interceptors", never},
 		{"definitions.https.**", "definitions come from a file: load_definitions", never},
 		{"definitions.tls.**", "definitions come from a file: load_definitions", nil},
 		{"definitions.hashing.algorithm", "definitions are not compared by a hash", nil},
-		{"ssl_options.crl_check", "lists of revoked certificates are not read", off},
+		{"ssl_options.crl_check", "Warren does not check certificate revocation lists", off},
 		{"ssl_options.cert", "certificates come from files: ssl_options.certfile", never},
 		{"ssl_options.cacerts.*", "certificates come from files: ssl_options.cacertfile", never},
 		{"ssl_options.key.*", "keys come from files: ssl_options.keyfile", never},
@@ -62,7 +62,7 @@ func foreign() []foreignKey {
 		{"ssl_options.dhfile", goTLS, nil},
 		{"ssl_options.log_alert", goTLS, nil},
 		{"ssl_options.log_level", goTLS, nil},
-		{"ssl_options.bypass_pem_cache", "changed files are read again by themselves", nil},
+		{"ssl_options.bypass_pem_cache", "changed files are reloaded automatically", nil},
 
 		{"management.listener.ssl", "TLS for the HTTP API is set by management.ssl.port, .certfile and .keyfile", off},
 		{"management.**", noSuchAPI, nil},
@@ -80,9 +80,9 @@ func foreign() []foreignKey {
 		{"auth_oauth2.https.verify", "the issuer's certificate is always checked; auth_oauth2.https.cacertfile names its authority", []string{"verify_peer"}},
 		{"auth_oauth2.https.peer_verification", "the issuer's certificate is always checked; auth_oauth2.https.cacertfile names its authority", []string{"verify_peer"}},
 		{"auth_oauth2.https.hostname_verification", "the issuer's certificate is always checked", []string{"wildcard"}},
-		{"auth_oauth2.https.crl_check", "lists of revoked certificates are not read", off},
+		{"auth_oauth2.https.crl_check", "Warren does not check certificate revocation lists", off},
 		{"auth_oauth2.https.*", goTLS, nil},
-		{"auth_oauth2.discovery_endpoint_params.**", "write the whole address of the keys into auth_oauth2.jwks_uri", never},
+		{"auth_oauth2.discovery_endpoint_params.**", "set auth_oauth2.jwks_uri to the full URL of the keys", never},
 		{"auth_oauth2.resource_server_type", "rich authorization requests are not read, only scopes", never},
 		{"auth_oauth2.resource_servers.**", oneIssuer, never},
 		{"auth_oauth2.oauth_providers.**", oneIssuer, never},
@@ -109,16 +109,16 @@ func foreign() []foreignKey {
 		{"delegate_count", noErlang, nil},
 		{"hipe_compile", noErlang, nil},
 		{"socket_writer.gc_threshold", noErlang, nil},
-		{"num_acceptors.*", "connections are accepted as they come", nil},
+		{"num_acceptors.*", "Warren has no acceptor pool", nil},
 		{"initial_frame_max", notThere, nil},
-		{"reverse_dns_lookups", "lists show addresses", nil},
+		{"reverse_dns_lookups", "Warren shows clients by IP address", nil},
 		{"collect_statistics", notThere, nil},
 		{"collect_statistics_interval", notThere, nil},
 		{"motd_file", notThere, nil},
 		{"password_hashing_module", "passwords are hashed with SHA-256", nil},
 		{"vhost_restart_strategy", notThere, nil},
 		{"default_queue_type", "queues are classic ones, and have mirrors only where a policy says so (ha-mode)", []string{"classic", "rabbit_classic_queue"}},
-		{"deprecated_features.**", "mirrored queues are what Warren is for", nil},
+		{"deprecated_features.**", "Warren does not deprecate these features", nil},
 		{"node_tags.*", notThere, nil},
 		{"cluster_tags.*", notThere, nil},
 		{"vhost_max", "this limit is not enforced", nil},

@@ -126,7 +126,7 @@ func frameMax() form[uint32] {
 	f.read = func(s string) (uint32, error) {
 		n, err := read(s)
 		if err == nil && n != 0 && n < least {
-			err = fmt.Errorf("%q is below AMQP's smallest maximum, %d", clip(s), least)
+			err = fmt.Errorf("%q is below the minimum that AMQP allows, %d", clip(s), least)
 		}
 		return n, err
 	}

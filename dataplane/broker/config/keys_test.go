@@ -149,10 +149,10 @@ func TestAuthBackends(t *testing.T) {
 	}
 	checkSettings(t, c)
 	for text, want := range map[string]string{
-		"auth_backends.1 = cache\nauth_cache.cached_backend = cache":     "which is another service",
-		"auth_backends.1 = cache\nauth_cache.cached_backend = ldap":      "does not say what users may do",
+		"auth_backends.1 = cache\nauth_cache.cached_backend = cache":     "a backend other than cache",
+		"auth_backends.1 = cache\nauth_cache.cached_backend = ldap":      "but not permissions",
 		"auth_backends.1.authn = ldap\nauth_backends.1.authz = internal": "ldap needs auth_ldap.servers.1",
-		"auth_ldap.use_ssl = true\nauth_ldap.use_starttls = true":        "exclude each other",
+		"auth_ldap.use_ssl = true\nauth_ldap.use_starttls = true":        "are mutually exclusive",
 		"auth_ldap.user_dn_pattern = cn=admin":                           "does not contain ${username}",
 		"auth_http.user_path = ftp://a/user":                             "is not the URL of a service",
 		"auth_oauth2.jwks_uri = https:///keys":                           "is not the URL of a service",

@@ -11,7 +11,7 @@ func ParseNodeMap(text string) (map[string]string, error) {
 	for _, pair := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {
 		from, to, ok := strings.Cut(pair, "=")
 		if !ok || from == "" || to == "" {
-			return nil, fmt.Errorf("%q does not say which node takes the place of which: write OLD=NEW", clip(pair))
+			return nil, fmt.Errorf("%q is not a node mapping: write OLD=NEW", clip(pair))
 		}
 		nodes[from] = to
 	}

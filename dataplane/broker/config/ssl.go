@@ -12,7 +12,7 @@ import (
 // sslKeys are the keys of TLS for clients.
 func sslKeys() []key {
 	options := func(c *Config) *ClientTLS { return &c.ClientTLS }
-	honor := "the client's order of ciphers is not followed: the server's always holds" // Go's
+	honor := "the client's cipher order is ignored: the server's order always applies" // Go's
 	return slices.Concat([]key{
 		none("listeners.ssl", "; a port is set by listeners.ssl.default", func(p *parser) { p.noSSL = true },
 			func(c *Config) bool { return len(c.SSLListeners) == 0 }),
@@ -92,7 +92,7 @@ func (p *parser) setCipher(group, wild, value string) error {
 		}
 	}
 	p.offer(group).unknownCipher = true
-	p.warn("%s.ciphers.%s: %s is not among the ciphers that Go has; it is left out", group, clip(wild), clip(value))
+	p.warn("%s.ciphers.%s: %s is not supported and is ignored", group, clip(wild), clip(value))
 	return nil
 }
 
@@ -136,7 +136,7 @@ func (p *parser) finishOffer(group string, t *ClientTLS) {
 	o := p.offer(group)
 	t.Ciphers = inOrder(o.ciphers)
 	if len(o.ciphers) == 0 && o.unknownCipher {
-		p.fail(fmt.Errorf("%s.ciphers: none of those named is among the ciphers that Go has", group))
+		p.fail(fmt.Errorf("%s.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all", group))
 	}
 	if len(o.versions) == 0 {
 		return
@@ -145,7 +145,7 @@ func (p *parser) finishOffer(group string, t *ClientTLS) {
 	t.MinVersion, t.MaxVersion = slices.Min(named), slices.Max(named)
 	for _, v := range sslVersions {
 		if v.version > t.MinVersion && v.version < t.MaxVersion && !slices.Contains(named, v.version) {
-			p.fail(fmt.Errorf("%s.versions: %s is missing between those that are named", group, v.name))
+			p.fail(fmt.Errorf("%s.versions: %s is missing: the versions must be consecutive", group, v.name))
 		}
 	}
 }

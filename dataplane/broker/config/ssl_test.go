@@ -61,11 +61,11 @@ func TestParseRefusesSSL(t *testing.T) {
 		{"ssl_options.fail_if_no_peer_cert = true", "f: ssl_options.fail_if_no_peer_cert = true needs ssl_options.verify = verify_peer"},
 		{"auth_mechanisms.1 = EXTERNAL", "f: auth_mechanisms: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer"},
 		{"auth_mechanisms.1 = ANONYMOUS", `f:1: auth_mechanisms.1: "ANONYMOUS" is not one of PLAIN, AMQPLAIN, EXTERNAL`},
-		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.1", "f: ssl_options.versions: tlsv1.2 is missing between those that are named"},
+		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.1", "f: ssl_options.versions: tlsv1.2 is missing: the versions must be consecutive"},
 		{"listeners.ssl.1 = 5671\nssl_options.certfile = /c.pem", "f: listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"},
 		{"ssl_options.versions.1 = sslv3", `f:1: ssl_options.versions.1: "sslv3" is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
-		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA", "f: ssl_options.ciphers: none of those named is among the ciphers that Go has"},
-		{"ssl_options.crl_check = true", `f:1: ssl_options.crl_check: "true" is not supported: lists of revoked certificates are not read; use false or off or none`},
+		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA", "f: ssl_options.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all"},
+		{"ssl_options.crl_check = true", `f:1: ssl_options.crl_check: "true" is not supported: Warren does not check certificate revocation lists; use false or off or none`},
 		{"ssl_options.password = encrypted:x", `f:1: ssl_options.password: encrypted values are not supported; write the password itself, and protect the file`},
 		{"ssl_cert_login_from = email", `f:1: ssl_cert_login_from: "email" is not one of distinguished_name, common_name, subject_alternative_name`},
 	} {
@@ -78,7 +78,7 @@ func TestParseRefusesSSL(t *testing.T) {
 func TestParseWarnsOfSSL(t *testing.T) {
 	_, warnings, err := Parse("f", []byte("ssl_options.ciphers.1 = DHE-RSA-AES256-SHA\nssl_options.ciphers.2 = TLS_AES_128_GCM_SHA256\n"+
 		"ssl_options.honor_cipher_order = false\nssl_options.secure_renegotiate = true"))
-	if err != nil || len(warnings) != 3 || !strings.Contains(warnings[0].Text, "DHE-RSA-AES256-SHA is not among the ciphers") {
+	if err != nil || len(warnings) != 3 || !strings.Contains(warnings[0].Text, "DHE-RSA-AES256-SHA is not supported") {
 		t.Errorf("%v, %v", err, warnings)
 	}
 }

@@ -88,7 +88,7 @@ func (r *termReader) term(depth int) (term, error) {
 	r.space()
 	t := term{line: r.line, kind: scalarTerm}
 	if depth > maxDepth {
-		return t, fmt.Errorf("more than %d lists and tuples within each other", maxDepth)
+		return t, fmt.Errorf("more than %d lists and tuples are nested", maxDepth)
 	}
 	var err error
 	switch {

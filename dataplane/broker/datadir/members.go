@@ -49,7 +49,7 @@ func (d *Dir) SetMembers(members []Member) error {
 		return fmt.Errorf("encode the members of the cluster: %w", err)
 	}
 	if err := vfs.ReplaceFile(d.files, d.membersPath(), b); err != nil {
-		return fmt.Errorf("remember the members of the cluster: %w", err)
+		return fmt.Errorf("store the members of the cluster: %w", err)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next source
 	for source, letters := range old {
 		gone, err := s.queues.Forgotten(ctx, source, letters)
 		if err != nil {
-			s.log.Debug("could not ask the source of dead letters", "queue", source, "error", err)
+			s.log.Debug("could not query the source queue of dead letters", "queue", source, "error", err)
 		}
 		if len(gone) > 0 {
 			s.queues.Forget(target, originsOf(source, gone))

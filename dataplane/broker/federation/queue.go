@@ -35,7 +35,7 @@ func (l *link) followQueue(ctx context.Context) error {
 	for wait := soonest; ; wait = min(2*wait, latest) {
 		q, err := look.QueueDeclarePassive(l.Name, true, false, false, false, nil)
 		if err != nil {
-			return fmt.Errorf("look at queue '%s': %w", l.Name, err)
+			return fmt.Errorf("inspect queue '%s': %w", l.Name, err)
 		}
 		if q.Consumers > 0 && q.Messages == 0 {
 			if err := l.drain(ctx, look, queue); err != nil {
@@ -91,7 +91,7 @@ func (l *link) watch(ctx context.Context, look *amqp.Channel) error {
 		}
 		q, err := look.QueueDeclarePassive(l.Name, true, false, false, false, nil)
 		if err != nil {
-			return fmt.Errorf("look at queue '%s': %w", l.Name, err)
+			return fmt.Errorf("inspect queue '%s': %w", l.Name, err)
 		}
 		if q.Consumers == 0 || q.Messages > l.Upstream.Prefetch {
 			return nil

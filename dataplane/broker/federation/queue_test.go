@@ -107,7 +107,7 @@ func TestDeletedQueues(t *testing.T) {
 		here.Delete("q")
 		up.Publish("", "q", "b")
 		bt.Pass(2 * retry)
-		here.is(bridge.Starting, "look at queue 'q'")
+		here.is(bridge.Starting, "inspect queue 'q'")
 		up.Holds("q", "b")
 	})
 }

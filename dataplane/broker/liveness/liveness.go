@@ -116,7 +116,7 @@ func appendPlace(of state.Place) []byte {
 func readPlace(body []byte) (state.Place, error) {
 	incarnation, size := binary.Uvarint(body)
 	if size <= 0 {
-		return state.Place{}, errors.New("it names no incarnation")
+		return state.Place{}, errors.New("the incarnation is missing")
 	}
 	return state.Place{Node: string(body[size:]), Incarnation: incarnation}, nil
 }

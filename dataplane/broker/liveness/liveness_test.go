@@ -115,7 +115,7 @@ func TestMessages(t *testing.T) {
 	if _, err := a.AskEnded(t.Context(), "nobody", state.Place{}); err == nil {
 		t.Error("a node that is not linked answers")
 	}
-	if _, err := a.links.Call(t.Context(), "b", callEnded, nil); err == nil || !strings.Contains(err.Error(), "names no incarnation") {
+	if _, err := a.links.Call(t.Context(), "b", callEnded, nil); err == nil || !strings.Contains(err.Error(), "incarnation is missing") {
 		t.Errorf("a question without a place: %v", err)
 	}
 }

@@ -76,7 +76,7 @@ func (Real) BootTime() time.Duration {
 	var ts unix.Timespec
 	if err := readBootClock(&ts); err != nil {
 		// The clock has been there since Linux 2.6.39; without it no lease can be reckoned.
-		panic("read the clock that runs since the start of the machine: " + err.Error())
+		panic("read the boot-time clock: " + err.Error())
 	}
 	return time.Duration(ts.Nano())
 }

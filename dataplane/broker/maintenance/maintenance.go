@@ -79,7 +79,7 @@ func (m *Maintenance) Forget(ctx context.Context, name string) error {
 	case known && record.Status.Up():
 		return ErrStillUp
 	case known && !enabled:
-		return fmt.Errorf("forget %s: feature flag %s is not enabled", name, state.FeatureLifecycle)
+		return fmt.Errorf("forget %s: feature flag %s is not enabled; run enable_feature_flag first", name, state.FeatureLifecycle)
 	}
 	if err := m.Group.RemoveMember(ctx, name); err != nil {
 		return err

@@ -81,7 +81,7 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	case !m.metadata.Up():
 		return proposer.ErrNotUp
 	case q.Status == state.QueueDown:
-		return fmt.Errorf("%s is down: there is no master that could move", nameOf(q))
+		return fmt.Errorf("%s is down: it has no master to move; see 'rabbitmqctl why'", nameOf(q))
 	case q.Master == to:
 		return nil
 	case !q.Mirrored():
@@ -100,7 +100,7 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	}
 	now, err := m.awaitEpoch(ctx, q)
 	if err != nil {
-		return fmt.Errorf("%s: the end of the move to %s was not seen: %w", nameOf(q), to, err)
+		return fmt.Errorf("%s: the outcome of the move to %s is unknown: %w", nameOf(q), to, err)
 	}
 	if now == nil || now.Master != to || now.Status != state.QueueRunning {
 		return fmt.Errorf("%s: %w", nameOf(q), errTakenBack)

@@ -172,7 +172,7 @@ func TestTransferWithoutAnEnd(t *testing.T) {
 		c.moves = func(*state.Queue, string) error { return nil }
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := m.Transfer(ctx, q, "c"); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "was not seen") {
+		if err := m.Transfer(ctx, q, "c"); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the outcome of the move") {
 			t.Errorf("a move that never ends: %v", err)
 		}
 		c.moves = func(q *state.Queue, _ string) error {

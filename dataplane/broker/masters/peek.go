@@ -12,13 +12,13 @@ import (
 // body at most. Error: ErrQueueDown, or that the master's node did not answer.
 func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.Peeked, error) {
 	if q.Status == state.QueueDown {
-		return nil, fmt.Errorf("look into %s: %w", nameOf(q), ErrQueueDown)
+		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)
 	}
 	var out []queuehost.Peeked
 	for next := uint64(0); len(out) < count; { // a long queue is walked through in steps, and serves its clients between them
 		a, err := m.copies.Peek(ctx, q.Master, queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate})
 		if err != nil {
-			return nil, fmt.Errorf("look into %s on %s: %w", nameOf(q), q.Master, err)
+			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
 		}
 		out = append(out, a.Messages...)
 		if next, skip = a.Next, a.Skip; next == 0 {

@@ -26,7 +26,7 @@ type Plan struct {
 // sentence why there is no such member.
 func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string) (Plan, error) {
 	if q.Status != state.QueueDown {
-		return Plan{}, fmt.Errorf("%s is running on %s: its master is moved with 'transfer'", nameOf(q), q.Master)
+		return Plan{}, fmt.Errorf("%s is running on %s: use 'transfer' to move its master", nameOf(q), q.Master)
 	}
 	if _, ok := q.Member(node); node != "" && !ok {
 		return Plan{}, fmt.Errorf("%s has no copy on %s", nameOf(q), node)
@@ -72,7 +72,7 @@ func (m *Masters) Promote(ctx context.Context, p Plan) error {
 	if err != nil {
 		return fmt.Errorf("promote the copy on %s: %w", p.Node, err)
 	}
-	m.log.Warn("copy of a queue that was down promoted by an operator", "queue", p.Queue, "peer", p.Node, "epoch", p.Epoch+1,
+	m.log.Warn("operator promoted a copy of a queue that was down", "queue", p.Queue, "peer", p.Node, "epoch", p.Epoch+1,
 		"vouched", p.Vouched, "messages", p.Messages)
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // Why a mirror may not enter the view yet. It asks again.
 var (
-	ErrNotJoining = errors.New("the queue's record has no place for that mirror to join")
+	ErrNotJoining = errors.New("the metadata do not list that mirror as joining")
 	ErrKeptOut    = errors.New("the mirror held up the ring and is kept out for a while")
 	ErrNoLease    = errors.New("the joining node has not granted a lease yet")
 )

@@ -106,7 +106,7 @@ func serve(conn net.Conn, log *slog.Logger, reply func(context.Context, question
 	defer cancel()
 	var q question
 	if err := msgpack.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
-		log.Debug("cannot read a question about membership", "error", err)
+		log.Debug("cannot read a membership request", "error", err)
 		return
 	}
 	a, err := reply(ctx, q)
@@ -114,6 +114,6 @@ func serve(conn net.Conn, log *slog.Logger, reply func(context.Context, question
 		a.Error = err.Error()
 	}
 	if err := msgpack.NewEncoder(conn).Encode(&a); err != nil {
-		log.Debug("could not answer a question about membership", "error", err)
+		log.Debug("could not answer a membership request", "error", err)
 	}
 }

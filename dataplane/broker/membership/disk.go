@@ -63,8 +63,8 @@ func (m *Members) checkDisk(known uint64) error {
 	if !m.HoldsBack() || known <= up {
 		return nil
 	}
-	return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (it was up as incarnation %d "+
-		"since, the disk knows %d): restored from a backup? Move it away and start the node empty: it gets everything from the others",
+	return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen incarnation %d, "+
+		"the disk only %d): restored from a backup? Move it away and start the node empty: it gets everything from the others",
 		m.cfg.DataDir, m.cfg.Self, known, up)}
 }
 

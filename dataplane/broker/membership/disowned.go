@@ -67,6 +67,6 @@ func (m *Members) shuns(name string) bool {
 
 // shunnedBy ends a node that was given up.
 func (m *Members) shunnedBy(other string) error {
-	return &UnwelcomeError{fmt.Sprintf("the cluster of %s was recovered without %s (warren recover), which was taken to be lost: what it "+
-		"has is not heard any more. Move its data directory %s away and start it empty to let it join", other, m.cfg.Self, m.cfg.DataDir)}
+	return &UnwelcomeError{fmt.Sprintf("the cluster of %s was recovered without %s (warren recover), which was declared lost: its data "+
+		"can no longer be used. Move its data directory %s away and start it empty to let it join", other, m.cfg.Self, m.cfg.DataDir)}
 }

@@ -203,7 +203,7 @@ func TestQuestions(t *testing.T) {
 	if err := Leave(ctx, links{a}, "b:1", "a"); err != nil || !slices.Equal(b.left, []string{"a"}) {
 		t.Errorf("left: %v, %v", b.left, err)
 	}
-	if _, err := ask(ctx, links{a}, "b:1", question{Kind: "future"}); err == nil || !strings.Contains(err.Error(), `unknown question "future"`) {
+	if _, err := ask(ctx, links{a}, "b:1", question{Kind: "future"}); err == nil || !strings.Contains(err.Error(), `unknown membership request "future"`) {
 		t.Errorf("a question of a later version: %v", err)
 	}
 	if _, err := Knows(ctx, links{a}, "x:1", "a"); err == nil || !strings.Contains(err.Error(), "ask the node at x:1") {

@@ -42,7 +42,7 @@ func (m *Members) answer(ctx context.Context, q question) (a answer, err error) 
 	case askNewest:
 		a.Newest = m.newestOf(q.Node)
 	default:
-		err = fmt.Errorf("unknown question %q", q.Kind)
+		err = fmt.Errorf("unknown membership request %q", q.Kind)
 	}
 	return a, err
 }

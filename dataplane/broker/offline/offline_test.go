@@ -273,7 +273,7 @@ func TestNothingIsWipedBeforeLeaving(t *testing.T) {
 	}
 	kept := func() bool { _, err := files.ReadDir("/data/queues"); return err == nil }
 	for _, err := range []error{a.Join(t.Context(), b.peer), a.Reset(t.Context(), false)} {
-		if !strings.Contains(fmt.Sprint(err), "node away cannot be asked") || !kept() {
+		if !strings.Contains(fmt.Sprint(err), "node away cannot be reached") || !kept() {
 			t.Errorf("%v; messages are kept: %v", err, kept())
 		}
 	}

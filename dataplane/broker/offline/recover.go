@@ -60,7 +60,7 @@ func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 	}
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
-		return r, fmt.Errorf("draw a cluster id: %w", err)
+		return r, fmt.Errorf("generate a cluster ID: %w", err)
 	}
 	cluster := hex.EncodeToString(id[:])
 	r.Gone = gone

@@ -61,7 +61,7 @@ type UnreachableError struct {
 
 // Error implements error.
 func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("node %s cannot be asked: %v", e.Node, e.Err)
+	return fmt.Sprintf("node %s cannot be reached: %v", e.Node, e.Err)
 }
 
 // Unwrap returns the cause.

@@ -54,7 +54,7 @@ func (e *entry) offer(ctx context.Context, master string) {
 		_, err := c.host.cfg.Peers.Call(call, master, callOffer, body)
 		cancel()
 		if err != nil && ctx.Err() == nil {
-			c.log.Debug("master has not taken this copy into its view yet", "peer", master, "error", err)
+			c.log.Debug("master has not added this copy to its view yet", "peer", master, "error", err)
 		}
 		select {
 		case <-time.After(pause):

@@ -44,7 +44,7 @@ func (e env) Propose(cmd state.Command) {
 			return
 		}
 		if !errors.Is(err, state.ErrStale) {
-			c.log.Warn("proposal about the queue failed", "command", fmt.Sprintf("%T", cmd), "error", err)
+			c.log.Warn("could not update the queue's metadata", "command", fmt.Sprintf("%T", cmd), "error", err)
 		}
 		select {
 		case <-time.After(retryPause):
@@ -167,7 +167,7 @@ func (e env) Report(ev mirror.Event) {
 	case mirror.Discarded:
 		log.Info("outdated messages of this copy dropped; the master has the queue", "messages", ev.Messages)
 	case mirror.SetAside:
-		log.Warn("messages that may exist nowhere else set aside", "messages", ev.Messages, "detail", ev.Detail)
+		log.Warn("messages set aside: they may exist nowhere else", "messages", ev.Messages, "detail", ev.Detail)
 	case mirror.BaselineKnown:
 		log.Info("this node's copy follows the master", "messages_missing", ev.Messages)
 	case mirror.Defect:

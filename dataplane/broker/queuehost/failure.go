@@ -140,7 +140,7 @@ func (f *failure) leave() {
 			}
 		}
 	}
-	c.background("take a copy that has failed out of the view", func(ctx context.Context) error {
+	c.background("remove a failed copy from the view", func(ctx context.Context) error {
 		return unlessStale(c.host.propose(ctx, cmd))
 	})
 }

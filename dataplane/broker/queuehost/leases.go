@@ -110,7 +110,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return nil
 	}
 	cmd := &state.MirrorReady{Queue: uint64(c.id), Node: from.Name, Incarnation: from.Incarnation}
-	c.background("take a mirror into the view", func(ctx context.Context) error {
+	c.background("add a mirror to the view", func(ctx context.Context) error {
 		err := c.host.propose(ctx, cmd)
 		if err == nil {
 			return nil

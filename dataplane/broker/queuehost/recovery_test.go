@@ -108,18 +108,18 @@ func TestMalformedQuestions(t *testing.T) {
 			body   []byte
 			want   string
 		}{
-			{callOffer, nil, "names no queue"},
+			{callOffer, nil, "without queue ID"},
 			{callOffer, binary.AppendUvarint(nil, nobody), "no copy of the queue"},
-			{callOffer, binary.AppendUvarint(nil, uint64(q)), "has no place for that mirror"},
-			{callHolds, []byte{0x80}, "names no queue"},
+			{callOffer, binary.AppendUvarint(nil, uint64(q)), "do not list that mirror"},
+			{callHolds, []byte{0x80}, "without queue ID"},
 			{callWatermarks, binary.AppendUvarint(nil, nobody), "no copy of the queue"},
 			{callMove, []byte{0xc1}, "read a request to move a master"},
 			{callMove, encode(moveRequest{nobody, "b"}), "no copy of the queue"},
 			{callSync, []byte{0xc1}, "read a request about a synchronisation"},
 			{callSync, encode(syncRequest{nobody, SyncLook}), "no copy of the queue"},
-			{callLetters, []byte{0xc1}, "read a question about dead letters"},
-			{callLetters, encode(lettersRequest{uint64(q), make([]protocol.Position, deadletter.MaxPositions+1)}), "more than 4096"},
-			{callQueues, encode(make([]uint64, FiguresAtOnce+1)), "more than 1000"},
+			{callLetters, []byte{0xc1}, "read a dead-letter request"},
+			{callLetters, encode(lettersRequest{uint64(q), make([]protocol.Position, deadletter.MaxPositions+1)}), "the limit of 4096"},
+			{callQueues, encode(make([]uint64, FiguresAtOnce+1)), "the limit of 1000"},
 		} {
 			if _, err := a.links.Call(t.Context(), brokertest.Self, tc.method, tc.body); err == nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("%s with %d bytes: %v, want %q", tc.method, len(tc.body), err, tc.want)

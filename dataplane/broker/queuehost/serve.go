@@ -62,7 +62,7 @@ func (s Server) Register() {
 	})
 }
 
-var errNoQueue = errors.New("the question names no queue")
+var errNoQueue = errors.New("request without queue ID")
 
 // copy finds this node's copy of a queue.
 func (s Server) copy(id uint64) (*queueCopy, error) {
@@ -143,10 +143,10 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 func (s Server) letters(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	var r lettersRequest
 	if err := link.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("read a question about dead letters: %w", err)
+		return nil, fmt.Errorf("read a dead-letter request: %w", err)
 	}
 	if len(r.Positions) > deadletter.MaxPositions {
-		return nil, fmt.Errorf("a question about %d dead letters, more than %d", len(r.Positions), deadletter.MaxPositions)
+		return nil, fmt.Errorf("request for %d dead letters exceeds the limit of %d", len(r.Positions), deadletter.MaxPositions)
 	}
 	var gone []protocol.Position
 	if c, err := s.copy(r.Queue); err == nil && c.master.Load() {
@@ -177,10 +177,10 @@ func (s Server) legacyFigures(ctx context.Context, _ link.PeerID, body []byte) (
 
 func questionedQueues(body []byte) (ids []uint64, err error) {
 	if err := link.Unmarshal(body, &ids); err != nil {
-		return nil, fmt.Errorf("read a question about queues: %w", err)
+		return nil, fmt.Errorf("read a request for queues: %w", err)
 	}
 	if len(ids) > FiguresAtOnce {
-		return nil, fmt.Errorf("a question about %d queues, more than %d", len(ids), FiguresAtOnce)
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(ids), FiguresAtOnce)
 	}
 	return ids, nil
 }

@@ -133,7 +133,7 @@ func (s *stall) drop(m state.Member) {
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)
 	cmd := &state.DropMirror{Queue: uint64(c.id), Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
-	c.background("take a mirror out of the view", func(ctx context.Context) error {
+	c.background("remove a mirror from the view", func(ctx context.Context) error {
 		return unlessStale(c.host.propose(ctx, cmd)) // stale: the view has changed; whether the ring makes progress now is seen
 	})
 }

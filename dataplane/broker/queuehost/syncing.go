@@ -72,7 +72,7 @@ func (s *syncing) receive(from protocol.NodeID, part []byte, more bool) error {
 	if begun || more {
 		if len(whole)+len(part) > maxSyncMessage {
 			delete(s.parts, from)
-			return fmt.Errorf("a message of a synchronisation from %s is larger than %d bytes", from.Name, maxSyncMessage)
+			return fmt.Errorf("synchronisation message from %s is larger than %d bytes", from.Name, maxSyncMessage)
 		}
 		whole = large.Append(whole, part)
 	} else {

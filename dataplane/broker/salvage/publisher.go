@@ -115,7 +115,7 @@ func (p *publisher) route(m *message.Message) (targets []*queueproxy.Proxy, err 
 		return nil, amqp.Errorf(amqp.NotFound, "no %s", p.target)
 	}
 	if err == nil && len(targets) == 0 {
-		err = amqp.Errorf(amqp.NoRoute, "no queue takes a message with routing key '%s' from %s", m.RoutingKey, p.target)
+		err = amqp.Errorf(amqp.NoRoute, "no queue is bound for routing key '%s' from %s", m.RoutingKey, p.target)
 	}
 	return targets, err
 }

@@ -128,8 +128,8 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
 	if err != nil {
 		log.Warn("salvage interrupted", "error", err)
-		return out, fmt.Errorf("publish again what was set aside as %s to %s: %d of %d messages are published (the same command resumes there; "+
-			"at most the %d after them may come twice): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
+		return out, fmt.Errorf("republish set %s to %s: %d of %d messages are published (the same command resumes there; "+
+			"at most the %d after them may be duplicated): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
 	}
 	log.Info("salvage complete", "kept", r.Keep || out.Damage != "")
 	if r.Keep || out.Damage != "" {
@@ -151,7 +151,7 @@ func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target s
 		r.Queue = set.Label.Name
 	}
 	if r.Queue == "" {
-		return "", amqp.Errorf(amqp.PreconditionFailed, "it is not known which queue %s was of: name a queue or an exchange", r.Set)
+		return "", amqp.Errorf(amqp.PreconditionFailed, "the original queue of %s is unknown: name a queue or an exchange", r.Set)
 	}
 	target = fmt.Sprintf("queue '%s' in vhost '%s'", r.Queue, r.VHost)
 	if _, ok := routes.Queue(r.VHost, r.Queue); !ok {

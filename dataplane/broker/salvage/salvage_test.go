@@ -170,7 +170,7 @@ func TestTargets(t *testing.T) {
 			{"its queue was deleted and the set does not name it", Request{Set: nameless}, amqp.PreconditionFailed, "name a queue or an exchange"},
 			{"no such queue", Request{Set: named, Queue: "x"}, amqp.NotFound, "no queue 'x' in vhost '/'"},
 			{"no such exchange", Request{Set: named, Exchange: "x"}, amqp.NotFound, "no exchange 'x' in vhost '/'"},
-			{"no binding for its old key", Request{Set: named, Exchange: "amq.topic"}, amqp.NoRoute, "no queue takes a message with routing key 'old'"},
+			{"no binding for its old key", Request{Set: named, Exchange: "amq.topic"}, amqp.NoRoute, "no queue is bound for routing key 'old'"},
 		} {
 			out, err := r.Publish(t.Context(), tc.r)
 			var refused *amqp.Error

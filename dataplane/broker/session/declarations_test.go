@@ -101,7 +101,7 @@ func TestQueueIsDown(t *testing.T) {
 		_, _, err = c.Get(ctx, "q", true)
 		refused(t, "get", err, amqp.NotFound, "is down or inaccessible")
 		_, err = c.QueueDelete(ctx, amqp.QueueDelete{Name: "q", IfEmpty: true})
-		refused(t, "delete if empty", err, amqp.PreconditionFailed, "whether it is empty cannot be known")
+		refused(t, "delete if empty", err, amqp.PreconditionFailed, "cannot check whether it is empty")
 		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); err != nil {
 			t.Errorf("delete: %v", err)
 		}

@@ -121,7 +121,7 @@ func (s *Service) deleteQueue(
 	}
 	if !prepared && ifEmpty {
 		return 0, amqp.Errorf(amqp.PreconditionFailed,
-			"queue '%s' in vhost '%s' is down: whether it is empty cannot be known", q.Name, q.Vhost)
+			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
 	_, err = s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: owner})
 	if err != nil && prepared {

@@ -107,7 +107,7 @@ func (s *shovel) run(ctx context.Context) (err error) {
 		window = int(min(int64(window), s.count.left))
 	}
 	if err := in.Qos(window, 0, false); err != nil {
-		return fmt.Errorf("limit what is under way: %w", err)
+		return fmt.Errorf("set the prefetch count: %w", err)
 	}
 	deliveries, err := in.Consume(queue, "", false, false, false, false, bridge.Table(s.ConsumerArgs))
 	if err != nil {

@@ -179,8 +179,8 @@ func TestFromAnExchange(t *testing.T) {
 
 func TestFailuresNameTheirCause(t *testing.T) {
 	for settings, reason := range map[string]string{
-		`"src-queue":"none","src-predeclared":true`:                    "source amqp://: look at queue 'none'",
-		`"src-queue":"q","dest-queue":"none","dest-predeclared":true`:  "destination amqp://: look at queue 'none'",
+		`"src-queue":"none","src-predeclared":true`:                    "source amqp://: inspect queue 'none'",
+		`"src-queue":"q","dest-queue":"none","dest-predeclared":true`:  "destination amqp://: inspect queue 'none'",
 		`"src-exchange":"none"`:                                        "bind to exchange 'none'",
 		`"src-exchange":"amq.topic","src-delete-after":"queue-length"`: "the source is an exchange",
 		`"src-queue":"q","src-consumer-args":{"x-priority":"high"}`:    "consume queue 'q'",

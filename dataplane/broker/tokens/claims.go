@@ -37,7 +37,7 @@ func (t *Token) Allows(q amqp.Question) bool {
 func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, error) {
 	expires, ok := claims["exp"].(float64)
 	if !ok {
-		return nil, errors.New("the token has no time at which it expires (exp)")
+		return nil, errors.New("the token has no expiry time (exp)")
 	}
 	t := &Token{User: userOf(cfg.UsernameClaims, claims), Expires: time.Unix(int64(expires), 0)}
 	if !now.Before(t.Expires) {

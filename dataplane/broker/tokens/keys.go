@@ -76,7 +76,7 @@ func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}, Timeout: fetchTimeout,
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if r.URL.Scheme != "https" || len(via) > 3 {
-				return errors.New("the issuer leads elsewhere without TLS, or too often")
+				return errors.New("the issuer redirects to a URL without TLS, or too many times")
 			}
 			return nil
 		},
@@ -88,7 +88,7 @@ func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 func publicKey(text []byte) (any, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("it is no PEM file")
+		return nil, errors.New("it is not a PEM file")
 	}
 	switch block.Type {
 	case "CERTIFICATE":

@@ -84,7 +84,7 @@ func TestKeysFromFiles(t *testing.T) {
 func TestUnusableFiles(t *testing.T) {
 	for file, want := range map[string]string{
 		filepath.Join(t.TempDir(), "missing"):  "no such file",
-		os.DevNull:                             "no PEM file",
+		os.DevNull:                             "not a PEM file",
 		pemFile(t, "PRIVATE KEY", []byte("x")): "a private key, not a public key",
 		pemFile(t, "CERTIFICATE", []byte("x")): "malformed",
 	} {
@@ -227,7 +227,7 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 			}
 			offer(w, public)
 		},
-		"too often": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/keys", http.StatusFound) },
+		"too many times": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/keys", http.StatusFound) },
 		"more than 1000 keys": func(w http.ResponseWriter, _ *http.Request) {
 			offer(w, slices.Repeat([]jose.JSONWebKey{public}, maxKeys+1)...)
 		},

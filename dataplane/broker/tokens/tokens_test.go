@@ -86,7 +86,7 @@ func TestClaims(t *testing.T) {
 			"authorization":{"permissions":[{"scopes":["rabbitmq.read:c/*"]},{"scopes":["rabbitmq.read:d/*"]}]}}`,
 			func(c *config.OAuth2) { c.AdditionalScopes = "realm.roles more" }, "unknown", "monitoring", 4, ""},
 		{"expired", `{"aud":"rabbitmq","exp":1000000}`, nil, "", "", 0, "expired at 1970-01-12T13:46:40Z"},
-		{"eternal", `{"aud":"rabbitmq","exp":null}`, nil, "", "", 0, "no time at which it expires"},
+		{"eternal", `{"aud":"rabbitmq","exp":null}`, nil, "", "", 0, "no expiry time"},
 		{"not yet", `{"aud":"rabbitmq","nbf":1000100}`, nil, "", "", 0, "not valid before"},
 		{"too many", `{"aud":"rabbitmq","scope":"` + manyScopes() + `"}`, nil, "", "", 0, "more than 2048"},
 	} {

@@ -48,7 +48,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (*Token, error) {
 		id = v.cfg.DefaultKey
 	}
 	if id == "" {
-		return nil, errors.New("the token does not name its key (kid); auth_oauth2.default_key would say which to use")
+		return nil, errors.New("the token does not name its key (kid); set auth_oauth2.default_key")
 	}
 	key, err := v.keys.find(ctx, id)
 	if err != nil {

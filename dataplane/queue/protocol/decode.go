@@ -49,7 +49,7 @@ func Decode(b []byte) (Message, error) {
 		return nil, fmt.Errorf("%w: kind %d: %w", ErrMalformed, kind, err)
 	}
 	if d.Len() != 0 {
-		return nil, fmt.Errorf("%w: kind %d: %d bytes behind it", ErrMalformed, kind, d.Len())
+		return nil, fmt.Errorf("%w: kind %d: %d trailing bytes", ErrMalformed, kind, d.Len())
 	}
 	return m, nil
 }
@@ -122,7 +122,7 @@ func (d *decoder) later(m Message) {
 func element[T any](d *decoder, known int, read func(*decoder) T) (v T) {
 	n := d.Array()
 	if d.Err() == nil && n < known {
-		d.refuse("%d elements in place of %d", n, known)
+		d.refuse("%d elements, expected %d", n, known)
 	}
 	if d.failed() != nil {
 		return v

@@ -24,7 +24,7 @@ class Synchronisations extends View {
         about: rows.length > 0 && `${plural('queue', rows.length)} with mirrors that lack messages; ${count(running)} being synchronised`,
         actions: may && button(limit > 0 ? `At most ${limit / mega} MB a second` : 'Limit the rate', () => throttle(limit, () => this.refresh())),
       }),
-      panel(null, {}, rows.length === 0 ? empty('All mirrors are synchronised', 'A mirror that joins a queue lacks the messages that are older than its joining. It is listed here until it has them.') : table([
+      panel(null, {}, rows.length === 0 ? empty('All mirrors are synchronised', 'A mirror that joins a queue lacks the messages from before it joined. It is listed here until it has them.') : table([
         { head: 'Queue', cell: (s) => queueName({ vhost: s.vhost, name: s.queue }), class: 'name' },
         { head: 'From', from: 'm', cell: (s) => shortNode(s.node, [s.node, ...s.mirrors]) },
         { head: 'To', from: 's', cell: (s) => s.mirrors.map((m) => shortNode(m, [s.node, ...s.mirrors])).join(', ') },

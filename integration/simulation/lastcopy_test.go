@@ -120,6 +120,22 @@ func TestStagedLastCopyIsLost(t *testing.T) {
 	})
 }
 
+// A queue without mirrors that never had a message has lost none in a power failure.
+func TestStagedEmptyQueueIsStored(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.fill(n, "q", 0)
+		time.Sleep(firstWrite)
+		n.PowerOff()
+		n.PowerOn()
+		n.seesInSync(0)
+		n.delivers()
+		if said := n.why(); strings.Contains(said, "lost") {
+			t.Error(said)
+		}
+	})
+}
+
 // why is what operators are told about the queue q.
 func (n *Node) why() (text string) {
 	q := admin.Named{VHost: "/", Name: "q"}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,8 +25,8 @@ func termLines(f File, p *parser) []line {
 			for _, setting := range value.list {
 				c.rabbit(setting)
 			}
-		case name == "rabbitmq_management", name == "rabbitmq_prometheus":
-			c.web(strings.TrimPrefix(name, "rabbitmq_"), value)
+		case pluginGroups[name] != "":
+			c.plugin(pluginGroups[name], value)
 		default:
 			c.ignore(application.line, name)
 		}
@@ -92,13 +93,7 @@ func (c *termConverter) rabbit(t term) {
 	case "auth_backends":
 		c.replace(name)
 		for i, part := range value.list {
-			key := name + "." + strconv.Itoa(i+1)
-			if authn, authz, ok := pair(part); ok {
-				c.add(key+".authn", part, authn)
-				c.add(key+".authz", part, authz.text)
-			} else {
-				c.add(key, part, part.text)
-			}
+			c.backend(name+"."+strconv.Itoa(i+1), part)
 		}
 	case "loopback_users":
 		c.add(name, value, "none")
@@ -120,17 +115,18 @@ func (c *termConverter) rabbit(t term) {
 		if value.kind == tupleTerm && len(value.list) > 0 { // with the kind of node, disc or ram
 			nodes = value.list[0]
 		}
+		c.replace("cluster_formation.classic_config.nodes")
 		c.flatten("cluster_formation.classic_config.nodes", nodes)
 	default:
 		c.flatten(name, value)
 	}
 }
 
-// web converts the settings of the HTTP API or the metrics. Their listeners, tcp and ssl, are called tcp_config and ssl_config here.
-func (c *termConverter) web(group string, t term) {
+// plugin converts the settings of a plugin whose function is built in.
+func (c *termConverter) plugin(group string, t term) {
 	for _, setting := range t.list {
 		if name, value, ok := pair(setting); ok {
-			c.flatten(group+"."+escape(strings.TrimSuffix(name, "_config")), value)
+			c.flatten(group+"."+escape(name), value)
 		} else {
 			c.fail(setting.line, fmt.Errorf("expected {SETTING, VALUE}"))
 		}
@@ -139,6 +135,10 @@ func (c *termConverter) web(group string, t term) {
 
 // flatten makes keys with dots of settings within settings, and numbers those of a list.
 func (c *termConverter) flatten(key string, t term) {
+	key = cmp.Or(confNames[key], key)
+	if c.special(key, t) {
+		return
+	}
 	if err := c.checkShape(key, t); err != nil {
 		c.fail(t.line, fmt.Errorf("%s: %w", clip(key), err))
 		return
@@ -163,6 +163,50 @@ func (c *termConverter) flatten(key string, t term) {
 	}
 }
 
+// special converts a value that has a shape of its own, and reports whether t is one.
+func (c *termConverter) special(key string, t term) bool {
+	first, second, isPair := pair(t)
+	empty := t.kind == listTerm && len(t.list) == 0
+	switch {
+	case key == "auth_cache.cached_backend":
+		c.backend(key, t)
+	case key == "tcp_listen_options.linger" && isPair:
+		c.add(key+".on", t, first)
+		c.add(key+".timeout", t, second.text)
+	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
+		c.add(key, t, formatters[first])
+	case strings.HasSuffix(key, ".ip") && hostOf(t) != "":
+		c.add(key, t, hostOf(t))
+	case key == "management.cors.allow_origins" && empty:
+		c.replace(key)
+	case key == "default_pass" && empty: // Erlang's other way to write ""
+		c.add(key, t, "")
+	case t.kind == mapTerm && (key == "auth_oauth2.signing_keys" || key == "auth_oauth2.scope_aliases"): // tokens allow less without them
+		c.ignore(t.line, key)
+	default:
+		return false
+	}
+	return true
+}
+
+// backend converts BACKEND or {AUTHN, AUTHZ}.
+func (c *termConverter) backend(key string, t term) {
+	if authn, authz, ok := pair(t); ok {
+		c.add(key+".authn", t, authn)
+		c.add(key+".authz", t, authz.text)
+	} else {
+		c.add(key, t, t.text)
+	}
+}
+
+// hostOf reads "HOST" or {127, 0, 0, 1}; anything else is "".
+func hostOf(t term) string {
+	if l := t.list; t.kind == tupleTerm && len(l) == 4 {
+		return l[0].text + "." + l[1].text + "." + l[2].text + "." + l[3].text
+	}
+	return t.text
+}
+
 func (c *termConverter) isList(name string) bool {
 	return slices.ContainsFunc(c.keys.table, func(k key) bool { return k.name == name+".*" })
 }
@@ -171,6 +215,9 @@ func (c *termConverter) isList(name string) bool {
 func (c *termConverter) checkShape(name string, t term) error {
 	_, _, own := c.keys.find(splitKey(name))
 	foreign, _ := findForeign(splitKey(name))
+	if inner, _ := findForeign(splitKey(name + ".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
+		foreign = inner
+	}
 	group := slices.ContainsFunc(c.keys.table, func(k key) bool { return strings.HasPrefix(k.name, name+".") })
 	tag, _, _ := pair(t)
 	switch {
@@ -182,6 +229,8 @@ func (c *termConverter) checkShape(name string, t term) error {
 		return nil
 	case own && tag == "encrypted":
 		return errEncrypted
+	case !own && foreign.harmless != nil && len(foreign.harmless) == 0:
+		return fmt.Errorf("not supported: %s; remove the setting", foreign.why)
 	case own || foreign.harmless != nil:
 		return errors.New("expected a single value, such as a number or a quoted string")
 	}
@@ -195,8 +244,12 @@ func (c *termConverter) listeners(key string, t term) {
 	}
 	for i, l := range t.list {
 		address := l.text
-		if host, port, ok := pair(l); ok {
-			address = "[" + host + "]:" + port.text
+		if n := len(l.list); l.kind == tupleTerm && (n == 2 || n == 3) && hostOf(l.list[0]) != "" { // the third is the address family
+			address = strings.TrimPrefix("["+hostOf(l.list[0])+"]:"+l.list[1].text, "[auto]:")
+		}
+		if address == "" {
+			c.fail(l.line, fmt.Errorf(`%s: expected PORT or {"ADDRESS", PORT}`, key))
+			continue
 		}
 		c.add(key+"."+strconv.Itoa(i+1), l, address)
 	}

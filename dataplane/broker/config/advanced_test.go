@@ -58,7 +58,7 @@ func TestErlangTermsRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"[{rabbit, [{heartbeat, x}]}].":               `f:1: heartbeat: "x" is not a number`,
 		"[{rabbit, [{auth_backends, [something]}]}].": `f:1: auth_backends.1: "something" is not supported`,
-		"[{rabbit,\n [{heartbeat 30}]}].":             `f:2: expected a comma or '}', found "30}]}]."`,
+		"[{rabbit,\n [{heartbeat 30}]}].":             `f:2: expected a comma or '}' (column 14)`,
 		"[{rabbit, [{default_user, <<\"a}]}].":        `is not closed`,
 		"[{rabbit, []}]":                              `f:1: expected a full stop`,
 		"[{rabbit, [heartbeat]}].":                    `f:1: expected {SETTING, VALUE}`,
@@ -120,8 +120,8 @@ func TestListsOfTermsReplace(t *testing.T) {
 func TestHarmlessShapes(t *testing.T) {
 	for _, setting := range []string{
 		`{cluster_partition_handling, {pause_if_all_down, [a@b], ignore}}`,
-		`{log, [{console, [{formatter, {rabbit_logger_json_fmt, #{}}}]}]}`,
-		`{tcp_listen_options, [binary, {linger, {true, 0}}]}`,
+		`{log, [{console, [{formatter, {own_formatter, #{}}}]}]}`,
+		`{tcp_listen_options, [binary, {raw, 6, 18, <<>>}]}`,
 		`{cluster_name, []}`,
 		`{unheard_of, {encrypted, <<"x">>}}`,
 	} {

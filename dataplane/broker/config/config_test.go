@@ -190,7 +190,7 @@ func TestParseRefuses(t *testing.T) {
 		{"default_pass = 'abc", `f:1: default_pass: the quote is not closed`},
 		{"default_pass = 'a' b", `f:1: default_pass: unexpected text after the quoted value`},
 		{"log..level = info", `f:1: "log..level" is not a key: a part between dots is empty`},
-		{"log level = info", `f:1: "log level" is not a key: letters, digits, _, - and dots only`},
+		{"log level = info", `f:1: the text that begins with "log" is not a key: letters, digits, _, - and dots only`},
 		{"default_user = \xff", `f:1: not UTF-8 text`},
 		{"heartbeat = 60s", `f:1: heartbeat: "60s" is not a number of seconds between 0 and 65535`},
 		{"heartbeat = -1", `f:1: heartbeat: "-1" is not a number of seconds between 0 and 65535`},

@@ -7,6 +7,7 @@
 // what they may do, and that cannot be kept here is an error.
 //
 //	sources.go   Read: files and environment variables become lines; syntax.go, terms.go and advanced.go read the two formats
+//	names.go     settings that have another name in Erlang's terms
 //	lookup.go    each line goes to its key
 //	keys.go      the table of keys, one line a key; auth.go, http.go, ssl.go, … add theirs, in the forms of forms.go
 //	foreign.go   RabbitMQ's other keys

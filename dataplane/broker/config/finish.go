@@ -33,12 +33,24 @@ func (p *parser) finish() {
 func (p *parser) finishListeners() {
 	if p.noListeners {
 		p.c.Listeners = nil
+		p.switchedOff("listeners.tcp", p.listeners)
 	} else if len(p.listeners) > 0 {
 		p.c.Listeners = p.finishList("listeners.tcp", p.listeners)
 	}
-	if !p.noSSL {
+	if p.noSSL {
+		p.switchedOff("listeners.ssl", p.sslListeners)
+	} else {
 		p.c.SSLListeners = p.finishList("listeners.ssl", p.sslListeners, p.c.Listeners...)
 	}
+}
+
+// switchedOff warns of listeners that are not opened: "none" wins wherever it stands.
+func (p *parser) switchedOff(group string, list []entry[Listener]) {
+	for _, e := range list {
+		p.place = e.place
+		p.warn("%[1]s.%[2]s has no effect: %[1]s is set to none", group, clip(e.name))
+	}
+	p.nowhere()
 }
 
 // finishList puts listeners in order; none may be there twice, or among taken.

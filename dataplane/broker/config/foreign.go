@@ -50,6 +50,9 @@ func foreign() []foreignKey {
 		{"definitions.tls.**", "definitions come from a file: load_definitions", nil},
 		{"definitions.hashing.algorithm", "definitions are not compared by a hash", nil},
 		{"ssl_options.crl_check", "Warren does not check certificate revocation lists", off},
+		{"*.ssl.crl_check", "Warren does not check certificate revocation lists", off},
+		{"ssl_options.verify_fun", noErlang, never},
+		{"*.ssl.verify_fun", noErlang, never},
 		{"ssl_options.cert", "certificates come from files: ssl_options.certfile", never},
 		{"ssl_options.cacerts.*", "certificates come from files: ssl_options.cacertfile", never},
 		{"ssl_options.key.*", "keys come from files: ssl_options.keyfile", never},
@@ -209,10 +212,10 @@ func findForeign(parts []string) (f foreignKey, ok bool) {
 func (p *parser) setForeign(f foreignKey, s Setting) {
 	switch {
 	case f.harmless == nil || slices.Contains(f.harmless, s.Value):
-		p.warn("%s has no effect: %s", clip(s.Key), f.why)
+		p.warn("%s has no effect: %s", keyName(s.Key), f.why)
 	case len(f.harmless) == 0: // the value may be a secret
-		p.fail(fmt.Errorf("%s is not supported: %s; remove the line", clip(s.Key), f.why))
+		p.fail(fmt.Errorf("%s is not supported: %s; remove the line", keyName(s.Key), f.why))
 	default:
-		p.fail(fmt.Errorf("%s: %q is not supported: %s; use %s", clip(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or ")))
+		p.fail(fmt.Errorf("%s: %q is not supported: %s; use %s", keyName(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or ")))
 	}
 }

@@ -59,6 +59,17 @@ func warned(name string, only bool, warning string) key {
 	}}
 }
 
+// bounded is k for a key that RabbitMQ can switch off with a special value. Warren uses limit instead, with a warning.
+func bounded(k key, off, limit string) key {
+	return key{k.name, func(p *parser, wild, text string) error {
+		if text == off {
+			p.warn("%s = %s is not supported, %s is used", k.name, text, limit)
+			text = limit
+		}
+		return k.set(p, wild, text)
+	}, k.show}
+}
+
 // none is RabbitMQ's way to set nothing of a group of keys. instead says how else they are set.
 func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	return key{name, func(p *parser, _, text string) error {
@@ -186,6 +197,16 @@ func word(words ...string) form[string] {
 	}, always[string]}
 }
 
+// synonym is f with another name for one of its values.
+func synonym(f form[string], other, value string) form[string] {
+	return form[string]{func(s string) (string, error) {
+		if s == other {
+			return value, nil
+		}
+		return f.read(s)
+	}, f.write}
+}
+
 // either is a flag that is written as one of two words.
 func either(off, on string) form[bool] {
 	return form[bool]{func(s string) (bool, error) {
@@ -238,9 +259,23 @@ func httpURL() form[string] {
 	f := text()
 	f.read = func(s string) (string, error) {
 		if u, err := url.Parse(s); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return "", fmt.Errorf("%q is not the URL of a service (http://… or https://…)", clip(s))
+			return "", fmt.Errorf("%q is not the URL of a service (http://… or https://…)", clip(hideLogin(s)))
 		}
 		return s, nil
 	}
+	f.write = func(s string) (string, bool) {
+		if u, err := url.Parse(s); err == nil && u.User != nil {
+			s = u.Redacted()
+		}
+		return s, true
+	}
 	return f
+}
+
+// hideLogin removes the user and the password from a URL that may be malformed.
+func hideLogin(s string) string {
+	if at := strings.LastIndexByte(s, '@'); at >= 0 {
+		return "…" + s[at:]
+	}
+	return s
 }

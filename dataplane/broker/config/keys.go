@@ -22,7 +22,8 @@ func clientKeys() []key {
 		value("heartbeat", func(c *Config) *time.Duration { return &c.Heartbeat }, whole(time.Second, 0, 65535*time.Second)),
 		value("frame_max", func(c *Config) *uint32 { return &c.FrameMax }, frameMax()),
 		value("channel_max", func(c *Config) *uint16 { return &c.ChannelMax }, number[uint16](0, 65535)),
-		value("handshake_timeout", func(c *Config) *time.Duration { return &c.HandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
+		bounded(value("handshake_timeout", func(c *Config) *time.Duration { return &c.HandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
+			"infinity", "86400000"),
 		value("connection_max", func(c *Config) *int { return &c.ConnectionMax }, connectionMax()),
 		value("proxy_protocol", func(c *Config) *bool { return &c.ProxyProtocol }, flag()),
 		value("max_message_size", func(c *Config) *int64 { return &c.MaxMessageSize }, number[int64](1, 512<<20)),
@@ -59,7 +60,8 @@ func clientKeys() []key {
 }
 
 func clusterKeys() []key {
-	locator := value("queue_master_locator", func(c *Config) *string { return &c.QueueMasterLocator }, locator())
+	locator := value("queue_master_locator", func(c *Config) *string { return &c.QueueMasterLocator },
+		synonym(word("client-local", "min-masters", "random"), "balanced", "min-masters"))
 	return []key{
 		value("cluster_name", func(c *Config) *string { return &c.ClusterName }, optional(text())),
 		{"cluster_formation.peer_discovery_backend", (*parser).setDiscovery, nil},
@@ -173,18 +175,6 @@ func definitionsBackend(s string) (string, error) {
 		return s, nil
 	}
 	return "", fmt.Errorf("%q is not supported; definitions come from a file or a directory: local_filesystem", clip(s))
-}
-
-func locator() form[string] {
-	f := word("client-local", "min-masters", "random")
-	read := f.read
-	f.read = func(s string) (string, error) {
-		if s == "balanced" {
-			return "min-masters", nil // RabbitMQ's newer name of it
-		}
-		return read(s)
-	}
-	return f
 }
 
 func syncBatch() form[int] {

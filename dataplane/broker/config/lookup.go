@@ -20,7 +20,7 @@ func (p *parser) apply(s Setting) {
 		p.setForeign(f, s)
 		return
 	}
-	p.fail(fmt.Errorf("unknown key %q%s", clip(s.Key), p.suggest(parts)))
+	p.fail(fmt.Errorf("unknown key %q%s", keyName(s.Key), p.suggest(parts)))
 }
 
 // knows says whether RabbitMQ or Warren has a key.

@@ -71,7 +71,7 @@ func httpsURL() form[string] {
 	read := f.read
 	f.read = func(s string) (string, error) {
 		if !strings.HasPrefix(s, "https://") {
-			return "", fmt.Errorf("%q does not begin with https://, and without TLS anybody could issue tokens", clip(s))
+			return "", fmt.Errorf("%q does not begin with https://, and without TLS anybody could issue tokens", clip(hideLogin(s)))
 		}
 		return read(s)
 	}

@@ -26,7 +26,7 @@ func sslKeys() []key {
 		list("auth_mechanisms.*", func(p *parser) *[]entry[string] { return &p.mechanisms }, word("PLAIN", "AMQPLAIN", "EXTERNAL").read,
 			func(c *Config) []string { return c.AuthMechanisms }),
 		value("ssl_cert_login_from", func(c *Config) *string { return &c.CertLogin.From },
-			word(LoginDistinguishedName, LoginCommonName, LoginAlternativeName)),
+			synonym(word(LoginDistinguishedName, LoginCommonName, LoginAlternativeName), "subject_alt_name", LoginAlternativeName)),
 		value("ssl_cert_login_san_type", func(c *Config) *string { return &c.CertLogin.SANType }, word(SANDNS, SANIP, SANEmail, SANURI)),
 		value("ssl_cert_login_san_index", func(c *Config) *int { return &c.CertLogin.SANIndex }, number(0, 1000)),
 	})

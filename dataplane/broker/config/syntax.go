@@ -45,7 +45,7 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 		if strings.ContainsAny(text[:1], "%[{") {
 			hint = "; comments begin with #, and Erlang's terms need a file of their own"
 		}
-		return s, false, fmt.Errorf("expected \"key = value\", but the line that begins with %q has no \"=\"%s", clip(strings.Fields(text)[0]), hint)
+		return s, false, fmt.Errorf("expected \"key = value\", but the line that begins with %q has no \"=\"%s", firstWord(text), hint)
 	}
 	key = strings.TrimSpace(key)
 	if err := checkKey(key); err != nil {
@@ -58,16 +58,34 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 	return Setting{key, value}, true, nil
 }
 
+// firstWord is as much of a malformed line as an error may quote: what follows the key may be a password.
+func firstWord(text string) string {
+	for i, c := range text {
+		if i > 0 && !alphanumeric(c) && !strings.ContainsRune(`_-.%\`, c) {
+			return clip(text[:i])
+		}
+	}
+	return clip(text)
+}
+
+// keyName is a key that Warren does not use, for a message. In "key:c2VjcmV0==" the value looks like a part of the key.
+func keyName(key string) string {
+	if name, _, cut := strings.Cut(key, ":"); cut {
+		return clip(name) + ":…"
+	}
+	return clip(key)
+}
+
 func checkKey(key string) error {
 	if key == "" {
 		return fmt.Errorf("a key is missing before \"=\"")
 	}
 	for _, segment := range splitKey(key) {
 		if segment == "" {
-			return fmt.Errorf("%q is not a key: a part between dots is empty", clip(key))
+			return fmt.Errorf("%q is not a key: a part between dots is empty", firstWord(key))
 		}
 		if strings.ContainsAny(segment, " \t'\"#") {
-			return fmt.Errorf("%q is not a key: letters, digits, _, - and dots only", clip(key))
+			return fmt.Errorf("the text that begins with %q is not a key: letters, digits, _, - and dots only", firstWord(key))
 		}
 	}
 	return nil

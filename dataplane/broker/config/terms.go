@@ -1,8 +1,10 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -35,23 +37,32 @@ func isTerms(content []byte) bool {
 	return strings.HasPrefix(r.text, "[")
 }
 
-// readTerms reads a file that is one list with a full stop. The error comes with the line where it is.
+// readTerms reads a file that is one list with a full stop. The error comes with its line and names its column. It never quotes the file:
+// any part of a broken file may be a password.
 func readTerms(content []byte) (t term, line int, err error) {
 	if !utf8.Valid(content) {
 		return t, 1, errors.New("not UTF-8 text")
 	}
 	r := termReader{text: string(content), line: 1}
-	if t, err = r.term(0); err != nil {
-		return t, r.line, err
+	if t, err = r.term(0); err == nil {
+		err = r.fullStop()
 	}
+	if err != nil {
+		read := content[:len(content)-len(r.text)]
+		err = fmt.Errorf("%w (column %d)", err, utf8.RuneCount(read[bytes.LastIndexByte(read, '\n')+1:])+1)
+	}
+	return t, r.line, err
+}
+
+func (r *termReader) fullStop() error {
 	if r.space(); !strings.HasPrefix(r.text, ".") {
-		return t, r.line, fmt.Errorf("expected a full stop at the end, found %q", clip(r.text))
+		return errors.New("expected a full stop at the end")
 	}
 	r.skip(1)
 	if r.space(); r.text != "" {
-		err = fmt.Errorf("found %q after the full stop; put all settings into one list", clip(r.text))
+		return errors.New("unexpected text after the full stop; put all settings into one list")
 	}
-	return t, r.line, err
+	return nil
 }
 
 type termReader struct {
@@ -110,7 +121,7 @@ func (r *termReader) term(depth int) (term, error) {
 		r.skip(2)
 		if r.space(); !strings.HasPrefix(r.text, ">>") {
 			if !strings.HasPrefix(r.text, `"`) {
-				return t, fmt.Errorf("expected text in a binary, found %q", clip(r.text))
+				return t, errors.New("expected text in a binary")
 			}
 			if t.text, err = r.quoted('"'); err != nil {
 				return t, err
@@ -118,7 +129,7 @@ func (r *termReader) term(depth int) (term, error) {
 			r.text = strings.TrimPrefix(r.text, "/utf8")
 		}
 		if r.space(); !strings.HasPrefix(r.text, ">>") {
-			return t, fmt.Errorf("expected \">>\", found %q", clip(r.text))
+			return t, errors.New("expected \">>\"")
 		}
 		r.skip(2)
 	default:
@@ -130,7 +141,7 @@ func (r *termReader) term(depth int) (term, error) {
 			t.text = r.skip(len(word))
 			return t, nil
 		}
-		return t, fmt.Errorf("expected a term, found %q", clip(r.text))
+		return t, errors.New("expected a term")
 	}
 	return t, err
 }
@@ -145,7 +156,7 @@ func (r *termReader) association(depth int) (term, error) {
 		return key, err
 	}
 	if r.space(); !strings.HasPrefix(r.text, "=>") {
-		return term{}, fmt.Errorf("expected \"=>\", found %q", clip(r.text))
+		return term{}, errors.New("expected \"=>\"")
 	}
 	r.skip(2)
 	return r.term(depth)
@@ -164,7 +175,7 @@ func (r *termReader) parts(closing byte, depth int, part func(depth int) (term, 
 			return all, nil
 		case first:
 		case r.text[0] != ',':
-			return nil, fmt.Errorf("expected a comma or %q, found %q", closing, clip(r.text))
+			return nil, fmt.Errorf("expected a comma or %q", closing)
 		default:
 			r.skip(1)
 		}
@@ -176,23 +187,39 @@ func (r *termReader) parts(closing byte, depth int, part func(depth int) (term, 
 	}
 }
 
-// quoted reads a string or an atom in quotes.
+// quoted reads a string or an atom in quotes. Adjacent strings are one string.
 func (r *termReader) quoted(quote byte) (string, error) {
+	var text strings.Builder
 	for i := 1; i < len(r.text); i++ {
 		switch r.text[i] {
 		case '\\':
 			i++
 		case quote:
-			text := r.skip(i + 1)
-			if text = text[1:i]; !strings.Contains(text, `\`) {
-				return text, nil
+			text.WriteString(escapes.ReplaceAllStringFunc(r.skip(i + 1)[1:i], unescape))
+			if r.space(); quote != '"' || !strings.HasPrefix(r.text, `"`) {
+				return text.String(), nil
 			}
-			plain, err := strconv.Unquote(`"` + strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `"`, `\"`, `\'`, `'`, "\n", `\n`).Replace(text) + `"`)
-			if err != nil {
-				return "", fmt.Errorf("%q: unknown escape", clip(text))
-			}
-			return plain, nil
+			i = 0
 		}
 	}
-	return "", fmt.Errorf("the quote before %q is not closed", clip(r.text[1:]))
+	return "", errors.New("the quote is not closed")
+}
+
+var escapes = regexp.MustCompile(`(?s)\\([0-7]{1,3}|x[[:xdigit:]]{2}|x\{[[:xdigit:]]{1,6}\}|\^[A-Za-z]|.)`)
+
+// unescape translates one of escapes. In Erlang, a character without a special meaning stands for itself.
+func unescape(sequence string) string {
+	s, base := sequence[1:], 8
+	switch named := strings.IndexByte("bdefnrstv", s[0]); {
+	case named >= 0:
+		return string("\b\x7f\x1b\f\n\r \t\v"[named])
+	case len(s) > 1 && s[0] == '^':
+		return string(s[1] & 31)
+	case len(s) > 1 && s[0] == 'x':
+		s, base = strings.Trim(s, "x{}"), 16
+	}
+	if code, err := strconv.ParseInt(s, base, 32); err == nil {
+		return string(rune(code))
+	}
+	return s
 }

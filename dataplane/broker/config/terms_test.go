@@ -65,7 +65,7 @@ lines"}},
 	for _, w := range warnings {
 		named = append(named, fmt.Sprint(w.Line, " ", strings.Fields(w.Text)[0]))
 	}
-	want := []string{"2 rabbitmq_auth_backend_oauth2", "4 server_properties", "6 credit_flow_default_credit", "7 msg_store_file_size_limit"}
+	want := []string{"2 auth_oauth2.signing_keys", "4 server_properties", "6 credit_flow_default_credit", "7 msg_store_file_size_limit"}
 	if !slices.Equal(named, want) || c.ChannelMax != 7 {
 		t.Errorf("warnings %q, channel_max %d", named, c.ChannelMax)
 	}
@@ -82,11 +82,10 @@ func TestMisshapenTerms(t *testing.T) {
 		`[{rabbit, [{tcp_listeners, 5673}]}].`:                  "tcp_listeners: expected a list",
 		`[{rabbit, [{default_permissions, <<"a">>}]}].`:         "default_permissions: expected a list",
 		`[{rabbitmq_management, [{listener, [{ssl, true}]}]}].`: "is set by management.ssl.port",
-		"[].\n[{rabbit, []}].":                                  `f:2: found "[{rabbit, []}]." after the full stop`,
+		"[].\n[{rabbit, []}].":                                  `f:2: unexpected text after the full stop`,
 		`[{a, [#{b}]}].`:                                        `expected "=>"`,
 		`[{a, [<<1>>]}].`:                                       "expected text in a binary",
 		`[{a, [<<"b">]}].`:                                      `expected ">>"`,
-		`[{a, ["\q"]}].`:                                        "unknown escape",
 		`[{a, []},].`:                                           "expected a term",
 		"[\"\xff\"].":                                           "not UTF-8",
 		"[" + strings.Repeat("#{a => ", 100):                    "more than 32",

@@ -1,0 +1,49 @@
+package config
+
+// pluginGroups maps the plugins whose function is built in to the first segment of their keys.
+var pluginGroups = map[string]string{
+	"rabbitmq_management":          "management",
+	"rabbitmq_prometheus":          "prometheus",
+	"rabbitmq_auth_backend_ldap":   "auth_ldap",
+	"rabbitmq_auth_backend_http":   "auth_http",
+	"rabbitmq_auth_backend_cache":  "auth_cache",
+	"rabbitmq_auth_backend_oauth2": "auth_oauth2",
+}
+
+// confNames maps the path of a setting in Erlang's terms to its key in rabbitmq.conf, where they differ. Outer names are replaced first.
+var confNames = map[string]string{
+	"product_name":           "product.name",
+	"product_version":        "product.version",
+	"definitions.local_path": "definitions.local.path",
+	"definitions.url":        "definitions.https.url",
+
+	"log_root":            "log.dir",
+	"log.console.enabled": "log.console",
+	"log.file.file":       "log.file",
+	"log.file.size":       "log.file.rotation.size",
+	"log.file.count":      "log.file.rotation.count",
+	"log.file.date":       "log.file.rotation.date",
+	"log.categories":      "log",
+
+	"management.tcp_config":                "management.tcp",
+	"management.ssl_config":                "management.ssl",
+	"management.ssl.ssl_opts":              "management.ssl",
+	"management.max_http_body_size":        "management.http.max_body_size",
+	"management.cors_allow_origins":        "management.cors.allow_origins",
+	"management.cors_max_age":              "management.cors.max_age",
+	"management.content_security_policy":   "management.csp.policy",
+	"management.strict_transport_security": "management.hsts.policy",
+	"prometheus.tcp_config":                "prometheus.tcp",
+	"prometheus.ssl_config":                "prometheus.ssl",
+	"prometheus.ssl.ssl_opts":              "prometheus.ssl",
+
+	"auth_oauth2.key_config":            "auth_oauth2",
+	"auth_oauth2.extra_scopes_source":   "auth_oauth2.additional_scopes_key",
+	"auth_oauth2.cacertfile":            "auth_oauth2.https.cacertfile",
+	"auth_oauth2.peer_verification":     "auth_oauth2.https.peer_verification",
+	"auth_oauth2.hostname_verification": "auth_oauth2.https.hostname_verification",
+	"auth_oauth2.crl_check":             "auth_oauth2.https.crl_check",
+}
+
+// formatters maps RabbitMQ's modules to the values of log.*.formatter.
+var formatters = map[string]string{"rabbit_logger_json_fmt": "json", "rabbit_logger_text_fmt": "plaintext"}

@@ -140,3 +140,43 @@ func TestFullQueueBehindTheExchange(t *testing.T) {
 		here.is(bridge.Running, "")
 	})
 }
+
+func TestUpstreamRefusesTheExchange(t *testing.T) {
+	withSites(t, func(t *testing.T, here, _ *site) {
+		here.Bind("q", "x", "#")
+		here.federate("x", `,"exchange":"amq.reserved"`)
+		here.is(bridge.Starting, "upstream: declare exchange 'amq.reserved'")
+	})
+}
+
+// Two queues with the same key share one binding at the upstream. It stays until both are unbound.
+func TestSharedBinding(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Declare("other", nil)
+		here.Bind("q", "x", "k")
+		here.Bind("other", "x", "k")
+		here.federate("x", "")
+		up.Publish("x", "k", "a")
+		here.Holds("other", "a")
+		here.Delete("other")
+		bt.Settle()
+		up.Publish("x", "k", "b")
+		here.Holds("q", "ab")
+	})
+}
+
+// Only a visit to this exchange, in this virtual host of this cluster, is a cycle.
+func TestNamesakesAreNoCycle(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Bind("q", "x", "#")
+		here.federate("x", `,"max-hops":2`)
+		for _, differs := range []string{"cluster-name", "vhost", "uri", "exchange"} {
+			visit := amqp.Table{"cluster-name": "here", "vhost": "/", "exchange": "x"}
+			visit[differs] = "other"
+			p := amqp.Publishing{Body: []byte(differs[:1]), Headers: amqp.Table{"x-received-from": []any{visit}}}
+			up.Do(func(ch *amqp.Channel) error { return ch.Publish("x", "", false, false, p) })
+			bt.Settle()
+		}
+		here.Holds("q", "cve")
+	})
+}

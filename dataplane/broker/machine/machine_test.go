@@ -5,12 +5,16 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"warren/dataplane/vfs"
 )
 
 // Leases are reckoned by this clock: it must not run slower than the one by which others wait.
@@ -91,5 +95,24 @@ func TestUntouchedMemoryDoesNotCount(t *testing.T) {
 	defer func() { _ = syscall.Munmap(mapped) }()
 	if used, err := (Real{}).MemoryUsed(); used >= size || err != nil {
 		t.Errorf("%d bytes in use, %v", used, err)
+	}
+}
+
+// A node that is given a machine never reaches the real one.
+func TestOrKeepsAGivenMachine(t *testing.T) {
+	type simulated struct{ Machine }
+	if m := Or(simulated{}); m != (simulated{}) {
+		t.Errorf("got %T", m)
+	}
+}
+
+// A node's files are the operating system's, so they outlive its process.
+func TestFilesAreOnDisk(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "identity")
+	if err := vfs.ReplaceFile(Real{}.Files(), name, []byte("x")); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(name); string(got) != "x" {
+		t.Errorf("read %q, %v", got, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"warren/dataplane/link/fair"
@@ -77,12 +78,21 @@ func (s *session) run() {
 		w.LinkUp(s.id)
 	}
 	var writer sync.WaitGroup
+	reset := make(chan error, 1)
 	writer.Go(func() {
-		if err := s.writeLoop(); err != nil {
+		switch err := s.writeLoop(); {
+		case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET):
+			reset <- err // the reader comes to the same end, after what the peer sent last
+		case err != nil:
 			s.close(causeOf(err), false)
 		}
 	})
-	s.close(causeOf(s.readLoop()), false)
+	err := s.readLoop()
+	select {
+	case err = <-reset: // the system reports a reset only once: to the reader it looked like an orderly end
+	default:
+	}
+	s.close(causeOf(err), false)
 	silence := time.Since(s.awaited)
 	_ = s.conn.Close()
 	s.signal()

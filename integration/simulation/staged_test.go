@@ -195,6 +195,26 @@ func (n *Node) takes(body string, redelivered bool) {
 	}
 }
 
+// A mirror that fails to write to its dead master still reads what that one sent last.
+func TestStagedLastWordsAreRead(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		ch := mirror.channel()
+		publish(t, ch, "q", 1, 2)
+		c.net.set(master.Machine.Name, mirror.Machine.Name, func(p *Path) { p.Latency = 2 * time.Millisecond })
+		master.takes("0", false)
+		master.Kill()
+		for range 3 {
+			send(t, ch, 1)
+			time.Sleep(100 * time.Microsecond)
+		}
+		mirror.takes("0", true)
+	})
+}
+
 // A mirror that returns learns which of its messages were delivered while it was away.
 func TestStagedDeliveredInAbsence(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {

@@ -158,15 +158,32 @@ func (s *stage) upgrade(nodes int) {
 	}
 }
 
-// blocked checks that no publisher is served during an alarm.
-func (s *stage) blocked() {
-	time.Sleep(alarmDelay)
+// blocked checks that no publisher is served while a node is short of something. It may end that itself, by removing files.
+func (s *stage) blocked(n *Node) {
+	if !n.staysShort(alarmDelay) {
+		return
+	}
 	from := len(s.h.Events())
 	s.pace.rush(0)
-	time.Sleep(time.Second)
+	if !n.staysShort(time.Second) {
+		return
+	}
 	for _, wrong := range Unblocked(s.h.Events()[from:]) {
 		s.h.complain("%s", wrong)
 	}
+}
+
+// staysShort watches a machine for some time, and says whether it lacks memory or disk space throughout.
+func (n *Node) staysShort(span time.Duration) bool {
+	for began := time.Now(); time.Since(began) < span; {
+		time.Sleep(10 * time.Millisecond)
+		space, _ := n.disk.mem.Space(dataDir) // it cannot fail
+		if n.ballast.Load() == 0 && space.Free >= n.conf.DiskFree.Absolute {
+			n.c.Note(fmt.Sprintf("%s has made room: %d bytes are free", n.Name(), space.Free))
+			return false
+		}
+	}
+	return true
 }
 
 // storm has one fault or several come, and mends them.
@@ -197,7 +214,7 @@ func (s *stage) storm() {
 			mends = append(mends, mend)
 		}
 		if alarm {
-			s.blocked()
+			s.blocked(n)
 		}
 		if borne {
 			s.serving("in spite of "+what, slices.DeleteFunc(s.t.publishers(), func(p string) bool { return s.t.route(p).Key == "alone" }))

@@ -98,6 +98,8 @@ type Term struct {
 	Epoch    uint64
 	After    uint64 // epoch of the last master that this copy has heard; 0: none since it was opened
 	FirstSeq uint64 // the first position that it gives
+	// Missed: this copy continues from its disk, and masters were named of which that knows nothing.
+	Missed bool
 	// Lossy: promoted without being synchronised.
 	Lossy bool
 	// Lost is how many messages of the old master this copy is known to lack (an estimate: what was in flight is not in it); -1: it

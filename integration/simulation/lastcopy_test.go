@@ -116,7 +116,7 @@ func TestStagedLastCopyIsLost(t *testing.T) {
 		}))
 		leader.seesInSync(1)
 		leader.delivers("early")
-		says("nobody knows how many")
+		says("their number is unknown")
 	})
 }
 
@@ -133,6 +133,31 @@ func TestStagedEmptyQueueIsStored(t *testing.T) {
 		if said := n.why(); strings.Contains(said, "lost") {
 			t.Error(said)
 		}
+	})
+}
+
+// A mirror is stopped while it is cut off, and its master goes on delivering. When it continues the queue from its disk, it marks what it
+// has, though the record names it as the last master.
+func TestStagedMirrorContinuesFromItsDisk(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		mirror, master, third := c.roles()
+		must(t, setPolicy(mirror, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		must(t, third.Stop())
+		mend := c.paths(master.touches, refusing)
+		master.takes("0", false)
+		c.logs("declaring nodes down")    // it is committed when there is a majority again
+		time.Sleep(10 * time.Millisecond) // and stands in the log before anything else
+		_ = mirror.Stop()                 // it cannot tell anybody
+		master.Kill()
+		mend()
+		mirror.Start()
+		third.Start()
+		mirror.sees("q", "has its master there", func(q info.Queue) bool {
+			return strings.Contains(c.log.text(), "queue is running again") && q.State != "down"
+		})
+		mirror.takes("0", true)
 	})
 }
 

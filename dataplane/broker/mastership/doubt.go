@@ -25,7 +25,8 @@ type Doubt struct {
 // without proof that its process has ended.
 func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) {
 	recovers := now.Master == d.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0
-	if d.followsStray(at, was, now, unproved) || d.Crashed && recovers {
+	inherits := was.Status == state.QueueDown && was.Master != d.Self && now.Master == d.Self // it may have left before that master did
+	if d.followsStray(at, was, now, unproved) || d.Crashed && recovers || inherits {
 		d.Epoch = now.Epoch
 	}
 	d.Departed.Note(was, now)

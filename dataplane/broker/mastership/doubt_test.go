@@ -58,3 +58,12 @@ func TestDoubtAfterARestart(t *testing.T) {
 		}
 	}
 }
+
+// A mirror that continues a queue which was down does not know how the last master ended.
+func TestDoubtOfAMirrorThatRecovers(t *testing.T) {
+	d, down := Doubt{Self: "c"}, viewOf(1, "ac")
+	down.Status = state.QueueDown
+	if d.Note(0, down, viewOf(2, "c"), func(state.Member) bool { return false }); d.Epoch != 2 {
+		t.Errorf("in doubt from epoch %d", d.Epoch)
+	}
+}

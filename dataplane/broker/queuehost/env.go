@@ -133,7 +133,7 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	c.master.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	if c.doubt.Epoch > t.After { // else the master in between has marked them
+	if t.Missed || c.doubt.Epoch > t.After { // else the master in between has marked them
 		c.check(c.process.Doubt())
 	}
 	c.doubt.Departed = nil

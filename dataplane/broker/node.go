@@ -128,15 +128,25 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	err := n.incarnate(ctx)
 	stopDetecting()
-	if n.storage.Hangs(n.meta.Stalled()) {
-		go func() { // the end of the process, which follows, need not wait for it
-			background.Wait()
-			_ = n.closeAll()
-		}()
-		return errors.Join(err, errors.New("the disk does not respond: exiting without closing its files"))
+	return errors.Join(err, n.closeAfter(&background))
+}
+
+// closeAfter waits for the background work and closes everything. It gives up once the disk hangs: the end of the process, which follows,
+// need not wait for it.
+func (n *Node) closeAfter(background *sync.WaitGroup) error {
+	closed := make(chan error, 1)
+	go func() {
+		background.Wait()
+		closed <- n.closeAll()
+	}()
+	for !n.storage.Hangs(n.meta.Stalled()) {
+		select {
+		case err := <-closed:
+			return err
+		case <-time.After(time.Second):
+		}
 	}
-	background.Wait()
-	return errors.Join(err, n.closeAll())
+	return errors.New("the disk does not respond: exiting without closing its files")
 }
 
 // incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault

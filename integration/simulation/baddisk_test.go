@@ -119,3 +119,20 @@ func badDisk(t *testing.T, kind string, node int, apart bool) {
 		must(t, n.Stop())
 	}
 }
+
+// A node stops although its disk hangs, also if it notices that only when it closes its files.
+func TestStagedStopOnAHungDisk(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, n, third := c.roles()
+		c.fill(n, "q", 1)
+		_, err := n.channel().QueueDelete("q", false, false, false) // there is a journal to close, but no copy
+		must(t, err)
+		third.Kill()
+		leader.Kill() // nobody is left to be told, or waited for
+		time.Sleep(10 * time.Second)
+		defer n.disk.hang()()
+		if n.Stop() == nil {
+			t.Error("the node says that it has closed its files")
+		}
+	})
+}

@@ -137,12 +137,22 @@ func (n *Node) Start() {
 	})
 }
 
+// stopping is how long a node may take to stop, whatever is broken.
+const stopping = 2 * time.Minute
+
 // Stop stops the node in good order, as SIGTERM does, and returns what it ended with.
 func (n *Node) Stop() error {
 	r := n.run
 	n.run = nil
 	r.stop()
-	<-r.done
+	select {
+	case <-r.done:
+	case <-time.After(stopping):
+		_ = pprof.Lookup("goroutine").WriteTo(n.c.log, 1)
+		n.c.t.Errorf("%s does not stop within %s", n.Name(), stopping)
+		r.p.kill(true)
+		<-r.done
+	}
 	return r.err
 }
 

@@ -112,7 +112,7 @@ func (s *Storage) Unfit(stalled time.Duration) string {
 
 // Hangs says whether closing the node's files would wait for nobody knows how long.
 func (s *Storage) Hangs(stalled time.Duration) bool {
-	return s.failure.Load() == nil && stalled > Timeout
+	return s.failure.Load() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
 // Stalled is for how long nothing could be written to the node's files.

@@ -2,6 +2,7 @@ package hist
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 )
 
@@ -99,6 +100,11 @@ func (s *Series) Record(at time.Time, d time.Duration) {
 		s.worst = append(s.worst, 0)
 	}
 	s.worst[i] = max(s.worst[i], d)
+}
+
+// Clone is a copy that shares nothing with s.
+func (s *Series) Clone() *Series {
+	return &Series{start: s.start, slice: s.slice, worst: slices.Clone(s.worst)}
 }
 
 // Point is one slice of a Series.

@@ -64,5 +64,9 @@ func (c *client) Done() <-chan struct{} { return c.done }
 func (c *client) Err() error { return c.err }
 
 // Series is the worst latency over time: of confirms, or of deliveries (from the publisher on, or if the Consumer is paced, from the
-// acknowledgement that allowed them). Call it after Done.
-func (c *client) Series() *hist.Series { return c.series }
+// acknowledgement that allowed them). It is a copy of what was recorded so far.
+func (c *client) Series() *hist.Series {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.series.Clone()
+}

@@ -84,6 +84,7 @@ func next[T any](t *testing.T, ch <-chan T, what string) (v T) {
 // TestMemoryIsBounded floods a queue without consumers, on nodes with a small memory limit: bodies are moved to disk, publishers are
 // blocked where that is not enough, no node exceeds its limit, and nothing is lost.
 func TestMemoryIsBounded(t *testing.T) {
+	cluster.MeasuresMemory(t)
 	const limit, messages, size = 120 << 20, 12_000, 16 << 10
 	c := cluster.Start(t, 1)
 	c.StopNode(1)

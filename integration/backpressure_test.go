@@ -60,6 +60,7 @@ func deafConsumer(t *testing.T, uri, queue string, noAck bool) {
 // limit, accepts every message, and serves consumers that read, on this queue and on another.
 func TestDeafConsumers(t *testing.T) {
 	const limit, publishers, each, size = 120 << 20, 4, 150, 256 << 10
+	cluster.MeasuresMemory(t)
 	c := cluster.StartConfigured(t, 1, "vm_memory_high_watermark.absolute = "+strconv.Itoa(limit))
 	declareQueue(t, c, 1, "flood")
 	declareQueue(t, c, 1, "calm")

@@ -36,6 +36,7 @@ type overloaded struct {
 // within its limit, and each queue gets its share.
 func slowLinks(t *testing.T, o overload) {
 	const limit = 400 << 20
+	cluster.MeasuresMemory(t)
 	c, net := cluster.StartCut(t, 3, "vm_memory_high_watermark.absolute = "+strconv.Itoa(limit))
 	c.Ctl(1, "set_policy", "all", "^slow", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	var queues []*overloaded

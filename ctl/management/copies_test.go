@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"warren/ctl/admin"
@@ -71,9 +72,9 @@ func TestSynchronisations(t *testing.T) {
 }
 
 func TestEvents(t *testing.T) {
-	var asked history.Query
+	var last atomic.Pointer[history.Query]
 	a := newAPI(t, nil, admin.History.From(func(_ context.Context, q history.Query) ([]history.Event, error) {
-		asked = q
+		last.Store(&q)
 		return []history.Event{{Index: 7, Time: 1_800_000_000_000, Kind: history.Promotion, VHost: "/", Queue: "q", Node: "rabbit@b", Text: "moved"}}, nil
 	}))
 	w := ask(a, "GET", "/api/events?since=2027-01-01T00:00:00Z&kind=promotion,loss&limit=5", "management", "")
@@ -81,7 +82,7 @@ func TestEvents(t *testing.T) {
 	if want := `[{"time":"2027-01-15T08:00:00.000Z","kind":"promotion","vhost":"/","queue":"q","node":"rabbit@b","text":"moved"}]`; w.Body.String() != want {
 		t.Errorf("%s, want %s", w.Body, want)
 	}
-	if len(asked.Kinds) != 2 || asked.Limit != 5 || asked.Since != 1_798_761_600_000 || len(asked.VHosts) != 1 {
+	if asked := last.Load(); len(asked.Kinds) != 2 || asked.Limit != 5 || asked.Since != 1_798_761_600_000 || len(asked.VHosts) != 1 {
 		t.Errorf("%+v", asked)
 	}
 	for _, query := range []string{"since=yesterday", "limit=0", "limit=x", "kind=party"} {

@@ -415,8 +415,11 @@ func TestChannelsOpenedWithoutReading(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.mu.Lock()
-	w := s.snapshot()[0].w
+	c := s.snapshot()[0]
 	s.mu.Unlock()
+	c.mu.Lock()
+	w := c.w
+	c.mu.Unlock()
 	var one []byte
 	for range 1000 {
 		one = appendMethodFrame(appendMethodFrame(one, 1, &channelOpen{}), 1, &channelClose{})

@@ -410,6 +410,8 @@ func TestUpdateSecret(t *testing.T) {
 	r.begin(usualTune, nil)
 	r.send(0, &connectionUpdateSecret{NewSecret: "new", Reason: "old"})
 	expect[*connectionUpdateSecretOk](r)
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.secret != "new" {
 		t.Errorf("secret %q", b.secret)
 	}

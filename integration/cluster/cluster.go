@@ -491,6 +491,14 @@ func Eventually(t testing.TB, limit time.Duration, what string, cond func() bool
 	}
 }
 
+// MeasuresMemory skips a test under the race detector, whose own memory is several times a node's.
+func MeasuresMemory(t testing.TB) {
+	t.Helper()
+	if raceFlags != nil {
+		t.Skip("the race detector's memory would count against the node's limit")
+	}
+}
+
 // ResidentMemory is what node i's process has in RAM, in bytes.
 func (c *Cluster) ResidentMemory(i int) int {
 	c.t.Helper()

@@ -84,12 +84,12 @@ func TestListPages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.links.other = func(method string) (any, error) {
+	r.links.answer(func(method string) (any, error) {
 		if method == callList {
 			return nil, &link.CallError{Code: link.CodeUnknownMethod}
 		}
 		return []legacyConnection{{Node: "rabbit@b", Incarnation: 1, Number: 1000, User: "old"}}, nil
-	}
+	})
 	all, silent := r.list(Connections, "")
 	if len(all) != connected+1 || silent != 0 || all[connected].Connection.User != "old" {
 		t.Fatalf("%d connections of %d, %d silent", len(all), connected+1, silent)
@@ -152,7 +152,7 @@ func TestClose(t *testing.T) {
 		expect(c.Reason, c.want...)
 	}
 	asked := 0
-	r.links.other = func(string) (any, error) { asked++; return uint64(0), nil }
+	r.links.answer(func(string) (any, error) { asked++; return uint64(0), nil })
 	if n, _ := r.cluster.Close(ctx, Selection{Reason: "at most one", Limit: 1}); n != 1 || asked != 0 {
 		t.Errorf("%d closed of one, %d other nodes asked", n, asked)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func newRig(t *testing.T) *rig {
 	})
 	r.cluster = &Cluster{
 		Self: brokertest.Self, Links: r.links, Log: log, Nodes: func() []string { return []string{brokertest.Self, "rabbit@b"} },
-		Reachable: func(string) bool { return r.links.other != nil },
+		Reachable: func(string) bool { return r.links.other.Load() != nil },
 		Server:    func() *Server { return r.server },
 	}
 	r.cluster.Register()
@@ -116,18 +117,21 @@ func newRig(t *testing.T) *rig {
 // links answers calls to this node, and for rabbit@b as other says.
 type links struct {
 	handlers map[string]link.CallHandler
-	other    func(method string) (answer any, err error) // nil: it cannot be reached
+	other    atomic.Pointer[func(method string) (any, error)] // nil: it cannot be reached
 }
+
+func (l *links) answer(f func(method string) (any, error)) { l.other.Store(&f) }
 
 func (l *links) HandleCall(method string, h link.CallHandler) { l.handlers[method] = h }
 func (l *links) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	if node == brokertest.Self {
 		return l.handlers[method](ctx, link.PeerID{Node: node}, body)
 	}
-	if l.other == nil {
+	other := l.other.Load()
+	if other == nil {
 		return nil, link.ErrNotConnected
 	}
-	answer, err := l.other(method)
+	answer, err := (*other)(method)
 	if err != nil {
 		return nil, err
 	}
@@ -426,7 +430,7 @@ func TestLimits(t *testing.T) {
 	}
 	limit(3, 9, 2)
 	first := r.connect()
-	r.links.other = func(string) (any, error) { return counts{OfVhost: 2, OfUser: 2, Channels: 1}, nil }
+	r.links.answer(func(string) (any, error) { return counts{OfVhost: 2, OfUser: 2, Channels: 1}, nil })
 	if _, err := r.dial("guest", "guest"); err == nil {
 		t.Error("more connections than the virtual host may have")
 	}
@@ -454,7 +458,7 @@ func TestLimits(t *testing.T) {
 	if e := <-closed; e == nil || !strings.Contains(e.Reason, "has reached the maximum allowed user limit of (2)") {
 		t.Errorf("the client is told %v", e)
 	}
-	r.links.other = nil
+	r.links.other.Store(nil)
 	limit(1, 1, 1)
 	brokertest.Until(t, "the end of the connection", func() bool { return len(r.server.open.list()) == 0 })
 	if _, err := r.dial("guest", "guest"); err != nil {

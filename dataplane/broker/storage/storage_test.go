@@ -93,17 +93,16 @@ func TestRecover(t *testing.T) {
 func TestWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running, stop := context.WithCancel(t.Context())
-		began := time.Now()
-		stalled := func() time.Duration {
-			if since := time.Since(began); since > 2*time.Second && since < time.Minute {
-				return since
-			}
-			return 0
-		}
 		after := func() string {
+			began := time.Now()
+			stalled := func() time.Duration {
+				if since := time.Since(began); since > 2*time.Second && since < time.Minute {
+					return since
+				}
+				return 0
+			}
 			ctx, cancel := While(running, 5*time.Second, stalled)
 			defer cancel()
-			began = time.Now()
 			<-ctx.Done()
 			return fmt.Sprint(time.Since(began))
 		}

@@ -128,7 +128,7 @@ func (p *Process) mayCome(nm *protocol.Named) bool {
 	if o := p.origins[nm.Origin]; o != nil {
 		return !o.closing && o.taken < nm.Number
 	}
-	return p.state == gathering
+	return p.state == gathering || p.missing[missingKey{nm.Origin, nm.Number}] != nil
 }
 
 // note remembers what is to become of a message that this master lacks, in place of what was known before.
@@ -136,6 +136,9 @@ func (p *Process) note(m missing, nm *protocol.Named) {
 	k := missingKey{nm.Origin, nm.Number}
 	if old := p.missing[k]; old != nil {
 		p.unnote(k, old)
+	}
+	if p.state != gathering && p.origins[k.origin] == nil {
+		m.ack = 0 // see voidUnattached
 	}
 	p.missing[k] = &m
 	if m.ack != 0 {
@@ -208,6 +211,33 @@ func (p *Process) voidMissing(which func(missingKey) bool) {
 	sort.Slice(ks, func(i, j int) bool { return lessMissing(ks[i], ks[j]) })
 	for _, k := range ks {
 		p.unnote(k, p.missing[k])
+	}
+}
+
+// voidUpTo forgets the messages of an origin up to a number.
+func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
+	if len(p.missing) == 0 {
+		return
+	}
+	if !IsLetter(id) {
+		p.voidMissing(func(k missingKey) bool { return k.origin == id && k.number <= number })
+	} else if k := (missingKey{id, 1}); number > 0 && p.missing[k] != nil { // without a search: every letter comes this way
+		p.unnote(k, p.missing[k])
+	}
+}
+
+// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered for the rest of the term, since the
+// next master of their source may send them at any time, or never; so no Ack waits for them. None is added later.
+func (p *Process) voidUnattached() {
+	settled := map[missingKey]*missing{}
+	for k, m := range p.missing {
+		if p.origins[k.origin] == nil && IsLetter(k.origin) && m.ack != 0 {
+			settled[k] = m
+		}
+	}
+	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) || settled[k] != nil })
+	for k, m := range settled {
+		m.ack, p.missing[k] = 0, m
 	}
 }
 

@@ -74,9 +74,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	o.taken, o.heard, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
 	p.fail("attach an origin", p.b.AttachOrigin(o.id, a.Lowest))
-	if len(p.missing) > 0 {
-		p.voidMissing(func(k missingKey) bool { return k.origin == o.id && k.number <= o.taken })
-	}
+	p.voidUpTo(o.id, o.taken)
 }
 
 // attachOutstanding notes a delivery that n's channel still has. One that the process has given to somebody else in the
@@ -206,7 +204,7 @@ func (p *Process) openGate() {
 		}
 	}
 	p.state = serving
-	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil })
+	p.voidUnattached()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.closing }) {
 		p.closeIfStable(o)
 	}

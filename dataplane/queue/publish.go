@@ -231,7 +231,7 @@ func (p *Process) detachOrigin(o *originState) {
 		delete(o.node.refs, o.ref)
 	}
 	o.closing = true
-	p.voidMissing(func(k missingKey) bool { return k.origin == o.id })
+	p.voidUpTo(o.id, ^uint64(0))
 	p.closeIfStable(o)
 }
 

@@ -322,6 +322,24 @@ func TestStagedMemberEntersAgain(t *testing.T) {
 	})
 }
 
+// A node returns empty before anybody has missed it. It gets no vote until it has metadata: it would refuse to cast it, and a leader that
+// needs it would never be elected.
+func TestStagedEmptyNodeGetsNoVote(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, lost, _ := c.roles()
+		lost.wipe()
+		lost.ensure()
+		c.logs("joined the cluster of a peer")
+		votes := func() bool { return strings.Contains(c.log.text(), "is now a voter") }
+		mend := lost.disk.hang()
+		if time.Sleep(time.Second); votes() {
+			t.Error("the node has a vote and no metadata")
+		}
+		mend()
+		c.Eventually(time.Minute, "the node votes", votes)
+	})
+}
+
 // A machine whose clock is behind can take the name of a node that was forgotten.
 func TestStagedSuccessorWithASlowClock(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {

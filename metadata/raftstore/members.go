@@ -44,6 +44,7 @@ func (s *Store) tend(ctx context.Context) {
 
 // tendOnce makes at most one change of the configuration.
 func (s *Store) tendOnce(ctx context.Context) error {
+	fit := s.fitToVote(ctx) // first, since the members may change while it asks
 	members, err := s.Members()
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func (s *Store) tendOnce(ctx context.Context) error {
 		addr := raft.ServerAddress(s.addressOf(m))
 		moved := string(addr) != m.Addr
 		switch {
-		case m.Voter && moved, !m.Voter && up[m.Name] && voters < MaxVoters:
+		case m.Voter && moved, !m.Voter && up[m.Name] && m.Name == fit && voters < MaxVoters:
 			s.log.Info("node is now a voter of the metadata group", "node", m.Name, "address", string(addr))
 			return s.await(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
 		case moved:
@@ -72,6 +73,37 @@ func (s *Store) tendOnce(ctx context.Context) error {
 		}
 	}
 	return s.forgetDeparted(ctx, members, nodes)
+}
+
+// fitToVote names a member without a vote that is up and says that it has metadata, if a seat is free. One that lost its disk may still
+// count as up. It casts no vote until a leader has sent it the group's configuration, so a group that needs its vote would never get one.
+func (s *Store) fitToVote(ctx context.Context) string {
+	members, err := s.Members()
+	waiting := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Voter })
+	if err != nil || len(members)-len(waiting) >= MaxVoters {
+		return ""
+	}
+	for _, m := range waiting {
+		up := false
+		s.View(func(st *state.State) {
+			n, known := st.Node(m.Name)
+			up = known && n.Status.Up()
+		})
+		if up && s.hasMetadata(ctx, m) {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+func (s *Store) hasMetadata(ctx context.Context, m Member) bool {
+	if s.cfg.Ask == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, enterTimeout)
+	defer cancel()
+	a, err := s.cfg.Ask(ctx, Peer{m.Name, s.addressOf(m)})
+	return err == nil && a.Standing == Settled
 }
 
 func (s *Store) addressOf(m Member) string {

@@ -128,25 +128,10 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	err := n.incarnate(ctx)
 	stopDetecting()
-	return errors.Join(err, n.closeAfter(&background))
-}
-
-// closeAfter waits for the background work and closes everything. It gives up once the disk hangs: the end of the process, which follows,
-// need not wait for it.
-func (n *Node) closeAfter(background *sync.WaitGroup) error {
-	closed := make(chan error, 1)
-	go func() {
+	return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
 		background.Wait()
-		closed <- n.closeAll()
-	}()
-	for !n.storage.Hangs(n.meta.Stalled()) {
-		select {
-		case err := <-closed:
-			return err
-		case <-time.After(time.Second):
-		}
-	}
-	return errors.New("the disk does not respond: exiting without closing its files")
+		return n.closeAll()
+	}))
 }
 
 // incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault

@@ -115,6 +115,20 @@ func (s *Storage) Hangs(stalled time.Duration) bool {
 	return s.failure.Load() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
+// AwaitClosing runs closeAll and waits for it, but gives up once the disk hangs: the end of the process, which follows, need not wait.
+func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() error) error {
+	closed := make(chan error, 1)
+	go func() { closed <- closeAll() }()
+	for !s.Hangs(stalled()) {
+		select {
+		case err := <-closed:
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+	return errors.New("the disk does not respond: exiting without closing its files")
+}
+
 // Stalled is for how long nothing could be written to the node's files.
 func (s *Storage) Stalled() time.Duration {
 	if f := s.failure.Load(); f != nil {

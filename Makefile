@@ -29,6 +29,8 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 test: build ## run all tests that need nothing but Go (under five minutes)
 	$(GO) test -timeout 280s ./...
 
+# The detector makes every process wait a second when it exits, and tests time the command line tools.
+race: export GORACE = atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
 race: build ## the same tests under the race detector (needs a C compiler)
 	$(GO) test -race -timeout 20m ./...

@@ -71,7 +71,7 @@ simulate: ## play random histories of a whole cluster in one process, with fault
 
 # Each takes one core, so use -j. DAYS= is how many seeds.
 DAYS ?= 1000
-simulate-days: $(foreach seed,$(shell seq $(DAYS)),day-$(seed)) ## play a virtual day of three and of five nodes for each of 1,000 seeds (nine days of one core)
+simulate-days: $(foreach seed,$(shell seq $(DAYS)),day-$(seed)) ## play a virtual day of three and of five nodes for each of 1,000 seeds (twelve days of one core)
 day-%:
 	for nodes in 3 5; do $(MAKE) simulate SEED=$* HISTORIES=1 NODES=$$nodes FAULTS=300 MINUTES=1440 || exit; done
 

@@ -107,7 +107,7 @@ func partitions(w *cluster.Namespaces) (all []failure) {
 		{"cut in one direction", [][2]int{{0, 1}, {0, 2}}},
 		{"cut between two", [][2]int{{0, 1}, {1, 0}}},
 	} {
-		during := func(x *chaos, meanwhile func()) {
+		during := func(x *chaos, killed int) { // 0: nobody
 			v := x.victim()
 			nodes := append([]int{v}, others(x.c, v)...)
 			for _, path := range p.paths {
@@ -115,12 +115,22 @@ func partitions(w *cluster.Namespaces) (all []failure) {
 				defer w.Cut(nodes[path[0]], nodes[path[1]])()
 			}
 			x.wait(x.some(6 * time.Second))
-			meanwhile()
+			if killed != 0 {
+				// Two survivors with a cut between them have no majority. The cluster may later continue without either one, and
+				// without the acknowledgements that only it has.
+				for _, path := range p.paths {
+					if from, to := nodes[path[0]], nodes[path[1]]; from != killed && to != killed {
+						x.ledger.disturb(from)
+						x.ledger.disturb(to)
+					}
+				}
+				x.kill(killed)
+			}
 			x.wait(x.some(6 * time.Second))
 		}
-		all = append(all, failure{p.name, func(x *chaos) { during(x, func() {}) }}, failure{p.name + " while one is killed", func(x *chaos) {
+		all = append(all, failure{p.name, func(x *chaos) { during(x, 0) }}, failure{p.name + " while one is killed", func(x *chaos) {
 			v := 1 + x.rng.IntN(x.c.Nodes)
-			during(x, func() { x.kill(v) })
+			during(x, v)
 			x.c.StartNode(v)
 		}})
 	}

@@ -73,14 +73,24 @@ type child struct {
 // spawn starts the node's process in a session of its own, so that Ctrl-C in the terminal is for the tool alone.
 func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	fail := func(err error) (*child, error) { return nil, fmt.Errorf("start %s: %w", n.Name, err) }
+	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
+		return fail(err)
+	}
+	// Two tools must not both find the node stopped: the second would overwrite the number of the process that runs.
+	dir, err := os.Open(n.Dir)
+	if err != nil {
+		return fail(err)
+	}
+	defer dir.Close()
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return fail(fmt.Errorf("lock %s (is another command starting it?): %w", n.Dir, err))
+	}
+	defer syscall.Flock(int(dir.Fd()), syscall.LOCK_UN) // closing is not enough while a child that was just forked shares the file
 	if p, ok := n.Process(); ok {
 		return nil, fmt.Errorf("start %s: it is already running, as process %d", n.Name, p.PID)
 	}
 	if err := n.checkPorts(binary); err != nil {
 		return nil, err
-	}
-	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
-		return fail(err)
 	}
 	if _, err := locate.EnsureCookie(n.CookieFile); err != nil {
 		return fail(err)

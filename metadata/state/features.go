@@ -1,0 +1,119 @@
+package state
+
+import "slices"
+
+// Feature flags (upgrades.md). A command that an older version does not know belongs to a flag, and is only proposed once
+// that is enabled, which every node of the cluster has to support.
+const (
+	// FeatureOperators: limits, topic permissions, global parameters, changes of users and vhosts, promotion by an operator.
+	FeatureOperators = "warren_operators"
+	// FeatureLifecycle: draining and forgetting nodes.
+	FeatureLifecycle = "warren_lifecycle"
+	// FeatureQuorum: queues declared as quorum queues, which are mirrored by themselves.
+	FeatureQuorum = "warren_quorum_as_mirrored"
+	// FeatureIdentity: both ends of a connection between nodes, or of a tool, prove who they are; the handshake of older versions, which
+	// somebody in between can relay, is refused.
+	FeatureIdentity = "warren_identity"
+	// FeatureMoves: mirrors that give their place to another node.
+	FeatureMoves = "warren_move_mirrors"
+	// FeatureStorage: new files of messages have a format that older versions cannot read.
+	FeatureStorage = "warren_storage_2"
+	// FeatureParameters: runtime parameters of virtual hosts, such as shovels.
+	FeatureParameters = "warren_parameters"
+	// FeatureProtection: queues and vhosts that nobody may delete.
+	FeatureProtection = "warren_protection"
+	// FeatureImport: definitions that are imported as a whole or not at all; policies for one type of queues; exchanges
+	// of types that older versions do not have.
+	FeatureImport = "warren_import"
+	// FeatureAdoption: virtual hosts that are taken over from another cluster; exchanges of type x-recent-history.
+	FeatureAdoption = "warren_adoption"
+	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
+	FeatureTransient = "warren_transient"
+	// FeatureIncarnations: the highest incarnation of the nodes that were forgotten is remembered.
+	FeatureIncarnations = "warren_incarnations"
+)
+
+// SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
+func SupportedFeatures() []string {
+	return []string{
+		FeatureAdoption,
+		FeatureIdentity,
+		FeatureImport,
+		FeatureIncarnations,
+		FeatureLifecycle,
+		FeatureMoves,
+		FeatureOperators,
+		FeatureParameters,
+		FeatureProtection,
+		FeatureQuorum,
+		FeatureStorage,
+		FeatureTransient,
+	}
+}
+
+// FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature needs
+// none: it is refused by a node that does not know it before any node applies it.
+func FeatureOf(cmd Command) string {
+	if d, ok := cmd.(*DeclareQueue); ok && quorumSize(d.Compared) > 0 {
+		return FeatureQuorum
+	}
+	if x, ok := cmd.(*DeclareExchange); ok && (x.Type == DelayedExchange || x.Type == "x-random") {
+		return FeatureImport // an older node could not route through it
+	}
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
+		return FeatureAdoption
+	}
+	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
+		return FeatureImport // an older leader would match no queue
+	}
+	switch n := cmd.number(); {
+	case n == numPromoteMirror, n >= numPutVhost && n <= numSetUserPassword:
+		return FeatureOperators
+	case n == numSetDraining, n == numForgetNode:
+		return FeatureLifecycle
+	case n == numSetParameter, n == numClearParameter:
+		return FeatureParameters
+	case n == numReplaceParameter:
+		return FeatureAdoption
+	case n == numMoveMirror:
+		return FeatureMoves
+	case n == numProtect:
+		return FeatureProtection
+	case n == numImport:
+		return FeatureImport
+	}
+	return ""
+}
+
+// FeaturesOf are the flags that have to be enabled before the command may be proposed: that of FeatureOf, and those of an import's parts.
+func FeaturesOf(cmd Command) (names []string) {
+	all := []Command{cmd}
+	if c, ok := cmd.(*Import); ok {
+		if parts, err := c.decode(); err == nil {
+			all = append(all, parts...)
+		}
+	}
+	for _, one := range all {
+		if f := FeatureOf(one); f != "" && !slices.Contains(names, f) {
+			names = append(names, f)
+		}
+	}
+	return names
+}
+
+// FeatureEnabled says whether a flag is enabled.
+func (s *State) FeatureEnabled(name string) bool { return slices.Contains(s.features, name) }
+
+// Features are the enabled flags, sorted.
+func (s *State) Features() []string { return slices.Clone(s.features) }
+
+// Unsupported is a node that does not support the flag; ok is false if all that are known do.
+func (s *State) Unsupported(feature string) (node string, ok bool) {
+	for _, n := range s.nodes.all() {
+		if !slices.Contains(n.Versions.Features, feature) {
+			return n.Name, true
+		}
+	}
+	return "", false
+}
+

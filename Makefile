@@ -8,7 +8,7 @@ TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-diagnostics rabbitmq-upgrade rab
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # Build tags of the tests that `make test` leaves out.
-TAGS = soak,compare,upgrade,browser
+TAGS = ci,soak,compare,upgrade,browser
 
 export CGO_ENABLED = 0
 

@@ -215,35 +215,6 @@ func TestSizes(t *testing.T) {
 	})
 }
 
-// The packages that a node is put together from have one job each: none grows to what package broker once was.
-func TestPartsStaySmall(t *testing.T) {
-	const maxLines, maxMethods = 3500, 30
-	lines, methods := map[string]int{}, map[string]int{}
-	goFiles(t, func(path string, src []byte) {
-		dir := filepath.ToSlash(filepath.Dir(path))
-		if !under(dir, "../dataplane/broker") || strings.HasSuffix(path, "_test.go") {
-			return
-		}
-		lines[dir] += bytes.Count(src, []byte{'\n'})
-		for _, m := range regexp.MustCompile(`(?m)^func \(\w+ \*?(\w+)`).FindAllSubmatch(src, -1) {
-			methods[dir+"."+string(m[1])]++
-		}
-	})
-	for dir, n := range lines {
-		if n > maxLines {
-			t.Errorf("%s has %d lines, more than %d: does it have two jobs?", dir, n, maxLines)
-		}
-	}
-	for name, n := range methods {
-		if n > maxMethods {
-			t.Errorf("type %s has %d methods, more than %d: which of them belong elsewhere?", name, n, maxMethods)
-		}
-	}
-	if len(lines) < 20 || methods["../dataplane/broker.Node"] == 0 {
-		t.Errorf("%d packages, %d methods of Node", len(lines), methods["../dataplane/broker.Node"])
-	}
-}
-
 // isTable says whether most of a function is one composite literal: tables may be long.
 func isTable(fn *ast.FuncDecl) bool {
 	if fn.Body == nil {

@@ -153,10 +153,8 @@ func (d *decoder) value() any {
 		return int32(d.long())
 	case 'i':
 		return d.long()
-	case 'l':
+	case 'l', 'L': // RabbitMQ reads both as signed; py-amqp writes L for every integer from 2^31
 		return int64(d.longlong())
-	case 'L':
-		return d.longlong()
 	case 'f':
 		return math.Float32frombits(d.long())
 	case 'd':

@@ -14,7 +14,7 @@ import (
 func everyType() Table {
 	return Table{
 		"t": true, "b": int8(-1), "B": uint8(200), "s": int16(-300), "u": uint16(60000), "I": int32(-70000), "i": uint32(4e9),
-		"l": int64(-5e12), "L": uint64(1 << 63), "f": float32(1.5), "d": 2.25, "D": Decimal{2, 314}, "S": "string", "x": []byte{1, 2},
+		"l": int64(-5e12), "f": float32(1.5), "d": 2.25, "D": Decimal{2, 314}, "S": "string", "x": []byte{1, 2},
 		"T": Timestamp(1700000000), "A": []any{int32(1), "two", Table{"three": nil}}, "F": Table{"nested": Table{}}, "V": nil,
 	}
 }
@@ -214,4 +214,15 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestFieldTypeLIsASignedInteger(t *testing.T) {
+	b, err := AppendTable(nil, Table{"month": uint64(2592000000), "nested": []any{uint64(1<<64 - 1)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Table{"month": int64(2592000000), "nested": []any{int64(-1)}}
+	if got, err := DecodeTable(b); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v, %v; want %#v", got, err, want)
+	}
 }

@@ -150,7 +150,9 @@ func (c *topology) checkedBinding(b amqp.Binding, kind state.Kind) (state.Bindin
 	if err := a.topic("read", b.Source, b.RoutingKey); err != nil {
 		return state.Binding{}, err
 	}
-	return declare.Binding(c.vhost, b, kind)
+	binding, err := declare.Binding(c.vhost, b, kind)
+	c.service.cfg.Node.View(func(s *state.State) { binding = declare.StoredBinding(s, binding) })
+	return binding, err
 }
 
 // QueueDeclare implements amqp.ChannelBackend.

@@ -1,0 +1,29 @@
+package declare
+
+import (
+	"bytes"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/state"
+)
+
+// StoredBinding returns b as the metadata hold it, or b itself if they do not. Bindings are compared byte by byte, and earlier
+// releases stored the field type L, which Binding writes as l.
+func StoredBinding(s *state.State, b state.Binding) state.Binding {
+	if !bytes.ContainsRune(b.Arguments, 'l') {
+		return b
+	}
+	for _, stored := range s.BindingsTo(b.Vhost, b.Kind, b.Destination) {
+		if stored.Source != b.Source || stored.RoutingKey != b.RoutingKey || len(stored.Arguments) != len(b.Arguments) {
+			continue
+		}
+		args, err := Arguments(stored.Arguments)
+		if err != nil {
+			continue
+		}
+		if encoded, err := amqp.AppendTable(nil, args); err == nil && bytes.Equal(encoded, b.Arguments) {
+			return *stored
+		}
+	}
+	return b
+}

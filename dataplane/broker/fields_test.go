@@ -1,0 +1,30 @@
+package broker
+
+import (
+	"testing"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/state"
+)
+
+func TestBindingStoredWithFieldTypeLCanBeRemoved(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("q", nil)
+		stored, err := amqp.AppendTable(nil, amqp.Table{"id": uint64(1 << 40)})
+		check(t, err)
+		n[0].do(&state.Bind{Binding: state.Binding{Vhost: "/", Source: "amq.match", Kind: state.KindQueue, Destination: "q", Arguments: stored}})
+		bindings := func() (count int) {
+			n[0].View(func(s *state.State) { count = len(s.BindingsFrom("/", "amq.match")) })
+			return count
+		}
+		args := rabbit.Table{"id": int64(1 << 40)}
+		if check(t, c.QueueBind("q", "", "amq.match", false, args)); bindings() != 1 {
+			t.Errorf("%d bindings after the same bind, want 1", bindings())
+		}
+		if check(t, c.QueueUnbind("q", "", "amq.match", args)); bindings() != 0 {
+			t.Errorf("%d bindings after the unbind, want 0", bindings())
+		}
+	})
+}

@@ -78,7 +78,7 @@ day-%:
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
 
-# Compares with RabbitMQ if WARREN_PEERS= names the directory of the script that starts a RabbitMQ cluster; BENCH_PEER= (empty)
+# Compares with RabbitMQ, which bench/peer/rabbitmq-cluster installs (micromamba) and starts; BENCH_PEER= (empty)
 # measures Warren alone. Writes docs/benchmarks-clusters.md and its pictures, in about fifteen minutes; nothing else should run
 # meanwhile. If a measurement fails, the others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq
@@ -125,7 +125,7 @@ console-test: ## drive the web console in a headless browser, against a live clu
 clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
-# The comparisons need WARREN_PEERS=, as `make bench` does.
+# The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7.
 compare: compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills

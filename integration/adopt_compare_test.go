@@ -23,7 +23,7 @@ func TestAdoptRabbitMQ(t *testing.T) { adoptRabbitMQ(t) }
 func TestAdoptRabbitMQThroughKills(t *testing.T) { adoptRabbitMQ(t, "copying", "cutting") }
 
 func adoptRabbitMQ(t *testing.T, killWhile ...string) {
-	p := startPeer(t, filepath.Join(os.Getenv("WARREN_PEERS"), "rabbitmq-cluster"))
+	p := startPeer(t, peerScript)
 	rabbit := func(args ...string) {
 		t.Helper()
 		if err := run(p.command(t.Context(), "", args...)); err != nil {

@@ -65,7 +65,7 @@ func staged(t *testing.T, uri string, ctl func(args ...string) error) {
 // rabbitURIs returns the addresses of the running RabbitMQ cluster, or of one that it starts.
 func rabbitURIs(t *testing.T) []string {
 	t.Helper()
-	script := filepath.Join(os.Getenv("WARREN_PEERS"), "rabbitmq-cluster")
+	script := peerScript
 	if uris := strings.Fields(os.Getenv("WARREN_COMPARE_RABBIT")); len(uris) > 0 {
 		staged(t, uris[0], func(args ...string) error {
 			return run(exec.CommandContext(t.Context(), script, append([]string{"ctl", "1"}, args...)...))

@@ -20,9 +20,10 @@ import (
 	"warren/integration/cluster"
 )
 
-// The comparison with a live RabbitMQ cluster: `make compare-ctl WARREN_PEERS=DIR` runs it. The script SCRIPT is DIR/rabbitmq-cluster:
-// SCRIPT start 3 starts three nodes rmq1@localhost, … in $DIR at $BASE_PORT+1, …, SCRIPT ctl|queues|diagnostics|upgrade 1 ARGS runs a tool
-// against the first of them, and SCRIPT wipe ends all.
+// The comparison with a live RabbitMQ cluster: `make compare-ctl` runs it.
+
+// peerScript starts and controls RabbitMQ; without arguments it prints its usage.
+var peerScript = filepath.Join(cmp.Or(os.Getenv("WARREN_PEERS"), "../bench/peer"), "rabbitmq-cluster")
 
 // peerPort is the port of RabbitMQ's node i less i; PEER_PORT= moves it and epmd's (99 above), so that two comparisons can run at once.
 var peerPort = cmp.Or(os.Getenv("PEER_PORT"), "24500")
@@ -69,7 +70,7 @@ func (p *peer) run(t *testing.T, line compared) cluster.Result {
 }
 
 func TestCompareWithRabbitMQ(t *testing.T) {
-	script := filepath.Join(os.Getenv("WARREN_PEERS"), "rabbitmq-cluster")
+	script := peerScript
 	lines := readCompared(t, "testdata/compare.txt")
 	if len(lines) < 120 {
 		t.Errorf("%d command lines, fewer than 120", len(lines))

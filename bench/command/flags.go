@@ -140,7 +140,7 @@ func (o *options) setClusters(fs *flag.FlagSet) {
 	fs.StringVar(&o.binary, "warren", "bin/warren", "Warren's binary")
 	fs.StringVar(&o.dir, "dir", ".warren/bench", "directory of Warren's cluster")
 	fs.IntVar(&o.portOffset, "port-offset", 300, "added to Warren's default ports")
-	fs.StringVar(&o.script, "peer-script", "", "the script that starts the peer (default rabbitmq-cluster in $WARREN_PEERS, or in ../shared/peers)")
+	fs.StringVar(&o.script, "peer-script", "", "the script that starts the peer (default rabbitmq-cluster in $WARREN_PEERS, or in bench/peer)")
 	fs.StringVar(&o.peerDir, "peer-dir", ".warren/bench-rabbitmq", "directory of the peer's cluster")
 	fs.IntVar(&o.basePort, "peer-base-port", 21500, "first port of the peer's cluster")
 	fs.IntVar(&o.nodes, "nodes", 3, "nodes of each cluster")

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -195,11 +196,10 @@ func (s *session) startRabbitMQ(ctx context.Context) (peer.Cluster, error) {
 func (o *options) peerPaths() (script, dir string, err error) {
 	script = o.script
 	if script == "" {
-		peers := os.Getenv("WARREN_PEERS")
-		if peers == "" {
-			peers = "../shared/peers"
-		}
-		script = filepath.Join(peers, "rabbitmq-cluster")
+		script = filepath.Join(cmp.Or(os.Getenv("WARREN_PEERS"), "bench/peer"), "rabbitmq-cluster")
+	}
+	if _, err := os.Stat(script); err != nil {
+		return "", "", fmt.Errorf("find the script that starts RabbitMQ (run this in the repository's root, or give --peer-script): %w", err)
 	}
 	if script, err = filepath.Abs(script); err == nil {
 		dir, err = filepath.Abs(o.peerDir)

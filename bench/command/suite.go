@@ -16,7 +16,7 @@ import (
 	"warren/bench/report"
 )
 
-// shortSet is what `make bench` measures, for the table of aims: about fifteen minutes, RabbitMQ included.
+// shortSet is what `make bench` measures.
 var shortSet = []string{
 	"throughput --runs 3 -z 4 --warmup 2",
 	"chain --runs 3 -z 4 --warmup 1",
@@ -195,7 +195,7 @@ func (s *suite) write(failures []string) error {
 	if err != nil {
 		return fmt.Errorf("begin the page: %w", err)
 	}
-	err = report.Document(page, filepath.Join(filepath.Dir(s.page), "benchmarks"), results, failures)
+	err = report.Summary(page, filepath.Join(filepath.Dir(s.page), "benchmarks"), results, failures)
 	if err = errors.Join(err, page.Chmod(0o644), page.Close()); err == nil {
 		err = os.Rename(page.Name(), s.page)
 	}

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"warren/bench/chart"
 	"warren/bench/measure"
@@ -154,10 +153,9 @@ func stalls(rows []Row) []picture {
 	return []picture{{"sync-stall-against-depth", p.SVG()}}
 }
 
-// heading says what was measured, when, and on which machine.
+// heading says what was measured, and on which machine.
 func heading(w io.Writer, results []*measure.Result) error {
 	var versions, machines []string
-	var first, last time.Time
 	for _, r := range results {
 		if v := strings.TrimSpace(r.Peer + " " + r.Version); r.Version != "" && !slices.Contains(versions, v) {
 			versions = append(versions, v)
@@ -165,30 +163,33 @@ func heading(w io.Writer, results []*measure.Result) error {
 		if r.Machine != "" && !slices.Contains(machines, r.Machine) {
 			machines = append(machines, r.Machine)
 		}
-		if first.IsZero() || r.Start.Before(first) {
-			first = r.Start
-		}
-		if r.Start.After(last) {
-			last = r.Start
-		}
 	}
 	_, err := fmt.Fprintf(w, `# Whole clusters, compared with RabbitMQ
 
-Written by `+"`make bench`"+` from %d runs, from %s to %s (UTC), of %s on %s.
+Written by `+"`make bench`"+` from %d runs of %s on %s.
 
-All nodes and the client ran on that one machine, and the compared clusters took turns. Unless noted, messages are persistent,
+All nodes and the client ran on that one machine, and the compared clusters took turns. Unless noted, messages have 1 KiB and are persistent,
 mirrored queues have a copy on every node (`+"`ha-mode: all`"+`), and every publish is confirmed. Every run checks that everything
 confirmed has arrived. After a synchronisation the master is killed, and the mirror's messages are counted.
-`, len(results), first.UTC().Format("2006-01-02 15:04"), last.UTC().Format("15:04"), strings.Join(versions, " and "), strings.Join(machines, "; "))
+`, len(results), strings.Join(versions, " and "), strings.Join(machines, "; "))
 	if err != nil {
 		return fmt.Errorf("write the heading: %w", err)
 	}
 	return nil
 }
 
-// Document writes a page in Markdown: the aims and what was reached, the tables, the commands, and the pictures, which it draws
-// into dir. failures describes the measurements that failed.
+// Document writes a page in Markdown: the headline, tables of all results, the commands, and the pictures, which it draws into dir.
+// failures describes the measurements that failed.
 func Document(w io.Writer, dir string, results []*measure.Result, failures []string) error {
+	return document(w, dir, results, results, failures)
+}
+
+// Summary is Document with each measurement shown once: the tables have only the results that the headline lacks.
+func Summary(w io.Writer, dir string, results []*measure.Result, failures []string) error {
+	return document(w, dir, results, slices.DeleteFunc(slices.Clone(results), inHeadline), failures)
+}
+
+func document(w io.Writer, dir string, results, detailed []*measure.Result, failures []string) error {
 	names, err := Pictures(dir, results)
 	if err != nil {
 		return err
@@ -199,7 +200,7 @@ func Document(w io.Writer, dir string, results []*measure.Result, failures []str
 	if err := Headline(w, results); err != nil {
 		return err
 	}
-	if err := Markdown(w, results); err != nil {
+	if err := Markdown(w, detailed); err != nil {
 		return err
 	}
 	var out strings.Builder
@@ -209,10 +210,9 @@ func Document(w io.Writer, dir string, results []*measure.Result, failures []str
 	out.WriteString("\nCommands:\n\n```\n")
 	seen := map[string]bool{}
 	for _, r := range results {
-		line := fmt.Sprintf("%s   # %s %s; %s", r.Command, r.Peer, r.Version, r.Machine)
-		if !seen[line] {
-			seen[line] = true
-			out.WriteString(line + "\n")
+		if !seen[r.Command] {
+			seen[r.Command] = true
+			out.WriteString(r.Command + "\n")
 		}
 	}
 	out.WriteString("```\n")

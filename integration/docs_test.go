@@ -2,7 +2,6 @@ package integration
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -30,18 +29,10 @@ func TestFieldReportsNameTests(t *testing.T) {
 	}
 }
 
-// TestEdgeCasesNameTests: docs/edge-cases.md has all cases, and names tests for them.
-func TestEdgeCasesNameTests(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "docs", "edge-cases.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if named := namedTests(t, "edge-cases.md"); named < 25 {
-		t.Errorf("docs/edge-cases.md names %d tests", named)
-	}
-	for n := 1; n <= 25; n++ {
-		if !bytes.Contains(doc, fmt.Appendf(nil, "\n| %d | ", n)) {
-			t.Errorf("docs/edge-cases.md has no case %d", n)
+func TestOperatorsPagesNameNoTests(t *testing.T) {
+	for _, page := range []string{"start.md", "install.md", "operations.md", "reliability.md", "console.md", "http-api.md", "edge-cases.md"} {
+		if named := namedTests(t, page); named > 0 {
+			t.Errorf("docs/%s names %d tests, which are of no use to an operator", page, named)
 		}
 	}
 }

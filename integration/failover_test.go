@@ -16,7 +16,7 @@ import (
 	"warren/integration/cluster"
 )
 
-const hang = time.Minute // bounds hangs; what an issue promises is measured, not asserted
+const hang = time.Minute // bounds hangs; speed is measured by benchmarks, not asserted
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 

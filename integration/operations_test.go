@@ -51,7 +51,4 @@ func TestOperationsAreCovered(t *testing.T) {
 	if !slices.Equal(headings, want) {
 		t.Errorf("docs/operations.md has blocks below\n%q\nTestOperationsAsWritten runs\n%q", headings, want)
 	}
-	if n := namedTests(t, "operations.md"); n < 10 {
-		t.Errorf("docs/operations.md names %d tests", n)
-	}
 }

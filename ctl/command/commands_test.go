@@ -60,7 +60,7 @@ func TestCommandsAreListed(t *testing.T) {
 	}
 }
 
-// list_queues prints rows as they come, and is done with 10,000 of them in no time; the bound is ten times the aim.
+// list_queues prints rows as they come, and is done with 10,000 of them in no time.
 func TestListOfManyQueues(t *testing.T) {
 	const queues = 10_000
 	s := newSession(t)

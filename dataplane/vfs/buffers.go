@@ -16,7 +16,7 @@ const (
 )
 
 // Buffers lends buffers for WriteSync. The first 16 lie in huge pages, if the system has them: a disk takes few large pieces of memory
-// faster than many small ones (docs/benchmarks.md). Memory is used only for as many as were ever lent at once.
+// faster than many small ones. Memory is used only for as many as were ever lent at once.
 //
 // The zero value is ready. One call at a time.
 type Buffers struct {

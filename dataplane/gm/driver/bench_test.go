@@ -234,7 +234,7 @@ func cpuTime() time.Duration {
 }
 
 // BenchmarkNodeDeath: of 10,000 groups of three, all lose the same member. Measured from the death until each survivor of
-// each group works in the new ring: it has delivered the end of the dead sender (aim: 2 s).
+// each group works in the new ring: it has delivered the end of the dead sender.
 func BenchmarkNodeDeath(b *testing.B) {
 	const groups = 10_000
 	for range b.N {

@@ -107,14 +107,12 @@ type ParameterName struct {
 	Name      string `msgpack:"name"`
 }
 
-// ParameterChange is a runtime parameter; Value is JSON. By is the user who sets it through the HTTP API, "" for an operator at the command line:
-// a shovel or an upstream may use only virtual hosts of this cluster that this user may enter.
+// ParameterChange is a runtime parameter; Value is JSON.
 type ParameterChange struct {
 	VHost     string `msgpack:"vhost"`
 	Component string `msgpack:"component"`
 	Name      string `msgpack:"name"`
 	Value     string `msgpack:"value"`
-	By        string `msgpack:"by"`
 }
 
 // Definition is one object of a definitions file: JSON as RabbitMQ's tools write it in that section.

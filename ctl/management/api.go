@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 )
 
 // Node is the node that the API belongs to.
@@ -27,18 +29,10 @@ type Node interface {
 	Self() admin.Node
 	// Peer answers requests about another node. They fail with CodeUnreachable while it is down.
 	Peer(name string) admin.Node
-	// Dial opens an AMQP connection to this node for a user. The client offers the mechanism EXTERNAL.
-	Dial(ctx context.Context, user, password string) (net.Conn, error)
-	// Allows returns what answers whether a user may do something; nil if the cluster's permissions say it.
-	Allows(ctx context.Context, user, password string) (func(Use) bool, error)
-}
-
-// Use is what a user wants to do: use a virtual host at all, or a queue in it.
-type Use struct {
-	VHost      string
-	Permission string // configure, write or read; empty: use the virtual host
-	Queue      string
-	Address    string // of the client, without its port
+	// LogIn checks a login. Error: admin.CodeDenied.
+	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
+	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
+	Dial(user amqp.User) (net.Conn, error)
 }
 
 // Limits of requests.

@@ -3,6 +3,7 @@ package management
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,6 +100,8 @@ func (b body) with(entries map[string]any) (string, error) {
 		all[k] = v
 	}
 	for k, v := range entries {
+		// Go's decoder also takes "VHost" and "vhoſt" for vhost: such a key would replace what the path says.
+		maps.DeleteFunc(all, func(other string, _ any) bool { return strings.EqualFold(other, k) })
 		all[k] = v
 	}
 	text, err := json.Marshal(all)

@@ -11,7 +11,9 @@ import (
 
 // withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
 func (r *request) withChannel(f func(*amqp.Channel) error) error {
-	nc, err := r.api.node.Dial(r.Context(), r.user.Name, r.password)
+	login := r.principal.User()
+	login.Home = r.home
+	nc, err := r.api.node.Dial(login)
 	if err != nil {
 		return err
 	}

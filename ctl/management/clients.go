@@ -320,7 +320,7 @@ func (r *request) consumersOf(vhost string) (all []consumer, err error) {
 }
 
 func (r *request) listConsumers() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.readMonitored(); err != nil {
 		return nil, err
 	}
 	var all []consumer
@@ -329,7 +329,7 @@ func (r *request) listConsumers() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, some...)
+		all = append(all, slices.DeleteFunc(some, func(c consumer) bool { return !r.owns(c.ChannelDetails.User) })...)
 	}
 	return list[consumer]{all: all}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"slices"
@@ -68,7 +69,7 @@ func (r *request) putParameter() (any, error) {
 		return nil, err
 	}
 	return changed(existed), admin.SetParameter.Do(r.Context(), r.node(), admin.ParameterChange{
-		VHost: r.path["vhost"], Component: r.path["component"], Name: r.path["name"], Value: string(b["value"]), By: r.user.Name,
+		VHost: r.path["vhost"], Component: r.path["component"], Name: r.path["name"], Value: string(b["value"]),
 	})
 }
 
@@ -205,7 +206,7 @@ func insideVHost(all []admin.Definition) ([]byte, error) {
 		if err := info.JSON(d.JSON).Read(&object); err != nil {
 			return nil, badRequest("%s: %v", d.Section, err)
 		}
-		delete(object, "vhost")
+		maps.DeleteFunc(object, func(key string, _ json.RawMessage) bool { return strings.EqualFold(key, "vhost") })
 		one, err := object.with(nil)
 		if err != nil {
 			return nil, err

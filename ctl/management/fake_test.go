@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 )
 
@@ -25,20 +27,21 @@ func (*fakeNode) Name() string { return "rabbit@a" }
 
 func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
-func (*fakeNode) Dial(context.Context, string, string) (net.Conn, error) {
-	return nil, errors.New("no AMQP here")
+func (*fakeNode) Dial(amqp.User) (net.Conn, error) { return nil, errors.New("no AMQP here") }
+
+func (*fakeNode) LogIn(_ context.Context, l admin.Login) (*rights.Principal, error) {
+	if l.Name != l.Password {
+		return nil, admin.Errorf(admin.CodeDenied, "wrong")
+	}
+	return rights.New(amqp.User{Name: l.Name, Rights: defaultVHostOnly{}}, []string{l.Name}, rights.Metadata{}), nil
 }
 
-func (*fakeNode) Allows(context.Context, string, string) (func(Use) bool, error) { return nil, nil }
+type defaultVHostOnly struct{}
+
+func (defaultVHostOnly) Allows(q amqp.Question) bool { return q.VHost == "/" }
 
 func (f *fakeNode) Self() admin.Node {
 	return admin.NewHandlers(nil, f.handlers, []admin.Handler{
-		admin.LogIn.By(func(_ context.Context, l admin.Login) (info.User, error) {
-			if l.Name != l.Password {
-				return info.User{}, admin.Errorf(admin.CodeDenied, "wrong")
-			}
-			return info.User{Name: l.Name, Tags: info.Tags{l.Name}}, nil
-		}),
 		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) {
 			return []info.VHost{{Name: "/"}, {Name: "closed"}}, nil
 		}),
@@ -106,7 +109,7 @@ func TestRights(t *testing.T) {
 			}
 			if m.right.vhost() {
 				path := strings.Replace(examplePath(e), "%2F", "closed", 1)
-				if w := ask(a, m.verb, path, "administrator", ""); w.Code != http.StatusUnauthorized {
+				if w := ask(a, m.verb, path, "policymaker", ""); w.Code != http.StatusUnauthorized {
 					t.Errorf("%s %s in a virtual host without permissions: %d", m.verb, e.path, w.Code)
 				}
 				path = strings.Replace(examplePath(e), "%2F", "none", 1)

@@ -94,13 +94,13 @@ func (r *request) overview() (any, error) {
 	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf) {
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
-			if _, seen := r.permissions[t.VHost]; !t.OfExchange && seen {
+			if !t.OfExchange && r.sees(t.VHost) {
 				(*info.Messages)(&o.MessageStats).Add(t.Messages)
 			}
 		}
 	}
 	var vhosts, nodes []string
-	for vhost := range r.permissions {
+	for vhost := range r.visible {
 		vhosts = append(vhosts, vhost)
 	}
 	for _, n := range cluster.Nodes {
@@ -120,7 +120,7 @@ func wholeStatistics(columns [][]string) {
 
 // count fills in the totals of what the user may see.
 func (r *request) count(ctx context.Context, o *overview) error {
-	if err := r.readPermissions(); err != nil {
+	if err := r.readMonitored(); err != nil {
 		return err
 	}
 	all := has(r.user.Tags, monitoring)
@@ -136,7 +136,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	if err != nil {
 		return err
 	}
-	for vhost := range r.permissions {
+	for vhost := range r.visible {
 		exchanges, err := admin.ListExchanges.All(ctx, r.node(), admin.Named{VHost: vhost})
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 )
 
@@ -50,7 +51,7 @@ func (r *request) peek() (any, error) {
 	if err != nil || encoding != "" && encoding != "auto" && encoding != "base64" {
 		return nil, badRequest("encoding must be auto or base64, not %s", b["encoding"])
 	}
-	if err := r.may("read", r.path["name"]); err != nil {
+	if err := r.mayPeek(); err != nil {
 		return nil, err
 	}
 	messages, err := admin.Peek.All(r.Context(), r.node(), admin.PeekQuery{
@@ -74,4 +75,16 @@ func (r *request) peek() (any, error) {
 		out[i].Payload, out[i].Encoding = payloadOf(body, encoding, 0)
 	}
 	return list[peekedMessage]{all: out}, err
+}
+
+// mayPeek refuses whom basic.get would refuse.
+func (r *request) mayPeek() error {
+	if err := r.may(rights.Read, r.path["name"]); err != nil {
+		return err
+	}
+	q, _, err := r.findQueue(r.Context())
+	if err == nil && q.Exclusive {
+		return badRequest("queue '%s' in vhost '%s' is exclusive: only its connection may read it", q.Name, q.VHost)
+	}
+	return err
 }

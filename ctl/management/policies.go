@@ -87,13 +87,13 @@ func (r *request) mayChangePolicies(k policyKind) error {
 	return nil
 }
 
-// vhosts are the names of the path's virtual host, or else of all that the user has permissions in, sorted.
+// vhosts are the names of the path's virtual host, or else of all that the user sees, sorted.
 func (r *request) vhosts() []string {
 	if name, one := r.path["vhost"]; one {
 		return []string{name}
 	}
-	names := make([]string, 0, len(r.permissions))
-	for name := range r.permissions {
+	names := make([]string, 0, len(r.visible))
+	for name := range r.visible {
 		names = append(names, name)
 	}
 	slices.Sort(names)

@@ -207,7 +207,9 @@ func (r *request) putQueue() (any, error) {
 		return nil, err
 	}
 	if node != "" && node != r.api.node.Name() && !existed {
-		return changed(false), r.declareAt(node, b, durable, autoDelete)
+		if err := r.declareAt(node); err != nil {
+			return nil, err
+		}
 	}
 	return changed(existed), r.withChannel(func(ch *amqp.Channel) error {
 		_, err := ch.QueueDeclare(r.path["name"], durable, autoDelete, false, false, bridge.Arguments(args))
@@ -215,20 +217,17 @@ func (r *request) putQueue() (any, error) {
 	})
 }
 
-// declareAt has another node declare the queue, which puts its master there.
-func (r *request) declareAt(node string, b body, durable, autoDelete bool) error {
-	if err := r.may("configure", r.path["name"]); err != nil {
-		return err
-	}
-	text, err := b.with(map[string]any{"name": r.path["name"], "vhost": r.path["vhost"], "durable": durable, "auto_delete": autoDelete})
+// declareAt has the request's queue count as declared at another node, which puts its master there.
+func (r *request) declareAt(node string) error {
+	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return err
 	}
-	err = admin.ImportDefinitions.Do(r.Context(), r.api.peer(node), []admin.Definition{{Section: admin.SectionQueues, JSON: text}})
-	if admin.CodeOf(err) == admin.CodeUnreachable {
+	if !slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == node && n.Running() }) {
 		return badRequest("Node %s could not be contacted", node)
 	}
-	return err
+	r.home = node
+	return nil
 }
 
 // needQueue fails if the queue of the path does not exist; AMQP would not say so when it is deleted.

@@ -9,24 +9,24 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
-	"warren/metadata/policy"
 )
 
 // request is one request of a user who is logged in.
 type request struct {
 	*http.Request
-	api      *API
-	path     map[string]string // texts in the places of the endpoint's braces
-	raw      []byte            // body
-	user     info.User
-	password string
-	// permissions are the user's, by virtual host.
-	permissions map[string]info.Permission
-	// address is the client's, without its port.
-	address string
-	// allows answers what the user may do; nil: permissions do.
-	allows func(Use) bool
+	api  *API
+	path map[string]string // texts in the places of the endpoint's braces
+	raw  []byte            // body
+	user info.User
+	// principal decides what the user may do.
+	principal *rights.Principal
+	// visible are the virtual hosts whose contents lists show; see readPermissions.
+	visible map[string]bool
+	// home is the node that queues count as declared at; "": this one.
+	home string
 }
 
 func (r *request) node() admin.Node { return r.api.node.Self() }
@@ -55,15 +55,15 @@ func (r *request) logIn(w http.ResponseWriter) error {
 		w.Header().Set("WWW-Authenticate", realm)
 		return errLoginFailed
 	}
-	user, err := admin.LogIn.Ask(r.Context(), r.node(), admin.Login{Name: name, Password: password, Address: host})
+	principal, err := r.api.node.LogIn(r.Context(), admin.Login{Name: name, Password: password, Address: host})
 	if admin.CodeOf(err) == admin.CodeDenied {
 		w.Header().Set("WWW-Authenticate", realm)
 		return errLoginFailed
 	} else if err != nil {
 		return err
 	}
-	r.user, r.password, r.address = user, password, host
-	r.Request = r.WithContext(admin.WithActor(r.Context(), "user "+user.Name+" at "+host))
+	r.principal, r.user = principal, info.User{Name: principal.User().Name, Tags: principal.Tags()}
+	r.Request = r.WithContext(rights.NewContext(admin.WithActor(r.Context(), "user "+r.user.Name+" at "+host), principal))
 	return nil
 }
 
@@ -73,15 +73,7 @@ var errLoginFailed error = &fault{status: http.StatusUnauthorized, kind: "not_au
 var errNoCredentials error = &fault{status: http.StatusUnauthorized}
 
 // has reports whether a user's tags include a right.
-func has(tags []string, need tag) bool {
-	enough := map[tag][]string{
-		management:    {"management", "policymaker", "monitoring", "administrator"},
-		policymaker:   {"policymaker", "administrator"},
-		monitoring:    {"monitoring", "administrator"},
-		administrator: {"administrator"},
-	}[need]
-	return need == nobody || slices.ContainsFunc(tags, func(t string) bool { return slices.Contains(enough, t) })
-}
+func has(tags []string, need tag) bool { return need == nobody || rights.Tag(need.String()).In(tags) }
 
 // authorise checks the user's tags, the virtual host of the path, and the user's permissions there.
 func (r *request) authorise(m *method) error {
@@ -94,24 +86,22 @@ func (r *request) authorise(m *method) error {
 		}[m.right.tag()])
 	}
 	vhost, inVHost := r.path["vhost"]
-	if m.right.tag() == nobody || !inVHost && !m.right.vhost() {
+	if m.right.tag() == nobody || !inVHost {
 		return nil
 	}
-	if inVHost {
-		if err := r.findVHost(vhost, m.verb); err != nil {
-			return err
-		}
-	}
-	if !m.right.vhost() {
-		return nil
-	}
-	if err := r.readPermissions(); err != nil {
+	if err := r.findVHost(vhost, m.verb); err != nil {
 		return err
 	}
-	if _, ok := r.permissions[vhost]; inVHost && !ok {
+	if m.right.vhost() && !r.manages(vhost) {
 		return unauthorised("User not authorised to access virtual host")
 	}
 	return nil
+}
+
+// manages reports whether the user may see what is in a virtual host, and set what the user's tags allow there. An administrator needs no
+// permissions for that, but does for queues, exchanges, bindings and messages.
+func (r *request) manages(vhost string) bool {
+	return r.principal.Has(rights.Administrator) || r.principal.MayEnter(vhost)
 }
 
 func (r *request) findVHost(name, verb string) error {
@@ -127,38 +117,25 @@ func (r *request) findVHost(name, verb string) error {
 	return notFound()
 }
 
-func (r *request) readPermissions() error {
-	if r.permissions != nil {
+// readPermissions finds the virtual hosts whose contents lists show the user.
+func (r *request) readPermissions() error { return r.findVisible(false) }
+
+// readMonitored is readPermissions for what the tag monitoring shows of all virtual hosts: totals, limits and consumers.
+func (r *request) readMonitored() error { return r.findVisible(r.principal.Has(rights.Monitoring)) }
+
+func (r *request) findVisible(all bool) error {
+	if r.visible != nil {
 		return nil
 	}
-	allows, err := r.api.node.Allows(r.Context(), r.user.Name, r.password)
-	if err != nil {
-		return err
-	}
-	if allows != nil {
-		return r.askPermissions(allows)
-	}
-	all, err := admin.ListPermissions.All(r.Context(), r.node(), admin.AccessQuery{User: r.user.Name, ByUser: true})
-	if err != nil {
-		return err
-	}
-	r.permissions = make(map[string]info.Permission, len(all))
-	for _, p := range all {
-		r.permissions[p.VHost] = p
-	}
-	return nil
-}
-
-// askPermissions finds the virtual hosts of a user whose permissions the cluster does not have.
-func (r *request) askPermissions(allows func(Use) bool) error {
 	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return err
 	}
-	r.allows, r.permissions = allows, map[string]info.Permission{}
+	only, one := r.path["vhost"]
+	r.visible = map[string]bool{}
 	for _, v := range vhosts {
-		if r.Context().Err() == nil && allows(Use{VHost: v.Name, Address: r.address}) {
-			r.permissions[v.Name] = info.Permission{User: r.user.Name, VHost: v.Name}
+		if r.Context().Err() == nil && (!one || v.Name == only) && (all || r.manages(v.Name)) {
+			r.visible[v.Name] = true
 		}
 	}
 	return r.Context().Err()
@@ -167,18 +144,8 @@ func (r *request) askPermissions(allows func(Use) bool) error {
 // may checks the user's permission for a queue of the path's virtual host where no AMQP connection does it.
 func (r *request) may(permission, queue string) error {
 	vhost := r.path["vhost"]
-	if r.allows != nil {
-		if !r.allows(Use{VHost: vhost, Permission: permission, Queue: queue}) {
-			return unauthorised("Access refused.")
-		}
-		return nil
-	}
-	p := r.permissions[vhost]
-	m, err := policy.NewMatcher(map[string]string{"configure": p.Configure, "write": p.Write, "read": p.Read}[permission])
-	if err != nil {
-		return err
-	}
-	if ok, err := m.Match(queue); err != nil || !ok {
+	question := amqp.Question{Kind: amqp.KindQueue, VHost: vhost, Permission: permission, Name: queue}
+	if !r.principal.MayEnter(vhost) || r.principal.Check(question) != nil {
 		return unauthorised("Access refused.")
 	}
 	return nil
@@ -194,7 +161,4 @@ func wholeNumber(text string, least, most int) (int, error) {
 }
 
 // sees reports whether lists show the user what is in a virtual host.
-func (r *request) sees(vhost string) bool {
-	_, ok := r.permissions[vhost]
-	return ok
-}
+func (r *request) sees(vhost string) bool { return r.visible[vhost] }

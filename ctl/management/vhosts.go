@@ -69,13 +69,13 @@ func (r *request) totals(all []vhost) error {
 }
 
 func (r *request) listVHosts() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.readMonitored(); err != nil {
 		return nil, err
 	}
 	vhosts, err := admin.ListVHosts.All(r.Context(), r.node(), admin.None{})
 	var all []vhost
 	for _, v := range vhosts {
-		if r.sees(v.Name) || has(r.user.Tags, monitoring) {
+		if r.sees(v.Name) {
 			all = append(all, describeVHost(v))
 		}
 	}
@@ -129,12 +129,7 @@ func (r *request) putVHost() (any, error) {
 	if kind, err := b.text("default_queue_type"); err != nil || !slices.Contains([]string{"", "undefined", "classic", "quorum", "stream"}, kind) {
 		return nil, badRequest("default_queue_type must be classic, quorum or stream, not %s", b["default_queue_type"])
 	}
-	if err := r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata}); err != nil || existed {
-		return changed(existed), err
-	}
-	return changed(false), admin.SetPermissions.Do(r.Context(), r.node(), info.Permission{
-		User: r.user.Name, VHost: name, Configure: ".*", Write: ".*", Read: ".*",
-	})
+	return changed(existed), r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata})
 }
 
 // define creates or replaces one object, in the form that it has in a file of definitions.
@@ -180,14 +175,14 @@ type limits struct {
 }
 
 func (r *request) listVHostLimits() (any, error) {
-	if err := r.readPermissions(); err != nil {
+	if err := r.readMonitored(); err != nil {
 		return nil, err
 	}
 	name, one := r.path["vhost"]
 	all, err := admin.ListVHostLimits.All(r.Context(), r.node(), admin.AccessQuery{VHost: name, ByHost: one})
 	var out []limits
 	for _, l := range all {
-		if r.sees(l.Owner) || has(r.user.Tags, administrator) {
+		if r.sees(l.Owner) {
 			out = append(out, limits{VHost: l.Owner, Value: info.JSON(l.Definition)})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/rights"
 )
 
 // Limits of requests.
@@ -88,13 +89,5 @@ func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
 		return false
 	}
 	user, err := admin.LogIn.Ask(ctx, h.node, admin.Login{Name: name, Password: password, Address: host})
-	if err != nil {
-		return false
-	}
-	for _, tag := range user.Tags {
-		if tag == "monitoring" || tag == "administrator" {
-			return true
-		}
-	}
-	return false
+	return err == nil && rights.Monitoring.In(user.Tags)
 }

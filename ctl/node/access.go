@@ -5,11 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -82,25 +81,65 @@ func (a *adapter) authenticate(ctx context.Context, c admin.Credentials) error {
 	return nil
 }
 
-// logIn logs who is refused, as the AMQP server does.
 func (a *adapter) logIn(ctx context.Context, l admin.Login) (info.User, error) {
-	user, err := a.checkLogin(ctx, l)
+	p, err := a.principal(ctx, l)
+	if err != nil {
+		return info.User{}, err
+	}
+	return info.User{Name: p.User().Name, Tags: p.Tags(), Limits: map[string]int64{}}, nil
+}
+
+// principal checks a login over HTTP. It logs who is refused, as the AMQP server does.
+func (a *adapter) principal(ctx context.Context, l admin.Login) (*rights.Principal, error) {
+	p, err := a.checkLogin(ctx, l)
 	if err != nil {
 		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", l.Name, "peer", l.Address, "error", err)
 		a.web.failures.wait(ctx, l.Address)
 	}
-	return user, err
+	return p, err
 }
 
-func (a *adapter) checkLogin(ctx context.Context, l admin.Login) (info.User, error) {
+func (a *adapter) checkLogin(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	account := a.n.Accounts.LogIn(ctx, l.Name, l.Password)
 	if account == nil {
-		return info.User{}, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", l.Name)
+		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", l.Name)
 	}
-	if ip := net.ParseIP(l.Address); slices.Contains(a.cfg.Config.LoopbackUsers, account.Name) && (ip == nil || !ip.IsLoopback()) {
-		return info.User{}, admin.Errorf(admin.CodeDenied, "user '%s' can only log in via localhost", account.Name)
+	if !rights.MayLogInFrom(a.cfg.Config.LoopbackUsers, account.Name, l.Address) {
+		return nil, admin.Errorf(admin.CodeDenied, "user '%s' can only log in via localhost", account.Name)
 	}
-	return info.User{Name: account.Name, Tags: account.Tags, Limits: map[string]int64{}}, nil
+	user := account.User()
+	user.Address = l.Address
+	return rights.New(user, account.Tags, rights.Metadata{View: a.n.View}), nil
+}
+
+// grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the commands have created, unless the user has got
+// some there. before are the virtual hosts that existed.
+func (a *adapter) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
+	by := rights.FromContext(ctx)
+	if by == nil || !by.Internal() {
+		return nil
+	}
+	existed := make(map[string]bool, len(before))
+	for _, v := range before {
+		existed[v.Name] = true
+	}
+	var grants []state.Command
+	a.n.View(func(s *state.State) {
+		for _, cmd := range executed {
+			v, ok := cmd.(*state.PutVhost)
+			if !ok || existed[v.Name] {
+				continue
+			}
+			all := state.Permission{User: by.User().Name, Vhost: v.Name, Configure: ".*", Write: ".*", Read: ".*"}
+			if _, granted := s.Permission(all.User, all.Vhost); !granted {
+				grants = append(grants, &state.SetPermission{Permission: all})
+			}
+		}
+	})
+	if err := a.execute(ctx, grants); err != nil {
+		return fmt.Errorf("the virtual hosts were created, but user '%s' has no permissions in them: %w", by.User().Name, err)
+	}
+	return nil
 }
 
 func (a *adapter) setPermissions(ctx context.Context, p info.Permission) error {

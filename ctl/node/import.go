@@ -43,7 +43,8 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 	o.Node, o.Hash = sessions.DeclareNode(), hash
 	for attempt := 1; ; attempt++ {
 		var now *state.Image
-		a.n.View(func(s *state.State) { now = s.Image() })
+		var vhosts []*state.Vhost
+		a.n.View(func(s *state.State) { now, vhosts = s.Image(), s.Vhosts() })
 		r := check.File(all, now, o)
 		if dryRun || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
@@ -53,7 +54,7 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 		switch {
 		case err == nil:
 			r.Report.Imported = true
-			return r, nil
+			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodeFeature && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // somebody has changed what it was checked against
 		}

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -38,8 +39,8 @@ func (a *adapter) setParameter(ctx context.Context, p admin.ParameterChange) err
 	if err != nil {
 		return refusal(err)
 	}
-	if p.By != "" {
-		if err := a.mayUse(p.By, set); err != nil {
+	if by := rights.FromContext(ctx); by != nil {
+		if err := mayUse(by, set); err != nil {
 			return err
 		}
 	}
@@ -48,23 +49,24 @@ func (a *adapter) setParameter(ctx context.Context, p admin.ParameterChange) err
 
 // mayUse refuses a parameter with an address in this cluster whose virtual host the user may not enter: this cluster's own shovels log in
 // without a password.
-func (a *adapter) mayUse(user string, p *state.SetParameter) (err error) {
+func mayUse(by *rights.Principal, p *state.SetParameter) error {
 	addresses, err := parameter.Addresses(p.Component, p.Value)
 	if err != nil {
 		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
 	}
-	a.n.View(func(s *state.State) {
-		for _, u := range addresses {
-			vhost := u.VHost
-			if !u.HasVHost {
-				vhost = "/"
-			}
-			if _, ok := s.Permission(user, vhost); u.Local && !ok {
-				err = admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, user, vhost)
-			}
+	for _, u := range addresses {
+		vhost := p.Vhost // of an upstream that names none
+		switch {
+		case u.HasVHost:
+			vhost = u.VHost
+		case p.Component == parameter.ComponentShovel:
+			vhost = "/"
 		}
-	})
-	return err
+		if u.Local && !by.MayEnter(vhost) {
+			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
+		}
+	}
+	return nil
 }
 
 func (a *adapter) listParameters(_ context.Context, q admin.AccessQuery) (out []info.Parameter, err error) {

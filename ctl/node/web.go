@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -22,6 +21,7 @@ import (
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/dataplane/places"
 )
@@ -173,37 +173,24 @@ func (n *webNode) Self() admin.Node { return n.self }
 // Peer implements management.Node.
 func (n *webNode) Peer(name string) admin.Node { return n.a.peer(name) }
 
-// Dial implements management.Node.
-func (n *webNode) Dial(ctx context.Context, user, password string) (net.Conn, error) {
-	err := clients.ErrNotServing
-	if s := n.a.n.Clients.Server(); s != nil {
-		var c net.Conn
-		if c, err = s.Dial(ctx, user, password); err == nil {
-			return c, nil
-		}
+// LogIn implements management.Node.
+func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error) {
+	if err := n.a.caughtUp(); err != nil {
+		return nil, err
 	}
-	if errors.Is(err, clients.ErrNotServing) {
-		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
-	}
-	return nil, err
+	return n.a.principal(ctx, l)
 }
 
-// Allows implements management.Node.
-func (n *webNode) Allows(ctx context.Context, user, password string) (func(management.Use) bool, error) {
-	account := n.a.n.Accounts.LogIn(ctx, user, password)
-	if account == nil {
-		return nil, admin.Errorf(admin.CodeUnavailable, "the login of user '%s' cannot be checked again", user)
+// Dial implements management.Node.
+func (n *webNode) Dial(user amqp.User) (c net.Conn, err error) {
+	err = clients.ErrNotServing
+	if s := n.a.n.Clients.Server(); s != nil {
+		c, err = s.DialAs(user)
 	}
-	if account.Rights == nil {
-		return nil, nil
+	if err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
-	return func(u management.Use) bool {
-		kind := amqp.KindQueue
-		if u.Permission == "" {
-			kind = amqp.KindVHost
-		}
-		return account.Rights.Allows(amqp.Question{Kind: kind, VHost: u.VHost, Permission: u.Permission, Name: u.Queue, Address: u.Address})
-	}, nil
+	return c, nil
 }
 
 // serveWeb serves the HTTP API with its console, and the metrics of a running node. The error is one of the configuration; a port that is in use is none.

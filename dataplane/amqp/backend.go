@@ -43,6 +43,10 @@ type User struct {
 	Rights Rights
 	// Pass is what the user logged in with, if it expires; nil: it does not.
 	Pass Pass
+	// Address is where the user logged in from, without a port; "" if that is within this process.
+	Address string
+	// Home is the node that the user's new queues count as declared at; "": this one. Only the HTTP API names another.
+	Home string
 }
 
 // Rights are the permissions of a user whom another service than the cluster's metadata knows.

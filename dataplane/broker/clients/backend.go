@@ -4,11 +4,11 @@ import (
 	"context"
 	"math"
 	"net"
-	"slices"
 	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/session"
 )
 
@@ -37,15 +37,14 @@ func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 	if user == nil {
 		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)
 	}
-	if slices.Contains(b.s.cfg.LoopbackUsers, user.Name) && !isLoopback(c.Remote) {
+	login := user.User()
+	if tcp, ok := c.Remote.(*net.TCPAddr); ok {
+		login.Address = tcp.IP.String()
+	}
+	if !rights.MayLogInFrom(b.s.cfg.LoopbackUsers, login.Name, login.Address) {
 		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' can only connect via localhost", user.Name)
 	}
-	return user.User(), nil
-}
-
-func isLoopback(addr net.Addr) bool {
-	tcp, ok := addr.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
+	return login, nil
 }
 
 func addressText(a net.Addr) string {

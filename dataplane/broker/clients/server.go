@@ -121,16 +121,24 @@ func (s *Server) current() *serving {
 // Dial opens a connection for a user, whose password it checks; see amqp.Server.ServeLocal. Errors: ErrNotServing; an *amqp.Error if the
 // password is wrong.
 func (s *Server) Dial(ctx context.Context, user, password string) (net.Conn, error) {
-	v := s.current()
-	if v == nil {
+	if !s.Serving() {
 		return nil, ErrNotServing
 	}
 	account := s.cfg.Accounts.LogIn(ctx, user, password)
 	if account == nil {
 		return nil, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", user)
 	}
+	return s.DialAs(account.User())
+}
+
+// DialAs is Dial for a user who has logged in already.
+func (s *Server) DialAs(user amqp.User) (net.Conn, error) {
+	v := s.current()
+	if v == nil {
+		return nil, ErrNotServing
+	}
 	near, far := net.Pipe()
-	v.amqp.ServeLocal(far, account.User())
+	v.amqp.ServeLocal(far, user)
 	return near, nil
 }
 

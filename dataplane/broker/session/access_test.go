@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"fmt"
 	"testing"
 
 	"warren/dataplane/amqp"
@@ -129,21 +128,6 @@ func TestTargetThatIsNoName(t *testing.T) {
 		c := r.open(r.connect("u"))
 		_, err := c.QueueDeclare(context.Background(), amqp.QueueDeclare{Name: "q", Arguments: amqp.Table{"x-dead-letter-exchange": int32(1)}})
 		refused(t, "a number", err, amqp.PreconditionFailed, "invalid type 'signedint' for arg 'x-dead-letter-exchange'")
-	})
-}
-
-// What is remembered of a connection's permissions has a limit, however many names its client tries.
-func TestKnownAccessIsBounded(t *testing.T) {
-	brokertest.Run(t, func(t *testing.T) {
-		c := newRig(t).client()
-		for i := range 3 * maxKnownAccess {
-			if err := c.access.configure(fmt.Sprint(i)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if n := len(c.access.known); n > maxKnownAccess {
-			t.Errorf("%d answers are remembered", n)
-		}
 	})
 }
 

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,10 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
-// rights allows everything whose name, virtual host and routing key do not say "secret", and notes the questions.
-type rights struct{ asked []amqp.Question }
+// openRights allows everything whose name, virtual host and routing key do not say "secret", and notes the questions.
+type openRights struct{ asked []amqp.Question }
 
-func (r *rights) Allows(q amqp.Question) bool {
+func (r *openRights) Allows(q amqp.Question) bool {
 	r.asked = append(r.asked, q)
 	return !strings.Contains(q.VHost+q.Name+q.RoutingKey, "secret")
 }
@@ -23,10 +22,10 @@ func (r *rights) Allows(q amqp.Question) bool {
 // A user of another service has that service's permissions, not those of the cluster's user of the same name.
 func TestRightsOfAnotherService(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
-		r, service := newRig(t), &rights{}
+		r, service := newRig(t), &openRights{}
 		r.meta.Must(&state.AddVhost{Name: "secret"})
 		r.meta.Must(&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "secret"}})
-		info := amqp.ConnectionInfo{User: amqp.User{Name: "guest", Rights: service}, VHost: "secret", Remote: &net.TCPAddr{IP: net.IPv6loopback, Port: 7}}
+		info := amqp.ConnectionInfo{User: amqp.User{Name: "guest", Rights: service, Address: "::1"}, VHost: "secret"}
 		_, err := r.service.Open(info)
 		refused(t, "open", err, amqp.NotAllowed, "refused for user")
 		if want := []amqp.Question{{Kind: amqp.KindVHost, VHost: "secret", Address: "::1"}}; !slices.Equal(service.asked, want) {

@@ -301,7 +301,7 @@ func TestUnreadableRoutingKeys(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		cc, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": "secret"}})
 		c.must(err)
-		s, err := r.service.Open(amqp.ConnectionInfo{User: amqp.User{Rights: &rights{}}, VHost: "/"})
+		s, err := r.service.Open(amqp.ConnectionInfo{User: amqp.User{Rights: &openRights{}}, VHost: "/"})
 		c.must(err)
 		for _, k := range []*client{c, r.open(s)} {
 			_, err := k.Publish(amqp.Publish{Message: message.Message{Exchange: "amq.topic", Properties: cc}})

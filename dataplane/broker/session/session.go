@@ -2,10 +2,10 @@ package session
 
 import (
 	"context"
-	"net"
 	"sync"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -114,31 +114,18 @@ func (s *Session) queue(name string) (*state.Queue, error) {
 
 // Open begins the use of a virtual host by a connection, until Session.Close. The user has been authenticated.
 func (s *Service) Open(c amqp.ConnectionInfo) (*Session, error) {
-	var allowed, exists bool
-	s.cfg.Node.View(func(st *state.State) {
-		_, exists = st.Vhost(c.VHost)
-		_, allowed = st.Permission(c.User.Name, c.VHost)
-	})
-	if rights := c.User.Rights; rights != nil && exists {
-		allowed = rights.Allows(amqp.Question{Kind: amqp.KindVHost, VHost: c.VHost, Address: host(c.Remote)})
-	}
-	switch {
-	case !exists:
+	var exists bool
+	s.cfg.Node.View(func(st *state.State) { _, exists = st.Vhost(c.VHost) })
+	if !exists {
 		return nil, amqp.Errorf(amqp.NotAllowed, "vhost %s not found", c.VHost)
-	case !allowed && !c.User.System:
-		return nil, amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s'", c.VHost, c.User.Name)
+	}
+	principal := rights.New(c.User, nil, rights.Metadata{View: s.cfg.Node.View, Version: &s.users})
+	if err := principal.Check(amqp.Question{Kind: amqp.KindVHost, VHost: c.VHost}); err != nil {
+		return nil, err
 	}
 	number := s.connections.Add(1)
 	s.owners.add(number)
 	return &Session{
-		service: s, info: c, number: number, access: newAccess(s, c.User, c.VHost), channels: map[uint64]*channel{},
+		service: s, info: c, number: number, access: &access{s, principal, c.VHost}, channels: map[uint64]*channel{},
 	}, nil
-}
-
-// host is the address of a client without its port.
-func host(a net.Addr) string {
-	if tcp, ok := a.(*net.TCPAddr); ok {
-		return tcp.IP.String()
-	}
-	return ""
 }

@@ -211,6 +211,9 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 	if err != nil {
 		return err
 	}
+	if home := c.sess.info.User.Home; home != "" {
+		cmd.Node = home
+	}
 	r, err := c.propose(ctx, cmd)
 	if err != nil {
 		return refusal(err)

@@ -1,0 +1,120 @@
+package rights
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/state"
+)
+
+// The permissions of a virtual host.
+const (
+	Configure = "configure"
+	Write     = "write"
+	Read      = "read"
+)
+
+// Metadata is where the cluster's own permissions are read.
+type Metadata struct {
+	View func(func(*state.State))
+	// Version grows when users or permissions change. It may be nil for a principal that lives for one request.
+	Version *atomic.Uint64
+}
+
+// Principal is a user who has logged in, or the broker itself. All methods may be called from any goroutine.
+type Principal struct {
+	user amqp.User
+	tags []string
+	meta Metadata
+
+	mu     sync.Mutex
+	stored *storedPermissions // of the virtual host that was asked about last
+}
+
+// New returns the principal of a login.
+func New(user amqp.User, tags []string, meta Metadata) *Principal {
+	return &Principal{user: user, tags: tags, meta: meta}
+}
+
+// User is the login as the AMQP server knows it.
+func (p *Principal) User() amqp.User { return p.user }
+
+// Tags are the user's tags.
+func (p *Principal) Tags() []string { return p.tags }
+
+// Internal reports whether the cluster's metadata hold the user's permissions. If not, a user of the cluster who has the same name is
+// somebody else.
+func (p *Principal) Internal() bool { return p.user.Rights == nil && !p.user.System }
+
+// Check decides whether the principal may use a virtual host, a queue, an exchange, or a routing key with a topic exchange. The error is an
+// *amqp.Error in RabbitMQ's words.
+func (p *Principal) Check(q amqp.Question) error {
+	switch {
+	case q.Kind == amqp.KindVHost:
+		q.Address = p.user.Address
+	case q.Kind == amqp.KindExchange && q.Name == "":
+		q.Name = "amq.default"
+	}
+	if p.allows(q) {
+		return nil
+	}
+	switch q.Kind {
+	case amqp.KindVHost:
+		return amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s'", q.VHost, p.user.Name)
+	case amqp.KindTopic:
+		return amqp.Errorf(amqp.AccessRefused, "access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
+			q.RoutingKey, q.Name, q.VHost, p.user.Name)
+	}
+	return amqp.Errorf(amqp.AccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'", q.Kind, q.Name, q.VHost, p.user.Name)
+}
+
+// MayEnter is Check for a virtual host.
+func (p *Principal) MayEnter(vhost string) bool {
+	return p.Check(amqp.Question{Kind: amqp.KindVHost, VHost: vhost}) == nil
+}
+
+func (p *Principal) allows(q amqp.Question) bool {
+	if !p.Internal() {
+		return p.user.System || p.user.Rights.Allows(q)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.storedIn(q.VHost).allows(q)
+}
+
+// RestrictsTopics reports whether Check can refuse a routing key with an exchange. It spares most publishes the look at their headers.
+func (p *Principal) RestrictsTopics(vhost, exchange string) bool {
+	if !p.Internal() {
+		return !p.user.System
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.storedIn(vhost).topics[exchange] != nil
+}
+
+// storedIn returns the current permissions in a virtual host. The caller holds mu.
+func (p *Principal) storedIn(vhost string) *storedPermissions {
+	var version uint64
+	if p.meta.Version != nil {
+		version = p.meta.Version.Load()
+	}
+	if p.stored == nil || p.stored.version != version || p.stored.vhost != vhost {
+		p.stored = loadPermissions(p.meta, p.user.Name, vhost, version)
+	}
+	return p.stored
+}
+
+type contextKey struct{}
+
+// NewContext returns a context in which the principal acts.
+func NewContext(ctx context.Context, p *Principal) context.Context {
+	return context.WithValue(ctx, contextKey{}, p)
+}
+
+// FromContext returns who acts in a context. It is nil for the command line tools, which have the cookie and so may do everything.
+func FromContext(ctx context.Context) *Principal {
+	p, _ := ctx.Value(contextKey{}).(*Principal)
+	return p
+}

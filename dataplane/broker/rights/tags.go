@@ -1,0 +1,33 @@
+package rights
+
+import (
+	"net"
+	"slices"
+)
+
+// Tag is a user tag that grants something.
+type Tag string
+
+// The tags of the HTTP API.
+const (
+	Management    Tag = "management"
+	Policymaker   Tag = "policymaker"
+	Monitoring    Tag = "monitoring"
+	Administrator Tag = "administrator"
+)
+
+// Has reports whether the principal has a tag, or one that includes it.
+func (p *Principal) Has(need Tag) bool { return need.In(p.tags) }
+
+// In reports whether tags include this one: administrator includes all others, and each of them includes management.
+func (need Tag) In(tags []string) bool {
+	return slices.ContainsFunc(tags, func(text string) bool {
+		t := Tag(text)
+		return t == need || t == Administrator || need == Management && (t == Policymaker || t == Monitoring)
+	})
+}
+
+// MayLogInFrom applies loopback_users to a client's address, which has no port.
+func MayLogInFrom(loopbackUsers []string, user, address string) bool {
+	return !slices.Contains(loopbackUsers, user) || net.ParseIP(address).IsLoopback()
+}

@@ -15,11 +15,15 @@ func WriteFile(path string, b []byte) error {
 		return err
 	}
 	info, err := f.Stat()
-	if err == nil && info.Mode().IsRegular() {
+	regular := err == nil && info.Mode().IsRegular()
+	if regular {
 		err = f.Chmod(0o600) // before anything is in it
 	}
 	if err == nil {
 		_, err = f.Write(b)
+	}
+	if err == nil && regular {
+		err = f.Sync() // exported definitions are a backup
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

@@ -44,11 +44,41 @@ func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log %s: %w", path, err)
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, log)
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, log)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata snapshots in %s: %w", dir, err), bolt.Close())
 	}
-	return files{bolt, &snapshots{snaps, filepath.Join(dir, "snapshots")}}, nil
+	f := files{bolt, &snapshots{snaps, filepath.Join(dir, "snapshots")}}
+	// bbolt and hashicorp/raft sync the content of their files, but not the names of dir, raft.db and snapshots.
+	if err := errors.Join(f.removeSurplus(), syncDir(dir), syncDir(filepath.Dir(dir))); err != nil {
+		return nil, errors.Join(fmt.Errorf("open metadata in %s: %w", dir, err), bolt.Close())
+	}
+	return f, nil
+}
+
+// replaceFile writes a file so that after a power failure it has either the old or the new content. It is vfs.ReplaceFile, which the
+// metadata plane must not import.
+func replaceFile(name string, content []byte) error {
+	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), name); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(name))
+}
+
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
 }
 
 // asideSuffix is what the name of a directory gets that is set aside.

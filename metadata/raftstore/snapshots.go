@@ -2,13 +2,18 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
+
+// keptSnapshots is how many snapshots a node keeps.
+const keptSnapshots = 2
 
 // snapshots is hashicorp/raft's store of snapshots, with a checksum over what describes each.
 type snapshots struct {
@@ -23,16 +28,21 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{sink, s}, nil
+	return &snapshotSink{SnapshotSink: sink, store: s}, nil
 }
 
 type snapshotSink struct {
 	raft.SnapshotSink
-	store *snapshots
+	store  *snapshots
+	closed bool
 }
 
 // Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
+	if s.closed { // by the state machine, and again by hashicorp/raft
+		return nil
+	}
+	s.closed = true
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
@@ -42,7 +52,7 @@ func (s *snapshotSink) Close() error {
 		return nil // cancelled
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, sumName), fmt.Appendf(nil, "%x\n", checksum(meta)), 0o600)
+		err = replaceFile(filepath.Join(dir, sumName), fmt.Appendf(nil, "%x\n", checksum(meta)))
 	}
 	if err != nil {
 		return fmt.Errorf("write the checksum of snapshot %s: %w", s.ID(), err)
@@ -53,19 +63,62 @@ func (s *snapshotSink) Close() error {
 // List implements raft.SnapshotStore. It reads them all: hashicorp/raft would pass over one that it cannot read, and take an older one.
 // The error is a *DamageError, or the directory cannot be read.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
-	all, err := os.ReadDir(s.dir)
+	kept, _, err := s.names()
 	if err != nil {
-		return nil, fmt.Errorf("list the metadata snapshots: %w", err)
+		return nil, err
 	}
-	for _, e := range all {
-		if !e.IsDir() || filepath.Ext(e.Name()) == ".tmp" {
-			continue
-		}
-		if err := s.verifyOne(e.Name()); err != nil {
-			return nil, &DamageError{Where: filepath.Join(s.dir, e.Name()), What: "the snapshot", Err: err}
+	for _, id := range kept {
+		if err := s.verifyOne(id); err != nil {
+			return nil, &DamageError{Where: filepath.Join(s.dir, id), What: "the snapshot", Err: err}
 		}
 	}
 	return s.FileSnapshotStore.List()
+}
+
+// names divides the directories of the snapshots into the newest, which are kept, and the surplus: older and unfinished ones. A surplus
+// snapshot may lack files, because its removal is not atomic.
+func (s *snapshots) names() (kept, surplus []string, err error) {
+	all, err := os.ReadDir(s.dir)
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the metadata snapshots: %w", err)
+	}
+	type snapshot struct {
+		id          string
+		term, index uint64
+	}
+	var whole []snapshot
+	for _, e := range all {
+		one := snapshot{id: e.Name()}
+		switch _, err := fmt.Sscanf(one.id, "%d-%d-", &one.term, &one.index); {
+		case !e.IsDir():
+		case filepath.Ext(one.id) == ".tmp":
+			surplus = append(surplus, one.id)
+		case err != nil: // its age is unknown, so it has to be whole
+			kept = append(kept, one.id)
+		default:
+			whole = append(whole, one)
+		}
+	}
+	slices.SortFunc(whole, func(a, b snapshot) int { // newest first, as hashicorp/raft orders them
+		return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.id, a.id))
+	})
+	for i, one := range whole {
+		if i < keptSnapshots {
+			kept = append(kept, one.id)
+		} else {
+			surplus = append(surplus, one.id)
+		}
+	}
+	return kept, surplus, nil
+}
+
+// removeSurplus removes what a crash has left of old and unfinished snapshots. No snapshot may be under way.
+func (s *snapshots) removeSurplus() error {
+	_, surplus, err := s.names()
+	for _, id := range surplus {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, id)))
+	}
+	return err
 }
 
 func (s *snapshots) verifyOne(id string) error {
@@ -74,7 +127,8 @@ func (s *snapshots) verifyOne(id string) error {
 		return err
 	}
 	sum, err := os.ReadFile(filepath.Join(s.dir, id, sumName))
-	if err == nil && string(bytes.TrimSpace(sum)) != fmt.Sprintf("%x", checksum(meta)) {
+	// Earlier versions did not sync the file, so a power failure may have left it empty or filled with zeroes.
+	if sum = bytes.Trim(sum, "\x00\n"); len(sum) > 0 && string(sum) != fmt.Sprintf("%x", checksum(meta)) {
 		return errors.New("the checksum of meta.json does not match")
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // one of an earlier version has none

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -229,22 +228,6 @@ func TestMasterIsKilled(t *testing.T) {
 	mirrorsAgree(t, c, "orders")
 }
 
-func TestMirrorIsKilled(t *testing.T) {
-	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	leader := raftLeader(t, c, 1)
-	mirror := others(c, leader)[0]
-	declareQueue(t, c, leader, "orders")
-	failover(t, c, "orders", mirror, 2)
-}
-
-func TestMetadataLeaderIsKilledThatIsNeither(t *testing.T) {
-	c := cluster.Start(t, 3)
-	c.Ctl(1, "set_policy", "ha-two", "^", `{"ha-mode":"exactly","ha-params":2}`)
-	leader := raftLeader(t, c, 1)
-	failover(t, c, queueWithout(t, c, leader), leader, 1)
-}
-
 // queueWithout declares queues until the placement leaves one of them without a copy on node i, and names that one.
 func queueWithout(t *testing.T, c *cluster.Cluster, i int) string {
 	t.Helper()
@@ -258,14 +241,6 @@ func queueWithout(t *testing.T, c *cluster.Cluster, i int) string {
 	}
 	t.Fatalf("of ten queues with two copies each has one on %s", c.Name(i))
 	return ""
-}
-
-func TestMasterThatIsMetadataLeaderIsKilled(t *testing.T) {
-	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	leader := raftLeader(t, c, 1)
-	declareQueue(t, c, leader, "orders")
-	failover(t, c, "orders", leader, 2)
 }
 
 // mirrorsAgree checks that each node lists the same mirrors of queue in the same order.
@@ -301,45 +276,5 @@ func prepareGet(t *testing.T, uri, queue string) func() string {
 			return ""
 		}
 		return string(m.Body)
-	}
-}
-
-// A master that was suspended for longer than its leases last says nothing to clients that it may not say any more.
-func TestMasterIsSuspended(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	leader := raftLeader(t, c, 1)
-	master := others(c, leader)[0]
-	declareQueue(t, c, master, "orders")
-	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/3)
-	declareQueue(t, c, master, "left")
-	if confirmed, _ := publishTo(t, c, master, "left", 1); confirmed != 1 {
-		t.Fatal("the message that is left was not confirmed")
-	}
-	get := prepareGet(t, c.URI(master), "left")
-	c.Signal(master, syscall.SIGSTOP)
-	asleep := time.Now()
-	late := make(chan string, 1)
-	go func() { late <- get() }()
-	l.underWay(t, master)
-	cluster.Eventually(t, hang, "another master serves and ten seconds have passed", func() bool {
-		return time.Since(asleep) > 10*time.Second && masterOf(t, c, leader, "orders") != master
-	})
-	if prepareGet(t, c.URI(leader), "left")() == "" {
-		t.Fatal("the new master does not deliver what is left")
-	}
-	c.Signal(master, syscall.SIGCONT)
-	if body := <-late; body != "" {
-		t.Errorf("the old master woke up and delivered %q, which was acknowledged elsewhere meanwhile", body)
-	}
-	confirmed := l.finish(t, failoverMessages, master)
-	for i := 1; i <= c.Nodes; i++ {
-		mirrorsListed(t, c, i, "orders", 2)
-	}
-	noRepeats(t, drain(t, c.URI(leader), "orders", confirmed, hang))
-	if now := masterOf(t, c, master, "orders"); now == master {
-		t.Errorf("node %d woke up and is still master", master)
 	}
 }

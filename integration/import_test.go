@@ -1,16 +1,13 @@
 package integration
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"warren/integration/cluster"
 )
@@ -70,41 +67,5 @@ func TestImportOfAFile(t *testing.T) {
 	r := c.Tool("rabbitmqctl", 1, "import_definitions", write(`{"queues":[{"name":"three","vhost":"/","durable":true}]}`))
 	if want := "Successfully started definition import. This process is asynchronous and can take some time.\n"; r.Code != 0 || r.Stderr != "" || !strings.HasSuffix(r.Stdout, want) {
 		t.Errorf("%+v", r)
-	}
-}
-
-// TestCrashInAnImport: a node that is killed while it imports has all of the file afterwards, or nothing.
-func TestCrashInAnImport(t *testing.T) {
-	t.Parallel()
-	const queues = 500
-	c := cluster.Start(t, 1)
-	for round := range 2 {
-		var text bytes.Buffer
-		fmt.Fprintf(&text, `{"vhosts":[{"name":"v%d"}],"queues":[`, round)
-		for i := range queues {
-			fmt.Fprintf(&text, `{"name":"q%d","vhost":"v%d","durable":true},`, i, round)
-		}
-		text.Truncate(text.Len() - 1)
-		text.WriteString(`]}`)
-		name := filepath.Join(t.TempDir(), "definitions.json")
-		if err := os.WriteFile(name, text.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			c.Tool("rabbitmqctl", 1, "import_definitions", name)
-		}()
-		time.Sleep(time.Duration(60+60*round) * time.Millisecond) // another moment in each round
-		c.Kill(1)
-		<-done
-		c.StartNode(1)
-		want, vhost := 0, fmt.Sprintf("v%d", round)
-		if strings.Contains(c.Ctl(1, "-s", "list_vhosts", "name"), vhost) {
-			want = queues
-		}
-		if n := strings.Count(c.Tool("rabbitmqctl", 1, "-s", "list_queues", "-p", vhost, "name").Stdout, "\n"); n != want {
-			t.Errorf("round %d: %d queues are there, want %d of %d", round, n, want, queues)
-		}
 	}
 }

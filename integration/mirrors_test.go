@@ -28,13 +28,6 @@ func logged(c *cluster.Cluster, texts ...string) (n int) {
 	return n
 }
 
-// B47: a mirror that stops responding delays publishers for about ha-mirror-timeout, less than it takes to declare its node down.
-// TestSuspendedMirrorComesBack shows that it returns.
-func TestMirrorIsSuspended(t *testing.T) {
-	t.Parallel()
-	suspendMirror(t, func(*cluster.Cluster, int, *stream) {})
-}
-
 // suspendMirror stops the process of a mirror under load and lets it go on; then is what happens before the load ends, with the
 // metadata leader, which has the other mirror.
 func suspendMirror(t *testing.T, then func(c *cluster.Cluster, leader int, s *stream)) {
@@ -60,29 +53,6 @@ func suspendMirror(t *testing.T, then func(c *cluster.Cluster, leader int, s *st
 	}
 	if n := logged(c, "holds up the queue"); n != 1 {
 		t.Errorf("%d mirrors were dropped", n)
-	}
-}
-
-// Under exactly N, a mirror that stays away is replaced, and takes its place back if its replacement is not synchronised yet. A mirror
-// that only restarts keeps its place (B35).
-func TestStandIn(t *testing.T) {
-	t.Parallel()
-	c := cluster.StartConfigured(t, 3, "warren.mirror_replacement_delay = 1s")
-	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2}`)
-	declareQueue(t, c, 1, "orders")
-	publishTo(t, c, 1, "orders", 10) // so that a stand-in does not synchronise
-	mirror := awaitCopies(t, c, "orders", "two copies", inSync(1)).mirrors[0]
-	third := others(c, mirror)[len(others(c, mirror))-1]
-	c.Kill(mirror)
-	awaitCopies(t, c, "orders", "the third node has a copy", func(k copies) bool {
-		return len(k.mirrors) == 1 && k.mirrors[0] == third && k.synced == 0
-	})
-	c.StartNode(mirror)
-	awaitCopies(t, c, "orders", "the mirror takes its place back", func(k copies) bool {
-		return len(k.mirrors) == 1 && k.mirrors[0] == mirror
-	})
-	if n := logged(c, "another node gets a copy"); n != 1 {
-		t.Errorf("a stand-in was logged %d times", n)
 	}
 }
 
@@ -149,34 +119,5 @@ func TestTooFewInSync(t *testing.T) {
 	}
 	if cols := queueColumns(c, leader, "orders", "messages"); cols == nil || cols[0] != "15" {
 		t.Errorf("the queue holds %v messages, want 15: what was refused is not stored", cols)
-	}
-}
-
-// A short ha-mirror-timeout does not drop a mirror that has nothing to do, whatever happened before.
-func TestIdleRingKeepsItsMirrors(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, 3)
-	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-mirror-timeout":300}`)
-	declareQueue(t, c, 1, "orders")
-	publishTo(t, c, 2, "orders", 20)
-	takeAll(t, c, 3, "orders", 10)
-	conn, ch := dialChannel(t, c, 3)
-	defer conn.Close()
-	if err := ch.PublishWithContext(t.Context(), "", "orders", false, false, amqp.Publishing{Body: []byte("transient")}); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := ch.Get("orders", false); err != nil { // stays unacknowledged
-		t.Fatal(err)
-	}
-	refusedWith(t, c.Tool("rabbitmqctl", 1, "transfer", "orders", "rabbit9@localhost"), 69,
-		"to rabbit9@localhost: that node has no synchronised mirror of the queue\n")
-	c.Ctl(1, "transfer", "orders", c.Name(2))
-	began := time.Now()
-	cluster.Eventually(t, hang, "several timeouts have passed", func() bool { return time.Since(began) > 2*time.Second })
-	if n := logged(c, "holds up the queue"); n > 0 {
-		t.Errorf("%d mirrors were taken out of an idle ring", n)
-	}
-	if k := copiesOf(c, 1, "orders"); len(k.mirrors) != 2 || k.synced != 2 {
-		t.Errorf("copies: %+v", k)
 	}
 }

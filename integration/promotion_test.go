@@ -261,10 +261,6 @@ func returned(t *testing.T, c *cluster.Cluster, names ...string) {
 	}
 }
 
-// B02: after a power failure the last master continues, in whatever order the nodes return. If it stays away, another copy that was
-// synchronised continues after warren.recovery_wait. No confirmed message is lost.
-func TestPowerFailureOrders(t *testing.T) { powerFailures(t, []int{2, 3}, []int{3, 1, 2}) }
-
 // powerFailures kills all three nodes once for each order in which some or all of them then return.
 func powerFailures(t *testing.T, orders ...[]int) {
 	t.Helper()

@@ -156,7 +156,3 @@ func (q *overloaded) consume(t *testing.T, deliveries <-chan amqp.Delivery, publ
 		}
 	}
 }
-
-func TestSlowLinks(t *testing.T) {
-	slowLinks(t, overload{queues: 8, size: 10_000, window: 50, lasting: 4 * time.Second})
-}

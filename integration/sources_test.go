@@ -13,7 +13,7 @@ import (
 )
 
 // made matches files that .gitignore leaves out.
-var made = regexp.MustCompile(`^(bin|\.warren|coverage)(/|$)|\.(test|prof)$|(^|/)erl_crash\.dump$`)
+var made = regexp.MustCompile(`^(bin|\.warren|coverage|\.ci/lint/node_modules)(/|$)|\.(test|prof)$|(^|/)erl_crash\.dump$`)
 
 // sources lists the files of this tree, relative to it: those under version control, or all if there is none.
 func sources(t *testing.T) (names []string) {

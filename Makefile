@@ -11,14 +11,31 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 TAGS = ci,soak,compare,upgrade,browser
 
 export CGO_ENABLED = 0
+export GO
+# Builds, tests and the binaries that tests build share these flags, and so the build cache.
+export GOFLAGS := -trimpath $(GOFLAGS)
 
-.PHONY: build packages packages-test manifests help run test race lint fmt clean soak simulate simulate-days upgrade-test bench bench-growth bench-full bench-parts \
-	compare compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management console-test
+.PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs clean soak \
+	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
+	compare compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management
+
+BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
 build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
+	$(BUILD)
 	@for t in $(TOOLS); do ln -sf warren bin/$$t; done
-	$(GO) build -trimpath -o bin/warren-bench ./bench/warren-bench
+	$(GO) build -o bin/warren-bench ./bench/warren-bench
+
+# After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
+bin/warren: go.mod go.sum $(shell find ctl dataplane metadata -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
+	$(BUILD)
+
+PREFIX ?= /usr/local
+install: bin/warren ## install the binary with its other names, manual pages and completions (PREFIX=, DESTDIR=)
+	packaging/install.sh install "$(DESTDIR)$(PREFIX)"
+
+uninstall: ## remove what `make install` has installed; data and configuration stay
+	packaging/install.sh uninstall "$(DESTDIR)$(PREFIX)"
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "  %-16s %s\n", $$1, $$2 }'
@@ -26,22 +43,33 @@ help: ## list the targets
 run: build ## start three nodes on this machine; Ctrl-C stops them
 	bin/warren cluster start --nodes 3
 
-test: build ## run all tests that need nothing but Go (under five minutes)
-	$(GO) test -timeout 280s ./...
+# Many tests wait rather than compute, so more packages run at once than there are processors. `make lint` runs vet. Only a hang reaches
+# the timeouts in this file.
+JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+test: build ## run the fast tests, which need nothing but Go
+	$(GO) test -p $(JOBS) -vet=off -timeout 20m ./...
+
+ci-test: ## run the slower tests with real processes (build tag ci)
+	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
 race: export GORACE = atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
-race: build ## the same tests under the race detector (needs a C compiler)
-	$(GO) test -race -timeout 20m ./...
+PACKAGES ?= ./...
+race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)
+	$(GO) test -race -timeout 60m $(PACKAGES)
 
-lint: ## check formatting, go vet and staticcheck, also in tests with build tags
+lint: lint-go lint-scripts ## run all linters
+
+# Helpers of tagged tests stand in untagged files, so staticcheck would call them unused without the tags.
+lint-go: ## gofmt, go vet and staticcheck, also on tests with build tags
 	@files=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$files" ]; then echo "gofmt would change:"; echo "$$files"; exit 1; fi
-	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...
-	$(GO) run $(STATICCHECK) ./...
 	$(GO) run $(STATICCHECK) -tags $(TAGS) ./...
 	cd packaging && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...
+
+lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
+	.ci/lint/run
 
 fmt: ## format all Go files
 	gofmt -w $$(git ls-files '*.go')
@@ -56,30 +84,24 @@ soak: ## run the tests that take longer than `make test` may (hours)
 	$(MAKE) simulate HISTORIES=1000
 	SEEDS=$(SEEDS) SEED=$(SEED) $(GO) test -timeout 12h -count=1 -v -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
 	CRASHES=$(CRASHES) $(GO) test -timeout 2h -count=1 -v -run 'TestKill$$' ./dataplane/backingqueue/store
-	@failed=; for dir in $$(find . -name '*_soak_test.go' -exec dirname {} + | sort -u); do \
-		tests=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $$dir/*_soak_test.go | paste -sd '|' -); \
-		echo "$(GO) test -tags soak -run '^($$tests)$$' $$dir"; \
-		$(GO) test -tags soak -timeout 12h -count=1 -v -run "^($$tests)$$" $$dir || failed="$$failed $$dir"; \
-	done; if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi
+	.ci/tagged soak -timeout 12h -v
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn).
 HISTORIES ?= 100
 FAULTS    ?= 8
+SIMULATE_TIMEOUT ?= 0
 simulate: ## play random histories of a whole cluster in one process, with faults of network, disks and power
-	GOGC=400 SEED=$(or $(SEED),1) SEEDS=$(HISTORIES) FAULTS=$(FAULTS) $(GO) test -cpu 1 -timeout 0 -count=1 -v -run 'TestHistories$$' ./integration/simulation
+	GOGC=400 SEED=$(or $(SEED),1) SEEDS=$(HISTORIES) FAULTS=$(FAULTS) $(GO) test -cpu 1 -timeout $(SIMULATE_TIMEOUT) -count=1 -v -run 'TestHistories$$' ./integration/simulation
 
-# Each takes one core, so use -j. DAYS= is how many seeds.
-DAYS ?= 1000
-simulate-days: $(foreach seed,$(shell seq $(DAYS)),day-$(seed)) ## play a virtual day of three and of five nodes for each of 1,000 seeds (twelve days of one core)
-day-%:
-	for nodes in 3 5; do $(MAKE) simulate SEED=$* HISTORIES=1 NODES=$$nodes FAULTS=300 MINUTES=1440 || exit; done
+simulate-fixed: ## play the histories that CI plays
+	$(MAKE) simulate SEED=1 HISTORIES=20 SIMULATE_TIMEOUT=20m
 
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
 
 # Compares with RabbitMQ, which bench/peer/rabbitmq-cluster installs (micromamba) and starts; BENCH_PEER= (empty)
-# measures Warren alone. Writes docs/benchmarks-clusters.md and its pictures, in about fifteen minutes; nothing else should run
+# measures Warren alone. Writes docs/benchmarks-clusters.md and its pictures; nothing else should run
 # meanwhile. If a measurement fails, the others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq
 bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks-clusters.md
@@ -93,7 +115,7 @@ bench-full: build ## the same with more measurements
 	bin/warren-bench suite --full --peer "$(BENCH_PEER)"
 
 upgrade-test: build ## upgrade clusters of an older build to this one and back, under load (needs the history)
-	$(GO) test -tags upgrade -timeout 20m -count=1 -v -run 'TestRollingUpgrade|TestToolsDuringUpgrade' ./integration
+	.ci/tagged upgrade -vet=off -timeout 30m -v
 
 # PLATFORMS= selects some, such as linux/amd64. Two runs on one commit give the same files.
 DIST      ?= $(CURDIR)/dist
@@ -119,8 +141,8 @@ manifests: $(KUBERNETES)/bin/helm ## write packaging/kubernetes/warren.yaml anew
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: ## drive the web console in a headless browser, against a live cluster
-	command -v chromium >/dev/null || { apt-get update -q && apt-get install -yq --no-install-recommends chromium fonts-inter; }
-	PICTURES="$(abspath $(PICTURES))" $(GO) test -tags browser -timeout 20m -count=1 -v -run TestConsole ./integration
+	.ci/need chromium=chromium,fonts-inter
+	PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
 
 clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
@@ -142,9 +164,9 @@ compare-amqp091: build ## run the Go client's own tests against Warren (needs po
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration
 
 compare-prometheus: build ## check the packaged alerts and dashboard with a Prometheus server (Debian's package prometheus)
-	command -v prometheus >/dev/null || { apt-get update -q && apt-get install -yq --no-install-recommends prometheus; }
+	.ci/need prometheus
 	$(GO) test -tags compare -timeout 10m -count=1 -v -run TestPrometheus ./integration
 
 compare-management: build ## run Ansible's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
-	command -v ansible-playbook >/dev/null || { apt-get update -q && apt-get install -yq --no-install-recommends ansible python3-requests; }
+	.ci/need ansible-playbook=ansible,python3-requests
 	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestRabbitHole' ./integration

@@ -1,0 +1,50 @@
+package store
+
+import (
+	"math"
+	"testing"
+	"testing/fstest"
+)
+
+func TestCgroupMemory(t *testing.T) {
+	const (
+		groups, mounts = "proc/self/cgroup", "proc/self/mountinfo"
+		v2             = "30 22 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"
+		service        = "0::/system.slice/warren.service\n"
+	)
+	for name, tc := range map[string]struct {
+		files map[string]string
+		want  int64
+	}{
+		"no control groups": {nil, math.MaxInt64},
+		"container":         {map[string]string{groups: "0::/\n", mounts: v2, "sys/fs/cgroup/memory.max": "100\n"}, 100},
+		"systemd's MemoryMax": {map[string]string{
+			groups: service, mounts: v2, "sys/fs/cgroup/system.slice/memory.max": "max\n",
+			"sys/fs/cgroup/system.slice/warren.service/memory.max": "200\n", "sys/fs/cgroup/system.slice/other.service/memory.max": "1\n",
+		}, 200},
+		"lower limit of the slice": {map[string]string{
+			groups: service, mounts: v2, "sys/fs/cgroup/system.slice/memory.max": "150\n",
+			"sys/fs/cgroup/system.slice/warren.service/memory.max": "200\n",
+		}, 150},
+		"unlimited": {map[string]string{groups: service, "sys/fs/cgroup/system.slice/warren.service/memory.max": "max\n"}, math.MaxInt64},
+		"version 1 beside version 2": {map[string]string{
+			groups:                               "5:cpu,cpuacct:/elsewhere\n4:memory:/system.slice/warren.service\n" + service,
+			mounts:                               "1 1 0:1 / /cg/cpu rw - cgroup cgroup rw,cpu,cpuacct\n2 1 0:2 / /cg/my\\040memory rw - cgroup cgroup rw,memory\n",
+			"cg/my memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"cg/my memory/system.slice/warren.service/memory.limit_in_bytes": "300\n",
+		}, 300},
+		"container that is told its path on the host": {map[string]string{
+			groups: "4:memory:/docker/abc/init\n", mounts: "2 1 0:2 /docker/abc /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": "500\n", "sys/fs/cgroup/memory/init/memory.limit_in_bytes": "400\n",
+		}, 400},
+		"group outside the namespace": {map[string]string{groups: "0::/../other\n", mounts: v2, "sys/fs/cgroup/memory.max": "600\n"}, 600},
+	} {
+		root := fstest.MapFS{}
+		for file, text := range tc.files {
+			root[file] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := cgroupMemory(root); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}

@@ -74,16 +74,17 @@ func forbidden(from, to string) string {
 	case under(from, "warren/dataplane") && under(to, "warren/ctl"):
 		return "the data plane does not know the tools"
 	case under(from, "warren/dataplane") && !under(from, "warren/dataplane/broker") &&
-		under(to, "warren/metadata") && to != "warren/metadata/state":
-		return "of the metadata plane the data plane sees only state's types; broker alone sees all"
+		under(to, "warren/metadata") && to != "warren/metadata/state" && to != "warren/metadata/bounds":
+		return "of the metadata plane the data plane sees only state's types and the limits; broker alone sees all"
 	case !under(from, "warren/dataplane/broker") && under(from, "warren/dataplane") && under(to, "warren/dataplane/broker"):
 		return "broker stands on top of the data plane"
 	case to == "warren/ctl/command" && from != "warren/ctl/warren":
 		return "the server does not import the command line tool: main alone knows both"
 	case from != to && under(from, "warren/dataplane/broker") && to == "warren/dataplane/broker":
 		return "broker assembles its parts; they do not know it"
-	case from == "warren/metadata/state" && under(to, "warren") && to != "warren/metadata/policy" && to != "warren/metadata/placement":
-		return "state imports policy, placement, msgpack and nothing else"
+	case from == "warren/metadata/state" && under(to, "warren") && to != "warren/metadata/policy" && to != "warren/metadata/placement" &&
+		to != "warren/metadata/bounds":
+		return "state imports policy, placement, limit, msgpack and nothing else"
 	}
 	return ""
 }

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"reflect"
+
+	"warren/metadata/bounds"
 )
 
 // An audit sees the actions of operators, which change something, with their outcome.
@@ -39,7 +41,7 @@ func audited(args any) (what []any) {
 		{"VHost", "vhost"}, {"Name", "name"}, {"User", "user"}, {"Queue", "queue"}, {"Node", "node"}, {"Exchange", "exchange"}, {"Key", "key"},
 	} {
 		if s := v.FieldByName(f.field); s.IsValid() && s.Kind() == reflect.String && s.Len() > 0 {
-			what = append(what, f.key, s.String())
+			what = append(what, f.key, bounds.Clip(s.String(), bounds.Name))
 		}
 	}
 	return what

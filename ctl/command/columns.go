@@ -127,7 +127,7 @@ func fieldValue(v info.Value) any {
 	case info.KindBool:
 		return v.Bool
 	case info.KindFloat, info.KindDouble:
-		return v.Float
+		return info.JSONNumber(v.Float)
 	case info.KindTable:
 		return argumentTable(v.Table)
 	case info.KindArray:

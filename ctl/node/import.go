@@ -26,11 +26,17 @@ func (a *adapter) applyDefinitions(ctx context.Context, f admin.DefinitionsFile)
 	if err != nil {
 		return admin.ImportReport{}, err
 	}
+	memory := max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory)
+	if err := definitions.CheckSize(text, memory); err != nil {
+		return admin.ImportReport{}, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	}
 	all, err := definitions.Parse(text)
 	if err != nil {
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
 	}
-	r, err := a.apply(ctx, all, f.DryRun, check.Options{MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost})
+	r, err := a.apply(ctx, all, f.DryRun, check.Options{
+		MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
+	})
 	return r.Report, accessRefusal(err)
 }
 
@@ -46,6 +52,9 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 		var vhosts []*state.Vhost
 		a.n.View(func(s *state.State) { now, vhosts = s.Image(), s.Vhosts() })
 		r := check.File(all, now, o)
+		if err := ctx.Err(); err != nil {
+			return r, fmt.Errorf("nothing was imported: %w", err)
+		}
 		if dryRun || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}

@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
 )
 
@@ -19,7 +21,9 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 		return nil, err
 	}
 	messages, err := a.n.Masters.Peek(ctx, q, p.Offset, p.Count, p.Truncate)
-	if err != nil {
+	if errors.Is(err, masters.ErrPeekTooLarge) {
+		return nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	} else if err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	out := make([]admin.PeekedMessage, len(messages))

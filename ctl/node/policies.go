@@ -59,7 +59,7 @@ func (a *adapter) setPolicy(ctx context.Context, p info.Policy, operator bool) e
 
 // policyTies finds policies of equal priority that match the same queue: the first by name applies (metadata.md, effective policy), which
 // an operator may not expect.
-func (a *adapter) policyTies(_ context.Context, t admin.PolicyTrial) (ties []admin.PolicyTie, err error) {
+func (a *adapter) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []admin.PolicyTie, err error) {
 	p := t.Policy
 	if policy.ApplyTo(p.ApplyTo) == policy.ApplyToExchanges {
 		return nil, nil
@@ -76,11 +76,11 @@ func (a *adapter) policyTies(_ context.Context, t admin.PolicyTrial) (ties []adm
 			queues = s.VhostQueues(p.VHost)
 		}
 	})
-	if queues, err = matched(p.Pattern, queues); err != nil {
+	if queues, err = matched(ctx, p.Pattern, queues); err != nil {
 		return nil, refusal(err)
 	}
 	for _, o := range others {
-		if both, err := matched(o.Pattern, queues); err == nil && len(both) > 0 {
+		if both, err := matched(ctx, o.Pattern, queues); err == nil && len(both) > 0 {
 			ties = append(ties, admin.PolicyTie{Other: o.Name, Queue: both[0].Name})
 		}
 	}
@@ -88,12 +88,15 @@ func (a *adapter) policyTies(_ context.Context, t admin.PolicyTrial) (ties []adm
 }
 
 // matched returns the queues whose names match a pattern. Error: it is not a regular expression.
-func matched(pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
+func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
 	m, err := policy.NewMatcher(pattern)
 	if err != nil {
 		return nil, err
 	}
 	for _, q := range queues {
+		if ctx.Err() != nil {
+			break // ties are advice, and the policy may be set already
+		}
 		if ok, err := m.Match(q.Name); ok && err == nil {
 			out = append(out, q)
 		}

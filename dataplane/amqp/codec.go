@@ -32,6 +32,9 @@ type decoder struct {
 	err   error
 	depth int
 	names *interner // for short strings, which must be UTF-8 then, as in RabbitMQ's methods; nil: none
+	// arguments says that tables are a client's arguments or properties, which checkArgument limits. values counts what they have had.
+	arguments bool
+	values    int
 }
 
 func (d *decoder) fail(err error) {
@@ -103,13 +106,13 @@ func (d *decoder) table() Table {
 		d.fail(fmt.Errorf("tables nest deeper than %d", maxDepth))
 		return nil
 	}
-	in := decoder{b: content, depth: d.depth}
+	in := decoder{b: content, depth: d.depth, arguments: d.arguments, values: d.values}
 	t := make(Table)
 	for len(in.b) > 0 && in.err == nil {
 		name := string(in.take(uint64(in.octet())))
-		t[name] = in.value()
+		t[name] = in.checkArgument(in.value())
 	}
-	d.depth--
+	d.depth, d.values = d.depth-1, in.values
 	if in.err != nil {
 		d.fail(in.err)
 		return nil
@@ -123,12 +126,12 @@ func (d *decoder) array() []any {
 		d.fail(fmt.Errorf("arrays nest deeper than %d", maxDepth))
 		return nil
 	}
-	in := decoder{b: content, depth: d.depth}
+	in := decoder{b: content, depth: d.depth, arguments: d.arguments, values: d.values}
 	a := []any{}
 	for len(in.b) > 0 && in.err == nil {
-		a = append(a, in.value())
+		a = append(a, in.checkArgument(in.value()))
 	}
-	d.depth--
+	d.depth, d.values = d.depth-1, in.values
 	if in.err != nil {
 		d.fail(in.err)
 		return nil

@@ -116,7 +116,7 @@ func (c *conn) receive(want method, state string) error {
 		if f.channel != 0 || f.typ != frameMethod {
 			return Errorf(UnexpectedFrame, "expected a method on channel 0 in connection state %s", state)
 		}
-		d := decoder{b: b}
+		d := decoder{b: b, arguments: true}
 		switch id := d.long(); {
 		case d.err != nil:
 			return Errorf(FrameError, "cannot decode a method: %v", d.err)

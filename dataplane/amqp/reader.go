@@ -137,7 +137,7 @@ func (c *conn) updateSecret(m *connectionUpdateSecret) error {
 
 // decode decodes any method.
 func (c *conn) decode(b []byte) (method, error) {
-	d := decoder{b: b, names: &c.names}
+	d := decoder{b: b, names: &c.names, arguments: true}
 	id := d.long()
 	m := newMethod(id)
 	if d.err != nil || m == nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
@@ -134,7 +135,7 @@ func valueOf(v any) Value {
 		if n, err := v.Int64(); err == nil {
 			return Value{Kind: KindLong, Int: n}
 		}
-		f, _ := v.Float64() // beyond its range the largest one
+		f, _ := v.Float64() // infinite beyond its range; declarations refuse that
 		return Value{Kind: KindDouble, Float: f}
 	case []any:
 		list := Value{Kind: KindArray, List: make([]Value, len(v))}
@@ -160,7 +161,7 @@ func (v Value) plain() any {
 	case KindBool:
 		return v.Bool
 	case KindFloat, KindDouble:
-		return v.Float
+		return JSONNumber(v.Float)
 	case KindTable:
 		return v.Table
 	case KindArray:
@@ -171,6 +172,19 @@ func (v Value) plain() any {
 		return nil
 	}
 	return v.Int
+}
+
+// JSONNumber returns f, or its name as a string if it is not finite: JSON has no form for that, and one such value would fail a whole list.
+func JSONNumber[F float32 | float64](f F) any {
+	switch {
+	case math.IsNaN(float64(f)):
+		return "NaN"
+	case math.IsInf(float64(f), 1):
+		return "Infinity"
+	case math.IsInf(float64(f), -1):
+		return "-Infinity"
+	}
+	return f
 }
 
 // appendJSON leaves <, > and & as they are.

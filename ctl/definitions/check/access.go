@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -175,6 +176,9 @@ func different(differs bool, what string) []string {
 // Patterns refuses the first regular expression that does not compile, with admin.CodePattern.
 func Patterns(patterns ...string) error {
 	for _, p := range patterns {
+		if err := bounds.Bytes("the pattern", p, bounds.Pattern); err != nil {
+			return sized(err)
+		}
 		if text, offset, bad := policy.PatternFault(p); bad {
 			return admin.Errorf(admin.CodePattern, "%s\n%s\n%d", p, text, offset)
 		}

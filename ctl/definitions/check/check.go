@@ -11,6 +11,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/metadata/bounds"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -30,6 +31,10 @@ type Options struct {
 	Single bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
+	// Memory is each node's memory watermark in bytes; 0: any number of queues may be created.
+	Memory uint64
+	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
+	Interrupted func() error
 	// Hash salts and hashes a password.
 	Hash func(password string) ([]byte, error)
 }
@@ -49,8 +54,12 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 	c := &checker{o: o, trial: state.NewTrial(now), left: map[object]int{}}
 	c.s = c.trial.State()
 	for _, d := range all {
+		if o.Interrupted != nil && o.Interrupted() != nil {
+			return Result{Fault: o.Interrupted()}
+		}
 		c.entry(d)
 	}
+	c.checkRoom()
 	c.finish()
 	if c.out.Report.Refused > 0 && !o.Skip {
 		c.out.Commands = nil
@@ -84,6 +93,10 @@ type line struct {
 
 // entry checks one entry, and notes what becomes of it.
 func (c *checker) entry(d admin.Definition) {
+	if err := bounds.JSON("the entry", d.JSON); err != nil {
+		c.refuse(fmt.Sprintf("an entry of %q", d.Section), sized(err))
+		return
+	}
 	d, err := c.housed(d)
 	if err == nil {
 		err = c.take(d)
@@ -128,6 +141,9 @@ func (c *checker) take(d admin.Definition) error {
 
 // do tries a command, and counts what it does. was: there is such an object, and the command makes another one of it.
 func (c *checker) do(cmd state.Command, was bool) error {
+	if err := checkSizes(cmd); err != nil {
+		return err
+	}
 	created, err := c.trial.Do(cmd)
 	if err != nil {
 		return err
@@ -179,6 +195,7 @@ func (c *checker) change(subject, reason, cure string) {
 }
 
 func (c *checker) note(outcome, subject, reason, cure string) {
+	subject, reason = bounds.Clip(subject, bounds.Name), bounds.Clip(reason, bounds.Name)
 	c.lines = append(c.lines, line{ImportLine: admin.ImportLine{Outcome: outcome, Subject: subject, Reason: reason, Cure: cure}})
 }
 

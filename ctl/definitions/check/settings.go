@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -74,6 +76,9 @@ func (c *checker) parameter(d admin.Definition) error {
 
 // Parameter checks a runtime parameter and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.
 func Parameter(p info.Parameter) (*state.SetParameter, error) {
+	if err := bounds.JSON("the value", p.Value); err != nil {
+		return nil, sized(err)
+	}
 	value, err := parameter.Check(p.Component, p.Name, string(p.Value))
 	if err != nil {
 		return nil, err
@@ -104,6 +109,9 @@ func objectOf(text json.RawMessage) json.RawMessage {
 
 // Limits reads a definition of limits. Errors: policy.ErrJSON, *policy.ValidationError.
 func Limits(text, what string, known ...string) ([]state.Limit, error) {
+	if err := bounds.JSON("the definition", text); err != nil {
+		return nil, sized(err)
+	}
 	values, err := policy.ParseLimits(text, what, known...)
 	if err != nil {
 		return nil, err
@@ -135,6 +143,9 @@ func (c *checker) global(d admin.Definition) error {
 
 // Global is the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for a cluster's name that is no text.
 func Global(name, value string) (*state.SetGlobalParameter, error) {
+	if err := bounds.JSON("the value", value); err != nil {
+		return nil, sized(err)
+	}
 	value, err := policy.CompactJSON(value)
 	if err != nil {
 		return nil, err
@@ -153,6 +164,10 @@ func Global(name, value string) (*state.SetGlobalParameter, error) {
 
 // Policy checks a policy, or an operator policy, and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.
 func Policy(p info.Policy, operator bool) (*state.SetPolicy, error) {
+	if err := cmp.Or(bounds.Bytes("the pattern", p.Pattern, bounds.Pattern), bounds.Bytes("the definition", p.Definition, bounds.Text),
+		bounds.Shape("the definition", p.Definition)); err != nil {
+		return nil, sized(err)
+	}
 	definition, err := policy.Parse(string(p.Definition), operator)
 	if err != nil {
 		return nil, err

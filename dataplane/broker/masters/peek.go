@@ -2,11 +2,18 @@ package masters
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"warren/dataplane/broker/queuehost"
 	"warren/metadata/state"
 )
+
+// mostPeekedBytes limits the bodies and properties of one answer.
+const mostPeekedBytes = 32 << 20
+
+// ErrPeekTooLarge means that the messages asked for are too large for one answer.
+var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is the limit; lower count or truncate")
 
 // Peek returns messages of a queue, oldest first, which stay as they are: count of them after the first skip, with truncate bytes of each
 // body at most. Error: ErrQueueDown, or that the master's node did not answer.
@@ -15,10 +22,17 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)
 	}
 	var out []queuehost.Peeked
+	size := 0
 	for next := uint64(0); len(out) < count; { // a long queue is walked through in steps, and serves its clients between them
 		a, err := m.copies.Peek(ctx, q.Master, queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate})
 		if err != nil {
 			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
+		}
+		for _, p := range a.Messages {
+			size += len(p.Body) + len(p.Properties)
+		}
+		if size > mostPeekedBytes {
+			return nil, ErrPeekTooLarge
 		}
 		out = append(out, a.Messages...)
 		if next, skip = a.Next, a.Skip; next == 0 {

@@ -109,6 +109,9 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 }
 
 func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if err := state.CheckSizes(cmd); err != nil {
+		return state.Result{}, err
+	}
 	ctx, cancel, err := p.during(ctx)
 	if err != nil {
 		return state.Result{}, err

@@ -1,0 +1,32 @@
+package definitions
+
+import (
+	"fmt"
+
+	"warren/metadata/bounds"
+)
+
+// What an import takes of a node's memory, estimated from above: the text is copied as it is unpacked, split, encoded and replicated,
+// and each value becomes a field of an object.
+const (
+	memoryPerByte  = 8
+	memoryPerValue = 200
+)
+
+// LeastMemory is what an import may take however low a node's memory watermark is set.
+const LeastMemory = 128 << 20
+
+// CheckSize refuses a file that nests too deep, or whose import would take more memory than a node with this watermark has. It takes
+// hardly any memory itself, so call it before Parse.
+func CheckSize(text []byte, watermark uint64) error {
+	values, err := bounds.Values("the file", decoded(text))
+	if err != nil {
+		return err
+	}
+	need, have := memoryPerByte*uint64(len(text))+memoryPerValue*uint64(max(values, 0)), max(watermark, LeastMemory)
+	if need > have {
+		return fmt.Errorf("importing this file would take about %d MiB of memory, and the limit is %d MiB; "+
+			"split the file, or raise vm_memory_high_watermark", need>>20, have>>20)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+// Package bounds holds the limits on what users define and send, so that AMQP, the HTTP API, the tools and imports all refuse the same
+// input. docs/limits.md lists them for operators.
+//
+// The limits apply to new input only. What is already stored is never checked against them.
+package bounds
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Sizes in bytes, and counts.
+const (
+	// ShortName is the longest name of a queue or an exchange, and the longest routing key: an AMQP short string.
+	ShortName = 255
+	// Name is the longest name of anything else: a virtual host, user, tag, policy or parameter.
+	Name = 1024
+	// Tags is the most tags of a user or a virtual host.
+	Tags = 256
+	// Text is the longest description, password hash or policy definition.
+	Text = 64 << 10
+	// Pattern is the longest regular expression.
+	Pattern = 32 << 10
+	// Arguments is the largest encoded argument table: what fits into a frame of the default size.
+	Arguments = 128 << 10
+	// ArgumentValues is the most values in an argument table or in a client's properties, nested ones included.
+	ArgumentValues = 1024
+	// Document is the largest JSON text of one object: a request, a parameter's value, an entry in a file of definitions.
+	Document = 1 << 20
+	// DocumentValues is the most values in such a text.
+	DocumentValues = 20_000
+	// Depth is how deep JSON may nest. AMQP tables nest 32 deep, and a file of definitions puts them 3 levels down.
+	Depth = 40
+)
+
+// Error reports input beyond a limit.
+type Error struct {
+	What  string // the input, such as "the pattern"
+	Unit  string // such as "bytes"
+	Limit int
+}
+
+// Error implements error.
+func (e *Error) Error() string {
+	return fmt.Sprintf("%s has more than %d %s, which is the limit", e.What, e.Limit, e.Unit)
+}
+
+// Bytes returns an *Error if text is longer than most bytes.
+func Bytes[T ~string | ~[]byte](what string, text T, most int) error {
+	if len(text) > most {
+		return &Error{What: what, Unit: "bytes", Limit: most}
+	}
+	return nil
+}
+
+// Clip shortens text to about most bytes, for messages that quote what a user sent.
+func Clip(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	return fmt.Sprintf("%s… (%d more bytes)", strings.ToValidUTF8(text[:most], ""), len(text)-most)
+}

@@ -1,0 +1,86 @@
+package bounds
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// JSON checks the text of one object against Document, DocumentValues and Depth. Call it before decoding: a decoded value takes up to a
+// hundred times the memory of its text.
+func JSON[T ~string | ~[]byte](what string, text T) error {
+	if err := Bytes(what, text, Document); err != nil {
+		return err
+	}
+	return Shape(what, text)
+}
+
+// Shape is JSON without the limit on bytes, for a text that may carry a large string.
+func Shape[T ~string | ~[]byte](what string, text T) error {
+	values, err := Values(what, text)
+	if err == nil && values > DocumentValues {
+		err = &Error{What: what, Unit: "values", Limit: DocumentValues}
+	}
+	return err
+}
+
+// Values counts the values in a JSON text without decoding it. It fails if the text nests deeper than Depth, or has a number beyond the
+// range of a double. It leaves the syntax to the decoder.
+func Values[T ~string | ~[]byte](what string, text T) (values int, err error) {
+	depth := 0
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; c {
+		case ' ', '\t', '\r', '\n', ',':
+		case ':':
+			values-- // the string before it was a key
+		case '{', '[':
+			values++
+			if depth++; depth > Depth {
+				return values, &Error{What: what, Unit: "levels of nesting", Limit: Depth}
+			}
+		case '}', ']':
+			depth--
+		case '"':
+			values++
+			i = endOfString(text, i)
+		default:
+			values++
+			end := endOfLiteral(text, i)
+			if (c == '-' || '0' <= c && c <= '9') && overflows(text[i:end]) {
+				return values, fmt.Errorf("%s has the number %s, which is too large", what, Clip(string(text[i:end]), 30))
+			}
+			i = end - 1
+		}
+	}
+	return values, nil
+}
+
+// endOfString returns the index of the quote that closes the string at start.
+func endOfString[T ~string | ~[]byte](text T, start int) int {
+	i := start + 1
+	for ; i < len(text) && text[i] != '"'; i++ {
+		if text[i] == '\\' {
+			i++
+		}
+	}
+	return i
+}
+
+// endOfLiteral returns the index after the number or word at start.
+func endOfLiteral[T ~string | ~[]byte](text T, start int) int {
+	for i := start + 1; i < len(text); i++ {
+		switch text[i] {
+		case ' ', '\t', '\r', '\n', ',', ':', '{', '[', '}', ']', '"':
+			return i
+		}
+	}
+	return len(text)
+}
+
+func overflows[T ~string | ~[]byte](number T) bool {
+	if len(number) < len("1e309") {
+		return false
+	}
+	_, err := strconv.ParseFloat(string(number), 64)
+	return errors.Is(err, strconv.ErrRange)
+}

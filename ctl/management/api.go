@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -35,10 +34,7 @@ type Node interface {
 	Dial(user amqp.User) (net.Conn, error)
 }
 
-// Limits of requests.
 const (
-	requestTimeout  = time.Minute
-	requestsAtOnce  = 64
 	compressFrom    = 1 << 10 // bytes of an answer
 	contentTypeJSON = "application/json"
 )
@@ -49,8 +45,8 @@ type API struct {
 	cfg    Config
 	log    *slog.Logger
 	router *router
-	places chan struct{} // a token for each request that runs
-	live   chan struct{} // a token for each client that follows live answers
+
+	admission *admission
 
 	ctx        context.Context // of what goes on after its answer
 	cancel     context.CancelFunc
@@ -59,7 +55,7 @@ type API struct {
 
 // New returns the API of a node.
 func New(node Node, cfg Config, log *slog.Logger) *API {
-	a := &API{node: node, cfg: cfg, log: log, places: make(chan struct{}, requestsAtOnce), live: make(chan struct{}, livePages)}
+	a := &API{node: node, cfg: cfg, log: log, admission: newAdmission(cfg.MaxBody)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.router = newRouter(a.endpoints())
 	return a
@@ -104,11 +100,17 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.answer(w, r, notFound())
 		return
 	}
-	a.answer(w, r, a.serve(w, r, path))
+	var held holdings
+	defer held.release()
+	result := a.serve(w, r, path, &held)
+	if _, endless := result.(live); endless {
+		held.release()
+	}
+	a.answer(w, r, result)
 }
 
-// serve runs a request and returns its result: an error, or what answer writes.
-func (a *API) serve(w http.ResponseWriter, r *http.Request, path string) any {
+// serve runs a request and returns its result: an error, or what answer writes. The caller releases held.
+func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *holdings) any {
 	e, values := a.router.find(path)
 	if e == nil {
 		return notFound()
@@ -124,7 +126,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string) any {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	req := &request{Request: r.WithContext(ctx), api: a, path: values}
+	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held}
 	if m.right.tag() != nobody {
 		if err := req.logIn(w); err != nil {
 			return err
@@ -136,13 +138,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string) any {
 	if !acceptable(r.Header.Get("Accept")) {
 		return status(http.StatusNotAcceptable)
 	}
-	select {
-	case a.places <- struct{}{}:
-		defer func() { <-a.places }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if err := req.readBody(w, a.cfg.MaxBody); err != nil {
+	if err := req.admit(w, e); err != nil {
 		return err
 	}
 	result, err := m.run(req)
@@ -150,7 +146,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string) any {
 		return err
 	}
 	if list, ok := result.(answerable); ok {
-		result, err = list.answer(r.URL.Query())
+		result, err = list.answer(ctx, r.URL.Query())
 	} else if columns := splitColumns(r.URL.Query().Get("columns")); result != nil && len(columns) > 0 {
 		if e.path == "overview" {
 			wholeStatistics(columns)
@@ -252,7 +248,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byt
 	if len(text) >= compressFrom && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") && r.Method != http.MethodHead {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.WriteHeader(code)
-		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+		z, _ := gzip.NewWriterLevel(patientWriter{w}, gzip.BestSpeed) // the level is valid
 		_, _ = z.Write(text)
 		_ = z.Close()
 		return
@@ -260,7 +256,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byt
 	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(code)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(text)
+		_, _ = patientWriter{w}.Write(text)
 	}
 }
 
@@ -280,24 +276,4 @@ func (a *API) crossOrigin(w http.ResponseWriter, r *http.Request) {
 			h.Set("Access-Control-Allow-Headers", headers)
 		}
 	}
-}
-
-// readBody reads the object that comes with a PUT, POST or DELETE.
-func (r *request) readBody(w http.ResponseWriter, most int64) error {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
-		return nil
-	}
-	// A client that stops sending gives its place up. Not every writer has deadlines.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout))
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
-	var tooLarge *http.MaxBytesError
-	switch {
-	case errors.As(err, &tooLarge):
-		return &fault{status: http.StatusRequestEntityTooLarge, kind: "bad_request",
-			reason: "the request has more than " + strconv.FormatInt(most, 10) + " bytes; management.http.max_body_size sets the limit"}
-	case err != nil:
-		return badRequest("the request could not be read: %v", err)
-	}
-	r.raw = text
-	return nil
 }

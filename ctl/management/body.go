@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/metadata/bounds"
 )
 
 // body is the JSON object of a request. Its methods return a *fault for a value of the wrong type; a value that is absent is the zero value.
@@ -19,6 +20,9 @@ func readBody(text []byte) (body, error) {
 	text = bytes.TrimSpace(text)
 	if len(text) == 0 || string(text) == "null" || string(text) == "undefined" {
 		return body{}, nil
+	}
+	if err := bounds.Shape("the request", text); err != nil {
+		return nil, badRequest("%v", err)
 	}
 	var b body
 	if err := json.Unmarshal(text, &b); err == nil {

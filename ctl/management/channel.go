@@ -7,6 +7,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/info"
 )
 
 // withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
@@ -64,6 +66,10 @@ func plainField(v any) any {
 		return string(v)
 	case time.Time:
 		return v.Unix()
+	case float32:
+		return info.JSONNumber(v)
+	case float64:
+		return info.JSONNumber(v)
 	case amqp.Decimal:
 		return fmt.Sprint(v)
 	}

@@ -2,6 +2,7 @@ package management
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"slices"
 
@@ -75,7 +76,7 @@ type gridPage struct {
 }
 
 // answer implements answerable.
-func (g grid) answer(q url.Values) (any, error) {
+func (g grid) answer(ctx context.Context, q url.Values) (any, error) {
 	q.Del("columns")
 	if q.Get("page") == "" {
 		q.Set("page", "1")
@@ -97,7 +98,7 @@ func (g grid) answer(q url.Values) (any, error) {
 	default:
 		return nil, badRequest("sort must be risk, name or messages, not %q", q.Get("sort"))
 	}
-	rows, err := g.list.answer(q)
+	rows, err := g.list.answer(ctx, q)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/info"
 )
 
-// places makes a queue with its master on rabbit@a and a mirror on each node named, synchronised unless a ? follows.
-func places(name, status string, mirrors ...string) admin.QueueCopies {
+// placed makes a queue with its master on rabbit@a and a mirror on each node named, synchronised unless a ? follows.
+func placed(name, status string, mirrors ...string) admin.QueueCopies {
 	q := admin.QueueCopies{VHost: "/", Name: name, Status: status, Master: "rabbit@a", Mirrored: true, Wanted: 1 + len(mirrors),
 		Copies: []admin.Copy{{Node: "rabbit@a", State: "up", Synchronised: true}}}
 	for _, m := range mirrors {
@@ -27,8 +27,8 @@ func TestCopies(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("safe", 5), named("spare", 9), named("risky", 7), named("down", 0)),
 		admin.ListCopies.From(func(context.Context, admin.Named) ([]admin.QueueCopies, error) {
 			return []admin.QueueCopies{
-				places("safe", "running", "rabbit@b", "rabbit@c"), places("spare", "running", "rabbit@b"), places("risky", "running", "rabbit@b?"),
-				places("down", "down", "rabbit@b?"), {VHost: "/", Name: "reply", Exclusive: true, Master: "rabbit@a"},
+				placed("safe", "running", "rabbit@b", "rabbit@c"), placed("spare", "running", "rabbit@b"), placed("risky", "running", "rabbit@b?"),
+				placed("down", "down", "rabbit@b?"), {VHost: "/", Name: "reply", Exclusive: true, Master: "rabbit@a"},
 			}, nil
 		}))...)
 	for query, want := range map[string]string{

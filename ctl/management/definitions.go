@@ -15,6 +15,7 @@ import (
 	"warren/ctl/definitions"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 )
 
 // parameters returns the runtime parameters that the user may see. Operator policies have paths of their own.
@@ -167,6 +168,9 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		text = []byte("{}")
 	}
+	if err := r.admitImport(text); err != nil {
+		return f, err
+	}
 	all, err := definitions.Parse(text)
 	var syntax *definitions.SyntaxError
 	if errors.As(err, &syntax) {
@@ -201,6 +205,9 @@ func insideVHost(all []admin.Definition) ([]byte, error) {
 	for _, d := range all {
 		if slices.Contains(clusterSections(), d.Section) {
 			continue
+		}
+		if err := bounds.JSON("an entry", d.JSON); err != nil {
+			return nil, badRequest("%s: %v", d.Section, err)
 		}
 		var object body
 		if err := info.JSON(d.JSON).Read(&object); err != nil {

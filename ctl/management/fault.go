@@ -11,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/metadata/bounds"
 )
 
 // fault is an answer that says why a request was not carried out.
@@ -25,7 +26,7 @@ type fault struct {
 func (f *fault) Error() string { return f.kind + ": " + f.reason }
 
 func (f *fault) body() map[string]any {
-	b := map[string]any{"error": f.kind, "reason": f.reason}
+	b := map[string]any{"error": f.kind, "reason": bounds.Clip(f.reason, longestReason)}
 	if f.kind == failedCheck {
 		b = map[string]any{"status": f.kind, "reason": f.reason}
 	}

@@ -2,12 +2,14 @@ package management
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"warren/metadata/policy"
 )
@@ -16,6 +18,7 @@ import (
 const (
 	usualPageSize   = 100
 	largestPageSize = 500
+	filterTimeout   = time.Second // for a regular expression over a whole list
 )
 
 // list is the answer of an endpoint that lists: it is ordered, and cut into pages if the request asks for one.
@@ -43,11 +46,11 @@ type page struct {
 
 // answerable is a result that depends on the query: a list.
 type answerable interface {
-	answer(q url.Values) (any, error)
+	answer(ctx context.Context, q url.Values) (any, error)
 }
 
 // answer implements answerable.
-func (l list[T]) answer(q url.Values) (any, error) {
+func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	columns := splitColumns(q.Get("columns"))
 	paged := l.name != nil && q.Get("page") != ""
 	total := len(l.all)
@@ -57,7 +60,7 @@ func (l list[T]) answer(q url.Values) (any, error) {
 		if number, size, err = pageNumbers(q); err != nil {
 			return nil, err
 		}
-		if err := l.filter(q.Get("name"), q.Get("use_regex") == "true"); err != nil {
+		if err := l.filter(ctx, q.Get("name"), q.Get("use_regex") == "true"); err != nil {
 			return nil, err
 		}
 	}
@@ -66,7 +69,7 @@ func (l list[T]) answer(q url.Values) (any, error) {
 	}
 	rows := l.all
 	if paged {
-		first := (number - 1) * size
+		first := min(number-1, len(rows)) * size // a huge page number must not overflow
 		if first >= len(rows) && number > 1 {
 			return nil, &fault{status: http.StatusBadRequest, kind: "page_out_of_range",
 				reason: fmt.Sprintf("Page out of range, page: %d page size: %d, len: %d", number, size, len(rows))}
@@ -149,7 +152,7 @@ func pageNumbers(q url.Values) (number, size int, err error) {
 }
 
 // filter keeps the rows whose name has the text in it, or matches the expression; case does not matter.
-func (l *list[T]) filter(name string, expression bool) error {
+func (l *list[T]) filter(ctx context.Context, name string, expression bool) error {
 	if name == "" {
 		return nil
 	}
@@ -162,7 +165,14 @@ func (l *list[T]) filter(name string, expression bool) error {
 		keep = m.Match
 	}
 	var kept []T
+	began := time.Now()
 	for i := range l.all {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if expression && time.Since(began) > filterTimeout {
+			return badRequest("matching all names takes more than %v; simplify the regular expression", filterTimeout)
+		}
 		ok, err := keep(l.name(&l.all[i]))
 		if err != nil { // it would be as slow for every other name
 			return badRequest("%v", err)

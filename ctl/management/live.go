@@ -26,7 +26,10 @@ const (
 // live is an answer that goes on until the client leaves: the answers to several GET requests, and each of them again when it has changed.
 // They are sent as server-sent events. A client that was cut off comes back, to this node or another, with the id of the last event, and
 // is sent what has changed since.
-type live struct{ questions []*question }
+type live struct {
+	user      string
+	questions []*question
+}
 
 // question is a GET request that is repeated.
 type question struct {
@@ -43,7 +46,7 @@ func (r *request) live() (any, error) {
 		return nil, badRequest("give from 1 to %d paths below /api/ to follow, as in live?get=overview&get=nodes", liveQuestions)
 	}
 	seen := strings.Split(r.Header.Get("Last-Event-ID"), ".")
-	var l live
+	l := live{user: r.user.Name}
 	for i, path := range asked {
 		u, err := url.Parse(r.api.cfg.Path + "/api/" + path)
 		if err != nil {
@@ -69,14 +72,13 @@ func (r *request) live() (any, error) {
 
 // serve answers until the client leaves or the node stops.
 func (l live) serve(a *API, w http.ResponseWriter, r *http.Request) {
-	select {
-	case a.live <- struct{}{}:
-		defer func() { <-a.live }()
-	default:
+	release, ok := a.admission.live.TryTake(l.user, 1)
+	if !ok {
 		a.answer(w, r, &fault{status: http.StatusServiceUnavailable, kind: "unavailable",
 			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", livePages)})
 		return
 	}
+	defer release()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
@@ -122,7 +124,9 @@ func (q *question) ask(ctx context.Context, a *API, r *http.Request) (body strin
 	again := r.Clone(ctx)
 	again.URL, again.Body = q.url, http.NoBody
 	path := strings.TrimPrefix(q.url.EscapedPath(), a.cfg.Path+"/api/")
-	code, text := a.render(again, a.serve(headersOnly{}, again, path))
+	var held holdings
+	defer held.release()
+	code, text := a.render(again, a.serve(headersOnly{}, again, path, &held))
 	if ctx.Err() != nil {
 		return "", false
 	}

@@ -116,7 +116,7 @@ func TestLiveLimits(t *testing.T) {
 		}
 	}
 	for range livePages {
-		a.live <- struct{}{}
+		a.admission.live.TryTake("management", 1)
 	}
 	if w := ask(a, "GET", "/api/live?get=whoami", "management", ""); w.Code != 503 || !strings.Contains(w.Body.String(), "64 pages already") {
 		t.Errorf("one page too many: %d %s", w.Code, w.Body)

@@ -6,6 +6,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 )
 
 // Limits of what one request looks at.
@@ -53,6 +54,11 @@ func (r *request) peek() (any, error) {
 	}
 	if err := r.mayPeek(); err != nil {
 		return nil, err
+	}
+	if truncate == 0 || count*truncate > bounds.Document {
+		if err := r.take(&r.api.admission.peeks, 1); err != nil {
+			return nil, err
+		}
 	}
 	messages, err := admin.Peek.All(r.Context(), r.node(), admin.PeekQuery{
 		VHost: r.path["vhost"], Name: r.path["name"], Offset: int(offset), Count: int(count), Truncate: int(truncate),

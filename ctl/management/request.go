@@ -20,6 +20,7 @@ type request struct {
 	api  *API
 	path map[string]string // texts in the places of the endpoint's braces
 	raw  []byte            // body
+	held *holdings
 	user info.User
 	// principal decides what the user may do.
 	principal *rights.Principal

@@ -18,6 +18,9 @@ import (
 // seconds.
 const mostSamples = 500
 
+// mostSamplesInAll limits objects times samples: a full page with 60 intervals each.
+const mostSamplesInAll = largestPageSize * 60
+
 // rangeClasses say which range a figure belongs to; message rates are all others.
 var rangeClasses = map[string]string{
 	"messages": "lengths", "messages_ready": "lengths", "messages_unacknowledged": "lengths", "recv_oct": "data_rates", "send_oct": "data_rates",
@@ -37,7 +40,7 @@ func rangesOf(q url.Values) (map[string]sampleRange, error) {
 		}
 		a, err1 := strconv.Atoi(age)
 		i, err2 := strconv.Atoi(incr)
-		if err1 != nil || err2 != nil || a < 0 || i < 1 || a/i > mostSamples || a > 1<<30 {
+		if err1 != nil || err2 != nil || a < 0 || i < 1 || a/i > mostSamples || a > 1<<30 || i > 1<<30 {
 			return nil, badRequest("Invalid range parameters: %s_age and %[1]s_incr must be seconds, with %d samples at most", class, mostSamples)
 		}
 		ranges[class] = sampleRange{time.Duration(a) * time.Second, time.Duration(i) * time.Second}
@@ -65,6 +68,11 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 	ranges, err := rangesOf(r.URL.Query())
 	if err != nil || len(ranges) == 0 || len(all) == 0 {
 		return all, err
+	}
+	for _, span := range ranges {
+		if len(all)*int(span.age/span.incr) > mostSamplesInAll {
+			return nil, badRequest("the answer would have more than %d samples; ask for a smaller page or a shorter age", mostSamplesInAll)
+		}
 	}
 	columns := make([]map[string][]series.Sample, len(all)) // by name, one figure each
 	for i := range columns {

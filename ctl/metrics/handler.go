@@ -10,12 +10,14 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/places"
 )
 
 // Limits of requests.
 const (
-	requestTimeout = 30 * time.Second
-	requestsAtOnce = 8
+	requestTimeout     = 30 * time.Second
+	requestsAtOnce     = 8
+	requestsGuaranteed = 2 // for each client address, whatever the others do
 )
 
 // About is what the metrics say of the node itself.
@@ -26,17 +28,18 @@ type About struct {
 }
 
 type handler struct {
-	cfg    config.Prometheus
-	node   admin.Node
-	about  About
-	log    *slog.Logger
-	places chan struct{}
+	cfg     config.Prometheus
+	node    admin.Node
+	about   About
+	log     *slog.Logger
+	running *places.Shares
 }
 
 // New returns what serves a node's metrics: sums under the configured path, below it those of each object (per-object), and chosen families
 // (detailed).
 func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) http.Handler {
-	h := &handler{cfg: cfg, node: node, about: about, log: log, places: make(chan struct{}, requestsAtOnce)}
+	h := &handler{cfg: cfg, node: node, about: about, log: log}
+	h.running = &places.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
 	mux := http.NewServeMux()
 	base := cfg.Path
 	if base == "" {
@@ -59,13 +62,13 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 		http.Error(w, "a user with the tag monitoring is needed", http.StatusUnauthorized)
 		return
 	}
-	select {
-	case h.places <- struct{}{}:
-		defer func() { <-h.places }()
-	default:
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // addresses without a port count as one
+	release, ok := h.running.TryTake(host, 1)
+	if !ok {
 		http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
 		return
 	}
+	defer release()
 	c := &collector{selection: s, ctx: ctx, node: h.node, about: h.about, found: families{}}
 	if err := c.collect(); err != nil {
 		h.log.Warn("could not collect metrics", "error", err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"warren/dataplane/places"
 )
 
 // failures slows down who tries passwords: after some failures from an address, each further one is answered late.
@@ -30,6 +32,7 @@ func (f *failures) wait(ctx context.Context, address string) {
 	if !f.count(address, time.Now()) {
 		return
 	}
+	defer places.Lend(ctx)()
 	select {
 	case <-time.After(failureDelay):
 	case <-ctx.Done():

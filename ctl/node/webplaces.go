@@ -40,21 +40,19 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-type placeKey struct{}
-
 // withPlace makes the context of a connection that a limitedListener has accepted.
 func withPlace(ctx context.Context, c net.Conn) context.Context {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
 	}
-	return context.WithValue(ctx, placeKey{}, c.(*limitedConn).place)
+	return places.WithPlace(ctx, c.(*limitedConn).place)
 }
 
 // keepingPlace keeps a connection's place while h runs. http.StateActive would keep it longer: while the server waits for the body of a
 // request that was refused.
 func keepingPlace(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		place := r.Context().Value(placeKey{}).(*places.Place)
+		place := places.From(r.Context())
 		place.Keep()
 		defer place.Offer()
 		h.ServeHTTP(w, r)

@@ -1,0 +1,212 @@
+package management
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions"
+	"warren/dataplane/places"
+	"warren/metadata/bounds"
+)
+
+// Limits of requests; see docs/limits.md.
+const (
+	requestTimeout = time.Minute
+	// clientPatience is how long a client may send nothing of its body, or read nothing of its answer.
+	clientPatience = 20 * time.Second
+
+	requestsAtOnce     = 64
+	requestsPerUser    = 8
+	requestsGuaranteed = 2 // for each user, whatever the others do
+
+	// smallBody is the size up to which a body is read without asking: the limit on connections bounds the sum.
+	smallBody = 32 << 10
+	// writeChunk is the part of an answer that a client must read within clientPatience.
+	writeChunk = 64 << 10
+
+	mostColumns   = 256      // names in ?columns=, nested ones included
+	longestReason = 16 << 10 // bytes; reasons quote what the client sent
+)
+
+// admission shares a node's capacity for requests among users.
+type admission struct {
+	running places.Shares // requests, until their answers are sent
+	memory  places.Shares // bytes of large bodies
+	imports places.Shares // of definitions; each may take as much memory as the watermark
+	peeks   places.Shares // that may return more than bounds.Document
+	live    places.Shares // clients that follow live answers
+}
+
+func newAdmission(maxBody int64) *admission {
+	perUser := max(maxBody, bounds.Document)
+	return &admission{
+		running: places.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
+		memory:  places.Shares{Total: 2 * perUser, PerUser: perUser},
+		imports: places.Shares{Total: 1, PerUser: 1},
+		peeks:   places.Shares{Total: 2, PerUser: 1},
+		live:    places.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
+	}
+}
+
+// holdings are the shares that a request has taken.
+type holdings []func()
+
+func (h *holdings) release() {
+	for _, release := range *h {
+		release()
+	}
+	*h = nil
+}
+
+// admit reads the request's body, and then waits for its turn. The order matters: a client that is slow to send holds no turn.
+func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
+	if err := checkQuery(r.URL.Query()); err != nil {
+		return err
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		if err := r.readBody(w, r.api.bodyLimit(e)); err != nil {
+			return err
+		}
+	}
+	return r.take(&r.api.admission.running, 1)
+}
+
+// take waits for the user's share of a resource, and holds it until the answer is sent.
+func (r *request) take(from *places.Shares, amount int64) error {
+	release, err := from.Take(r.Context(), r.user.Name, amount)
+	if err != nil {
+		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
+			reason: "the request did not get its turn in time; send fewer or smaller requests at once"}
+	}
+	*r.held = append(*r.held, release)
+	return nil
+}
+
+func checkQuery(q url.Values) error {
+	for _, key := range []string{"columns", "sort"} {
+		if text := q.Get(key); strings.Count(text, ",")+strings.Count(text, ".") >= mostColumns {
+			return badRequest("%v", &bounds.Error{What: key, Unit: "names", Limit: mostColumns})
+		}
+	}
+	if err := bounds.Bytes("the filter", q.Get("name"), bounds.Name); err != nil {
+		return badRequest("%v", err)
+	}
+	return nil
+}
+
+// admitImport waits until no other import runs, and refuses a file that is too large for the node's memory.
+func (r *request) admitImport(text []byte) error {
+	if err := r.take(&r.api.admission.imports, 1); err != nil {
+		return err
+	}
+	if definitions.CheckSize(text, definitions.LeastMemory) == nil {
+		return nil
+	}
+	status, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return err
+	}
+	if err := definitions.CheckSize(text, status.MemoryLimit); err != nil {
+		return badRequest("%v", err)
+	}
+	return nil
+}
+
+// bodyLimit is the largest body that an endpoint takes. Only messages and files of definitions are larger than one object.
+func (a *API) bodyLimit(e *endpoint) int64 {
+	if e.path == "all-configuration" || strings.HasPrefix(e.path, "definitions") || strings.HasSuffix(e.path, "/publish") {
+		return a.cfg.MaxBody
+	}
+	return min(a.cfg.MaxBody, bounds.Document)
+}
+
+// readBody reads the body that comes with a PUT, POST or DELETE.
+func (r *request) readBody(w http.ResponseWriter, most int64) error {
+	if r.ContentLength > most {
+		return r.tooLarge(w, most)
+	}
+	deadline, _ := r.Context().Deadline()
+	control := http.NewResponseController(w)
+	from := patientReader{http.MaxBytesReader(w, r.Body, most), r, control, deadline}
+	var text bytes.Buffer
+	_, err := io.CopyN(&text, from, smallBody+1)
+	if err == nil {
+		size := r.ContentLength
+		if size < 0 { // chunked
+			size = most
+		}
+		if err := r.take(&r.api.admission.memory, size); err != nil {
+			return err
+		}
+		text.Grow(int(max(r.ContentLength-smallBody, 0)) + bytes.MinRead)
+		_, err = text.ReadFrom(from)
+	}
+	var tooLarge *http.MaxBytesError
+	switch {
+	case errors.As(err, &tooLarge):
+		return r.tooLarge(w, most)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return &fault{status: http.StatusRequestTimeout, kind: "timeout",
+			reason: fmt.Sprintf("the body must arrive within %v, without a pause of %v", requestTimeout, clientPatience)}
+	case err != nil && !errors.Is(err, io.EOF):
+		return badRequest("the request could not be read: %v", err)
+	}
+	// The server goes on reading, to see whether the client leaves. A deadline would end the request.
+	_ = control.SetReadDeadline(time.Time{})
+	r.raw = text.Bytes()
+	return nil
+}
+
+// tooLarge refuses a body. It discards what the client is still sending for a moment: many clients read no answer before they have sent
+// everything, and would report a reset connection instead.
+func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
+	if r.Header.Get("Expect") == "" {
+		defer places.Lend(r.Context())()
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
+		_, _ = io.Copy(io.Discard, r.Body) // the answer is the same in any case
+	}
+	cure := "management.http.max_body_size sets the limit"
+	if most < r.api.cfg.MaxBody {
+		cure = "only messages and definitions may be larger"
+	}
+	return &fault{status: http.StatusRequestEntityTooLarge, kind: "bad_request",
+		reason: fmt.Sprintf("the request has more than %d bytes; %s", most, cure)}
+}
+
+// patientReader reads a body. Each read must return within clientPatience, and the connection may yield its place meanwhile.
+type patientReader struct {
+	body     io.Reader
+	request  *request
+	control  *http.ResponseController
+	deadline time.Time // of the whole request
+}
+
+// Read implements io.Reader.
+func (p patientReader) Read(b []byte) (int, error) {
+	defer places.Lend(p.request.Context())()
+	_ = p.control.SetReadDeadline(time.Now().Add(min(clientPatience, time.Until(p.deadline)))) // not every writer has deadlines
+	return p.body.Read(b)
+}
+
+// patientWriter sends an answer. The client must read each writeChunk within clientPatience.
+type patientWriter struct{ w http.ResponseWriter }
+
+// Write implements io.Writer.
+func (p patientWriter) Write(b []byte) (written int, err error) {
+	control := http.NewResponseController(p.w)
+	for written < len(b) && err == nil {
+		_ = control.SetWriteDeadline(time.Now().Add(clientPatience)) // not every writer has deadlines
+		var n int
+		n, err = p.w.Write(b[written:min(written+writeChunk, len(b))])
+		written += n
+	}
+	return written, err
+}

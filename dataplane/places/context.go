@@ -1,0 +1,27 @@
+package places
+
+import "context"
+
+type placeKey struct{}
+
+// WithPlace returns a context for the requests of the connection that has a place.
+func WithPlace(ctx context.Context, p *Place) context.Context {
+	return context.WithValue(ctx, placeKey{}, p)
+}
+
+// From returns the place that WithPlace has put into ctx, or nil.
+func From(ctx context.Context) *Place {
+	p, _ := ctx.Value(placeKey{}).(*Place)
+	return p
+}
+
+// Lend offers the place of a request's connection until keep is called. A request calls it while it waits for its client or for its turn,
+// so that waiting requests cannot keep others from connecting.
+func Lend(ctx context.Context) (keep func()) {
+	p := From(ctx)
+	if p == nil {
+		return func() {}
+	}
+	p.Offer()
+	return p.Keep
+}

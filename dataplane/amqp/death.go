@@ -2,7 +2,9 @@ package amqp
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 
 	"warren/dataplane/message"
 )
@@ -19,7 +21,7 @@ type Death struct {
 }
 
 // DeadLetter is the message as it goes to a dead letter exchange (RabbitMQ's rabbit_dead_letter): its death is counted in x-death,
-// its first one is kept in x-first-death-…, and it does not expire by itself any more.
+// its first and last ones are kept in x-first-death-… and x-last-death-…, and it does not expire by itself any more.
 func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	var p Properties
 	if len(m.Properties) > 0 {
@@ -44,6 +46,9 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	}
 	if p.Present&PropExpiration != 0 {
 		entry["original-expiration"] = p.Expiration
+		if ms, err := ParseExpiration([]byte(p.Expiration)); err == nil {
+			entry["original-expiration"] = strconv.FormatInt(ms, 10)
+		}
 	}
 	countDeath(p.Headers, entry)
 	out := *m
@@ -64,56 +69,34 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 
 // countDeath puts the death in front, or raises the count of the same queue's and reason's, which then stands in front.
 func countDeath(headers, entry Table) {
-	old, there := headers["x-death"]
-	deaths, isArray := old.([]any)
-	if !there {
-		headers["x-first-death-reason"] = entry["reason"]
-		headers["x-first-death-queue"] = entry["queue"]
-		headers["x-first-death-exchange"] = entry["exchange"]
-	}
-	if !isArray { // a client's own idea of it is replaced
-		headers["x-death"] = []any{entry}
-		return
-	}
-	deaths = grouped(deaths)
-	for i, e := range deaths {
-		if t := e.(Table); sameDeath(t, entry) {
-			t["count"] = deathCount(t) + 1
-			entry = t
-			deaths = slices.Delete(deaths, i, i+1)
-			break
+	old, diedBefore := headers["x-death"].([]any)
+	for _, field := range []string{"reason", "queue", "exchange"} {
+		headers["x-last-death-"+field] = entry[field]
+		if !diedBefore {
+			headers["x-first-death-"+field] = entry[field]
 		}
 	}
-	headers["x-death"] = append([]any{entry}, deaths...)
+	if i := slices.IndexFunc(old, func(e any) bool { return sameDeath(e, entry) }); i >= 0 {
+		maps.Copy(entry, old[i].(Table))
+		count, _ := Integer(entry["count"])
+		entry["count"] = count + 1
+		if _, had := old[i].(Table)["original-expiration"]; !had {
+			delete(entry, "original-expiration")
+		}
+		old = slices.Delete(old, i, i+1)
+	}
+	headers["x-death"] = append([]any{entry}, slices.DeleteFunc(old, func(e any) bool { return !wellFormedDeath(e) })...)
 }
 
-// grouped has one entry for each queue and reason, with a count, and turns their order round, as RabbitMQ does at every death: after
-// three of them the second stands last.
-func grouped(deaths []any) (out []any) {
-	for i, e := range deaths {
-		t, ok := e.(Table)
-		if !ok || slices.ContainsFunc(deaths[:i], func(e any) bool { return sameDeath(e, t) }) {
-			continue
+// wellFormedDeath says whether an element of x-death has all that a broker writes. RabbitMQ drops the others.
+func wellFormedDeath(e any) bool {
+	t, _ := e.(Table)
+	for _, field := range []string{"exchange", "queue", "routing-keys", "reason", "count", "time"} {
+		if _, ok := t[field]; !ok {
+			return false
 		}
-		if deathCount(t) <= 0 {
-			n := int64(0)
-			for _, e := range deaths[i:] {
-				if sameDeath(e, t) {
-					n++
-				}
-			}
-			t["count"] = max(n, 1)
-		}
-		out = append(out, t)
 	}
-	slices.Reverse(out)
-	return out
-}
-
-// deathCount is a count as a broker or a client wrote it, 0 if it is none.
-func deathCount(t Table) int64 {
-	n, _ := Integer(t["count"])
-	return n
+	return true
 }
 
 // sameDeath compares only texts: a client may have put anything there.

@@ -17,7 +17,7 @@ func withHeaders(t *testing.T, h Table) []byte {
 	return b
 }
 
-// TestDeadLetter: recorded from RabbitMQ 3.10.8, the order of a table's fields aside.
+// TestDeadLetter: recorded from RabbitMQ 3.13.7, the order of a table's fields aside.
 func TestDeadLetter(t *testing.T) {
 	m := message.Message{RoutingKey: "k", Expiry: 9, Properties: withHeaders(t, Table{"CC": []any{"c"}, "BCC": []any{"b"}})}
 	for i, c := range []struct {
@@ -49,24 +49,27 @@ func TestDeadLetter(t *testing.T) {
 		}
 		m = out
 	}
-	out, err := DeadLetter(&m, Death{Queue: "s", Reason: "rejected"}) // the older ones turn round
+	out, err := DeadLetter(&m, Death{Queue: "s", Reason: "rejected"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	h, _ := HeadersOf(out.Properties)
-	for i, queue := range []string{"s", "r", "q"} {
+	for i, queue := range []string{"s", "q", "r"} {
 		if e := h["x-death"].([]any)[i].(Table); e["queue"] != queue {
 			t.Errorf("place %d of x-death is %v, want queue %s", i, e, queue)
 		}
 	}
-	forged := withHeaders(t, Table{"x-death": []any{int32(1), Table{"queue": Table{}, "reason": "r"}, Table{"queue": Table{}, "reason": "r"},
-		Table{"queue": "x", "reason": "r"}, Table{"queue": "x", "reason": "r"}, Table{"queue": "y", "reason": "r", "count": int32(7)}}})
-	if out, err = DeadLetter(&message.Message{Properties: forged}, Death{Queue: "x", Reason: "r"}); err != nil {
+	if h["x-last-death-queue"] != "s" || h["x-last-death-reason"] != "rejected" || h["x-last-death-exchange"] != "dlx" {
+		t.Errorf("the last death is not that in s: %v", h)
+	}
+	complete := Table{"queue": "x", "reason": "rejected", "count": int32(7), "exchange": "", "routing-keys": []any{}, "time": Timestamp(1)}
+	forged := withHeaders(t, Table{"x-death": []any{int32(1), Table{"queue": "y", "reason": "rejected"}, complete}})
+	if out, err = DeadLetter(&message.Message{Properties: forged}, Death{Queue: "x", Reason: "rejected"}); err != nil {
 		t.Fatal(err)
 	}
 	h, _ = HeadersOf(out.Properties)
-	if e := h["x-death"].([]any)[0].(Table); e["count"] != int64(3) || len(h["x-death"].([]any)) != 4 || h["x-death"].([]any)[1].(Table)["count"] != int32(7) {
-		t.Errorf("forged x-death becomes %v", h["x-death"])
+	if deaths := h["x-death"].([]any); len(deaths) != 1 || deaths[0].(Table)["count"] != int64(8) || h["x-first-death-queue"] != nil {
+		t.Errorf("a client's x-death becomes %v", h)
 	}
 	for _, props := range [][]byte{nil, withHeaders(t, Table{"x-death": "foo"})} {
 		out, err := DeadLetter(&message.Message{Properties: props}, Death{Queue: "q", Reason: "rejected"})

@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"sync"
+	"time"
 
 	"warren/dataplane/message"
 )
@@ -58,7 +59,8 @@ type outbox struct {
 	closed    bool
 	confirms  confirms
 	unacked   unacked
-	marks     []mark // by ascending time and tag; see overdue.go
+	marks     []mark    // by ascending time and tag; see overdue.go
+	nextLook  time.Time // for overdue deliveries; of the goroutine that watches them
 	nextTag   uint64
 	consumers map[string]*consumer
 	calling   bool          // the channel carries out a method that has a reply

@@ -7,9 +7,12 @@ import (
 	"time"
 )
 
-// tickInterval is how often channels are looked at for deliveries that were not acknowledged in time, as RabbitMQ does; a
-// timeout that is not much longer has its own.
-const tickInterval = time.Minute
+// A channel with deliveries that wait for their acknowledgement is looked at four times within their shortest timeout, but within these
+// bounds. The longer one is RabbitMQ's interval.
+const (
+	shortestLook = time.Second
+	longestLook  = time.Minute
+)
 
 // mark is the highest delivery tag that a channel had given by a moment.
 type mark struct {
@@ -19,7 +22,7 @@ type mark struct {
 
 // watchDeliveries closes channels with a delivery that has waited for its acknowledgement for too long, until stop.
 func (s *Server) watchDeliveries(stop <-chan struct{}) {
-	tick := time.NewTicker(max(min(cmp.Or(s.cfg.ConsumerTimeout/4, tickInterval), tickInterval), time.Millisecond))
+	tick := time.NewTicker(max(min(cmp.Or(s.cfg.ConsumerTimeout/4, shortestLook), shortestLook), time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -56,10 +59,19 @@ func (ch *channel) checkOverdue(now time.Time) {
 
 // overdue returns the timeout that a delivery has exceeded; 0 if none has.
 func (o *outbox) overdue(now time.Time, timeoutOf func(ref any) time.Duration) time.Duration {
-	for ref, since := range o.waiting(now) { // the backend is not asked under the lock
-		if timeout := timeoutOf(ref); timeout > 0 && now.Sub(since) >= timeout {
+	if now.Before(o.nextLook) {
+		return 0
+	}
+	waiting, pause := o.waiting(now), longestLook
+	for ref, since := range waiting { // the backend is not asked under the lock
+		timeout := timeoutOf(ref)
+		if timeout > 0 && now.Sub(since) >= timeout {
 			return timeout
 		}
+		pause = min(pause, cmp.Or(timeout/4, pause))
+	}
+	if len(waiting) > 0 {
+		o.nextLook = now.Add(pause)
 	}
 	return 0
 }
@@ -68,6 +80,10 @@ func (o *outbox) overdue(now time.Time, timeoutOf func(ref any) time.Duration) t
 func (o *outbox) waiting(now time.Time) map[any]time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if len(o.unacked.entries) == 0 {
+		o.marks = nil
+		return nil
+	}
 	marks, since := append(o.marks, mark{now, o.nextTag}), map[any]time.Time{}
 	o.marks = nil
 	for _, e := range o.unacked.entries {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/textfile"
 )
 
 // rabbitVersion is the version of RabbitMQ whose files have the form that Write produces.
@@ -42,7 +43,10 @@ var ErrNoObject = errors.New("the definitions are not a JSON object")
 // Parse splits a file into its objects, in the order of an import. Sections that Warren does not know are skipped, as RabbitMQ
 // does. Errors: *SyntaxError, ErrNoObject, or one that names the section at fault.
 func Parse(text []byte) ([]admin.Definition, error) {
-	text = decoded(text)
+	text = textfile.Decode(text)
+	if err := textfile.CheckUTF8(text); err != nil {
+		return nil, fmt.Errorf("read the definitions: %w", err)
+	}
 	if err := checkSyntax(text); err != nil {
 		return nil, err
 	}

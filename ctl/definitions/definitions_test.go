@@ -73,3 +73,10 @@ func TestFaultsOfAFile(t *testing.T) {
 		t.Errorf("%v, %v", all, err)
 	}
 }
+
+func TestCodePageIsRefusedWithItsPlace(t *testing.T) {
+	_, err := Parse([]byte("{\"queues\": [\n {\"name\":\"Gr\xf6\xdfe\"}]}"))
+	if err == nil || !strings.Contains(err.Error(), "line 2, column 13: the byte 0xF6 is not UTF-8") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -114,9 +114,8 @@ func (p *parser) checkAuth() {
 	if slices.Contains(all, BackendHTTP) && h.UserPath == "" {
 		p.fail(errors.New("auth_backends: http needs auth_http.user_path"))
 	}
-	if slices.Contains(authz, BackendHTTP) && (h.VHostPath == "" || h.ResourcePath == "" || h.TopicPath == "") {
-		p.fail(errors.New("auth_backends: http needs auth_http.vhost_path, auth_http.resource_path and auth_http.topic_path to check permissions; " +
-			"set them, or use authz = internal"))
+	if slices.Contains(authz, BackendHTTP) {
+		p.defaultHTTPPaths()
 	}
 	if slices.Contains(all, BackendOAuth2) {
 		if o.ResourceServer == "" {
@@ -124,6 +123,17 @@ func (p *parser) checkAuth() {
 		}
 		if o.Issuer == "" && o.JWKS == "" && len(o.SigningKeys) == 0 {
 			p.fail(errors.New("auth_backends: oauth2 needs auth_oauth2.issuer, auth_oauth2.jwks_uri or auth_oauth2.signing_keys.NAME"))
+		}
+	}
+}
+
+// defaultHTTPPaths fills in RabbitMQ's defaults for the questions about permissions.
+func (p *parser) defaultHTTPPaths() {
+	h := &p.c.Auth.HTTP
+	for i, path := range []*string{&h.VHostPath, &h.ResourcePath, &h.TopicPath} {
+		if name := []string{"vhost", "resource", "topic"}[i]; *path == "" {
+			*path = "http://localhost:8000/auth/" + name
+			p.warn("auth_http.%s_path is not set: %s is asked, as in RabbitMQ, and users are refused unless it allows them", name, *path)
 		}
 	}
 }

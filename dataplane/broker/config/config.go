@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"log/slog"
 	"time"
@@ -81,11 +82,18 @@ type Config struct {
 	// SnapshotAfter is after how many changes of the metadata their log is cut to half as many, the rest being in a snapshot; 0: the
 	// default of package raftstore.
 	SnapshotAfter uint64
+	// EventExchange: the node creates amq.rabbitmq.event, in EventVhost or, if that is empty, in DefaultVHost. Not a key: the list of
+	// enabled plugins says it.
+	EventExchange bool
+	EventVhost    string
 	// Witness: the node votes, and carries no queues and serves no clients (metadata.md, reads and writes).
 	Witness bool
 	// DebugListen is where net/http/pprof is served: a loopback address, or empty for nowhere.
 	DebugListen string
 }
+
+// EventExchangeVhost is the virtual host of the event exchange.
+func (c *Config) EventExchangeVhost() string { return cmp.Or(c.EventVhost, c.DefaultVHost) }
 
 // Product is a name and a version; empty: the AMQP server's defaults.
 type Product struct{ Name, Version string }

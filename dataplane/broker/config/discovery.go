@@ -1,8 +1,8 @@
 package config
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -40,18 +40,21 @@ func (p *parser) finishDiscovery() {
 	if p.node == "" { // the file is only being checked
 		return
 	}
-	if p.sizeHint == 0 {
-		p.fail(errors.New("cluster_formation.peer_discovery_backend: set cluster_formation.target_cluster_size_hint to the number of " +
-			"nodes in the cluster"))
-		return
-	}
 	before, after, err := numberedName(p.node)
 	if err != nil {
 		p.fail(fmt.Errorf("cluster_formation.peer_discovery_backend: %w", err))
 		return
 	}
+	var numbers []string
 	for i := range p.sizeHint {
-		name := strconv.Itoa(i)
+		numbers = append(numbers, strconv.Itoa(i))
+	}
+	if p.sizeHint == 0 {
+		p.warn("cluster_formation.target_cluster_size_hint is not set: %[1]s0%[2]s forms the cluster alone and the others join it. "+
+			"Set it to the number of nodes, or %[1]s0%[2]s forms a second cluster if it ever loses its disk", before, after)
+		numbers = slices.Compact([]string{"0", strings.TrimSuffix(strings.TrimPrefix(p.node, before), after)})
+	}
+	for _, name := range numbers {
 		if err := add(&p.peers, entry[string]{name, p.place, before + name + after}); err != nil {
 			p.fail(err)
 			return

@@ -67,7 +67,7 @@ func foreign() []foreignKey {
 		{"ssl_options.log_level", goTLS, nil},
 		{"ssl_options.bypass_pem_cache", "changed files are reloaded automatically", nil},
 
-		{"management.listener.ssl", "TLS for the HTTP API is set by management.ssl.port, .certfile and .keyfile", off},
+		{"management.listener.ssl_opts.**", "management.listener.ssl is not true", nil},
 		{"management.**", noSuchAPI, nil},
 		{"management_agent.**", noSuchAPI, nil},
 		{"prometheus.**", noSuchAPI, nil},
@@ -95,7 +95,7 @@ func foreign() []foreignKey {
 		{"auth_oauth2.end_session_endpoint", noSignIn, nil},
 		{"auth_cache.**", ownRights, nil},
 		{"trust_store.**", noPlugins, nil},
-		{"event_exchange.**", noPlugins, nil},
+		{"event_exchange.**", "events are published as AMQP 0-9-1 messages", nil},
 		{"federation.**", noPlugins, nil},
 		{"shovel.**", noPlugins, nil},
 		{"tracing.**", noPlugins, nil},

@@ -25,6 +25,7 @@ func httpKeys() []key {
 	return slices.Concat(api, listenerKeys("prometheus", prometheus), []key{
 		again("management.listener.port", api[1]),
 		again("management.listener.ip", api[2]),
+		accepted("management.listener.ssl", parseBool), // if true, withOlderListener has taken the line
 		value("management.path_prefix", func(c *Config) *string { return &c.Management.Path }, form[string]{parsePath, given[string]}),
 		value("prometheus.path", func(c *Config) *string { return &c.Prometheus.Path }, form[string]{parsePath, always[string]}),
 		value("management.http.max_body_size", func(c *Config) *int64 { return &c.Management.MaxBody }, number[int64](0, 1<<30)),

@@ -49,6 +49,7 @@ func clientKeys() []key {
 		value("default_permissions.write", func(c *Config) *string { return &c.DefaultPermissions.Write }, text()),
 		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, text()),
 		value("default_vhost", func(c *Config) *string { return &c.DefaultVHost }, text()),
+		value("event_exchange.vhost", func(c *Config) *string { return &c.EventVhost }, optional(text())),
 		definitions,
 		again("management.load_definitions", definitions),
 		again("definitions.local.path", definitions),

@@ -88,7 +88,6 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 // What would let in more clients than the file says, if it were ignored, keeps the node from starting.
 func TestProtectionIsNotDropped(t *testing.T) {
 	for _, line := range []string{
-		"management.listener.ssl = true",
 		"ssl_options.crl_check = peer",
 		"auth_oauth2.https.crl_check = true",
 		"auth_oauth2.resource_servers.1.id = a",

@@ -35,6 +35,10 @@ type parser struct {
 	warnings []Warning
 	errs     []error
 
+	open      func(pattern string) ([]File, error)
+	including []string // the files whose include lines are being followed
+	included  int
+
 	numberedPeers *place // where the discovery of peers by numbered names is asked for
 	sizeHint      int
 	noListeners   bool

@@ -1,12 +1,13 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+
+	"warren/dataplane/textfile"
 )
 
 // Sources is all that a node's configuration is read from.
@@ -15,6 +16,8 @@ type Sources struct {
 	Files []File
 	// Getenv is where $(NAME) is looked up, and the variables that stand above all files (see variables); nil: there are none.
 	Getenv func(string) string
+	// Open reads the files that an include line names; nil: such lines are refused.
+	Open func(pattern string) ([]File, error)
 	// Node is the name of the node. Peers that are found by numbered names are derived from it.
 	Node string
 }
@@ -45,13 +48,13 @@ func Load(file string) (*Config, []Warning, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("read configuration: %w", err)
 	}
-	return Parse(file, content)
+	return Read(Sources{Files: []File{{file, content}}, Open: OpenFiles})
 }
 
 // Read returns either a Config (with remarks), or an error that joins one *Error for every fault found, in the order of the files
 // and lines. It is pure but for Getenv, and safe to call at any time.
 func Read(from Sources) (*Config, []Warning, error) {
-	p := &parser{c: Default(), table: keys(), httpSet: map[*HTTP]bool{}, node: from.Node}
+	p := &parser{c: Default(), table: keys(), httpSet: map[*HTTP]bool{}, node: from.Node, open: from.Open}
 	if from.Getenv == nil {
 		from.Getenv = func(string) string { return "" }
 	}
@@ -64,7 +67,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 		names = append(names, f.Name)
 		lines = append(lines, parseLines(f, p)...)
 	}
-	lines = dropReplaced(lines)
+	lines = withOlderListener(dropReplaced(lines))
 	p.files = strings.Join(names, ", ")
 	values := substitution{getenv: from.Getenv, set: map[string]string{}}
 	for _, l := range lines {
@@ -113,13 +116,17 @@ func dropReplaced(lines []line) (kept []line) {
 }
 
 func parseLines(f File, p *parser) (lines []line) {
-	f.Content = bytes.TrimPrefix(f.Content, []byte("\ufeff")) // editors on Windows write it
+	f.Content = textfile.Decode(f.Content)
 	if isTerms(f.Content) {
 		return termLines(f, p)
 	}
 	n := 0
 	for text := range strings.SplitSeq(string(f.Content), "\n") {
 		n++
+		if pattern, ok := includePattern(text); ok {
+			lines = append(lines, p.include(place{f.Name, n}, pattern)...)
+			continue
+		}
 		s, ok, err := parseLine(text)
 		if ok || err != nil {
 			lines = append(lines, line{place: place{f.Name, n}, Setting: s, err: err})

@@ -85,7 +85,6 @@ func TestNumberedPeers(t *testing.T) {
 	}
 	for _, tc := range []struct{ node, text, want string }{
 		{"rabbit@host", text, "f:1: cluster_formation.peer_discovery_backend: the host of rabbit@host has no number"},
-		{"rabbit@w-0", "cluster_formation.peer_discovery_backend = dns", "f:1: cluster_formation.peer_discovery_backend: set cluster_formation.target_cluster_size_hint"},
 	} {
 		if _, _, err := Read(Sources{Files: []File{{"f", []byte(tc.text)}}, Node: tc.node}); err == nil || !strings.HasPrefix(err.Error(), tc.want) {
 			t.Errorf("%s: %v", tc.node, err)

@@ -36,9 +36,6 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 	if text == "" || text[0] == '#' {
 		return s, false, nil
 	}
-	if !utf8.ValidString(text) {
-		return s, false, fmt.Errorf("not UTF-8 text")
-	}
 	key, rest, found := strings.Cut(text, "=")
 	if !found {
 		hint := ""
@@ -54,6 +51,9 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 	value, err := parseValue(strings.TrimSpace(rest))
 	if err != nil {
 		return s, false, fmt.Errorf("%s: %w", key, err)
+	}
+	if !utf8.ValidString(key + value) { // a comment may be in any code page
+		return s, false, errors.New("not UTF-8 text; it is probably in a code page such as Windows-1252: save the file as UTF-8")
 	}
 	return Setting{key, value}, true, nil
 }

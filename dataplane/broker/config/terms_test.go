@@ -81,7 +81,7 @@ func TestMisshapenTerms(t *testing.T) {
 		`[{rabbit, [{auth_backends, ldap}]}].`:                  "auth_backends: expected a list",
 		`[{rabbit, [{tcp_listeners, 5673}]}].`:                  "tcp_listeners: expected a list",
 		`[{rabbit, [{default_permissions, <<"a">>}]}].`:         "default_permissions: expected a list",
-		`[{rabbitmq_management, [{listener, [{ssl, true}]}]}].`: "is set by management.ssl.port",
+		`[{rabbitmq_management, [{listener, [{ssl, true}]}]}].`: "needs management.ssl.certfile",
 		"[].\n[{rabbit, []}].":                                  `f:2: unexpected text after the full stop`,
 		`[{a, [#{b}]}].`:                                        `expected "=>"`,
 		`[{a, [<<1>>]}].`:                                       "expected text in a binary",

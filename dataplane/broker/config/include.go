@@ -1,0 +1,71 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// maxIncludes is how many files the include lines of a configuration may name in all.
+const maxIncludes = 256
+
+// includePattern is what a line "include PATTERN" names; ok is false for any other line.
+func includePattern(text string) (pattern string, ok bool) {
+	text, _, _ = strings.Cut(text, "#")
+	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "include")
+	pattern = strings.TrimSpace(rest)
+	return pattern, ok && pattern != rest && !strings.HasPrefix(pattern, "=")
+}
+
+// include returns the lines of the files that a line names, in the order of their names. A pattern is relative to its file.
+func (p *parser) include(at place, pattern string) (lines []line) {
+	fault := func(err error) []line {
+		return append(lines, line{place: at, err: fmt.Errorf("include %s: %w", clip(pattern), err)})
+	}
+	if p.open == nil {
+		return fault(errors.New("other files cannot be read here"))
+	}
+	path := pattern
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(at.file), path)
+	}
+	files, err := p.open(path)
+	if err != nil {
+		return fault(err)
+	}
+	p.including = append(p.including, filepath.Clean(at.file))
+	defer func() { p.including = p.including[:len(p.including)-1] }()
+	for _, f := range files {
+		switch p.included++; {
+		case slices.Contains(p.including, filepath.Clean(f.Name)):
+			return fault(fmt.Errorf("%s includes itself", f.Name))
+		case p.included > maxIncludes:
+			return fault(fmt.Errorf("more than %d files are included", maxIncludes))
+		case len(f.Content) > MaxText:
+			return fault(fmt.Errorf("%s has %d bytes; the limit is %d", f.Name, len(f.Content), MaxText))
+		}
+		lines = append(lines, parseLines(f, p)...)
+	}
+	return lines
+}
+
+// OpenFiles is Sources.Open for the file system. A pattern with wildcards may match nothing; a plain name must exist.
+func OpenFiles(pattern string) (files []File, err error) {
+	names := []string{pattern}
+	if strings.ContainsAny(pattern, "*?[") {
+		if names, err = filepath.Glob(pattern); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range names {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, File{name, content})
+	}
+	return files, nil
+}

@@ -1,0 +1,94 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+func TestOlderKeysOfTheManagementListener(t *testing.T) {
+	read := func(text string) Management {
+		c, _, err := Parse("f", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Management
+	}
+	want := read("management.ssl.port = 15671\nmanagement.ssl.certfile = c\nmanagement.ssl.keyfile = k\nmanagement.ssl.versions.1 = tlsv1.3")
+	const files = "management.listener.ssl_opts.certfile = c\nmanagement.listener.ssl_opts.keyfile = k\n" +
+		"management.listener.ssl_opts.versions.1 = tlsv1.3\n"
+	if got := read("management.listener.port = 15671\n" + files + "management.listener.ssl = true"); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := read(files + "management.listener.ssl = true"); got.SSL.Port != 15672 || got.TCP.Port != 0 {
+		t.Errorf("without a port: %+v", got.HTTP)
+	}
+	if got := read(files + "management.listener.ssl = false"); got.SSL.Port != 0 || got.TCP.Port != 15672 {
+		t.Errorf("without TLS: %+v", got.HTTP)
+	}
+}
+
+func TestKubernetesWithoutASizeHint(t *testing.T) {
+	for node, want := range map[string]string{"r@mq-0.svc": "r@mq-0.svc", "r@mq-2.svc": "r@mq-0.svc r@mq-2.svc"} {
+		c, warnings, err := Read(Sources{Node: node, Files: []File{{"f", []byte("cluster_formation.peer_discovery_backend = k8s")}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var peers []string
+		for _, p := range c.Peers {
+			peers = append(peers, p.Node)
+		}
+		if got := strings.Join(peers, " "); got != want || len(warnings) != 1 {
+			t.Errorf("%s has the peers %q and the warnings %v, want %q and one", node, got, warnings, want)
+		}
+	}
+}
+
+func TestHTTPBackendWithOnlyAUserPath(t *testing.T) {
+	c, warnings, err := Parse("f", []byte("auth_backends.1 = http\nauth_http.user_path = http://auth/user"))
+	if err != nil || c.Auth.HTTP.TopicPath != "http://localhost:8000/auth/topic" || len(warnings) != 3 {
+		t.Errorf("got %+v, %v, %v", c, warnings, err)
+	}
+}
+
+func TestInclude(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"main": "heartbeat = 1\nchannel_max = 1\ninclude *.part # in order\nchannel_max = 9", "a.part": "heartbeat = 2", "b.part": "heartbeat = 3\nchannel_max = 3",
+		"loop": "include loop", "lacking": "\ninclude absent", "faulty": "include bad", "bad": "\n\nheartbeat = x",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if c, _, err := Load(filepath.Join(dir, "main")); err != nil || c.Heartbeat.Seconds() != 3 || c.ChannelMax != 9 {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	for name, want := range map[string]string{"loop": "includes itself", "lacking": "lacking:2: include absent", "faulty": "bad:3: heartbeat"} {
+		if _, _, err := Load(filepath.Join(dir, name)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", name, err, want)
+		}
+	}
+}
+
+func TestFilesAsWindowsSavesThem(t *testing.T) {
+	const text = "# Größe\r\ndefault_user = jürgen\r\nheartbeat = 5\r\n"
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(text)) {
+		wide = append(wide, byte(unit), byte(unit>>8))
+	}
+	for name, content := range map[string]string{
+		"UTF-16": string(wide), "a mark": "\ufeff" + text, "carriage returns": strings.ReplaceAll(text, "\n", ""),
+		"a comment in Windows-1252": "default_user = jürgen\nheartbeat = 5 # Gr\xf6\xdfe",
+	} {
+		if c, _, err := Parse("f", []byte(content)); err != nil || c.DefaultUser != "jürgen" || c.Heartbeat.Seconds() != 5 {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if _, _, err := Parse("f", []byte("\ndefault_user = j\xfcrgen")); err == nil || !strings.Contains(err.Error(), "f:2: not UTF-8") {
+		t.Errorf("a value in Windows-1252: %v", err)
+	}
+}

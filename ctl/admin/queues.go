@@ -117,6 +117,9 @@ type NodeMasters struct {
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
 type RingInfo struct {
+	// Ineffective has a sentence for each argument of the queue that has no effect.
+	Ineffective []string `msgpack:"ineffective" json:"-"`
+
 	Policy     string       `msgpack:"policy" json:"policy"`   // name; empty: none
 	Mode       string       `msgpack:"mode" json:"mode"`       // ha-mode; empty: not mirrored
 	Count      int          `msgpack:"count" json:"count"`     // exactly

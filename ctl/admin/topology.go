@@ -17,6 +17,8 @@ const (
 	Protect Action[Protection] = "protect_from_deletion"
 	// SetVHostTags replaces the tags of a virtual host. Error: CodeNoSuchVHost.
 	SetVHostTags Action[info.VHost] = "set_vhost_tags"
+	// SetEventExchange creates amq.rabbitmq.event in the virtual host that the node is configured with, or deletes it.
+	SetEventExchange Action[Switch] = "set_event_exchange"
 	// DeleteVHost deletes a virtual host with everything in it, and closes its connections. Error: CodeNoSuchVHost.
 	DeleteVHost Action[Named] = "delete_vhost"
 

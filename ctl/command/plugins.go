@@ -106,7 +106,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	for _, name := range info.Plugins() {
 		if ok, err := m.Match(name); err != nil {
 			return errorf(exitUsage, "%v", err)
-		} else if ok && (!c.set["enabled"] || slices.Contains(explicit, name)) {
+		} else if ok && (!c.set["enabled"] || slices.Contains(explicit, name)) && (name != eventPlugin || slices.Contains(explicit, name)) {
 			names = append(names, name)
 		}
 	}
@@ -141,19 +141,24 @@ func changePlugins(name, summary, doing string) command {
 		usage: "<plugin1> [ <plugin2>] [--all] [--offline] [--online]",
 		flags: []flag{{"all", 0, flagBool}, {"offline", 0, flagBool}, {"online", 0, flagBool}}, most: anyNumber,
 		banner: func(c *call) []string { return append([]string{doing + " plugins on node " + c.node + ":"}, c.args...) },
-		run: func(_ context.Context, c *call) error {
+		run: func(ctx context.Context, c *call) error {
 			if len(c.args) == 0 && !c.set["all"] {
 				return errorf(exitUsage, "name a plugin")
 			}
 			if missing := missingPlugins(c.args); name == "enable" && len(missing) > 0 {
 				return errorf(exitSoftware, "Warren has no plugins, and the function of %s is not built in", strings.Join(missing, ", "))
 			}
+			if c.set["all"] || slices.Contains(c.args, eventPlugin) {
+				if err := c.switchEventExchange(ctx, name == "enable"); err != nil {
+					return err
+				}
+			}
 			return c.notePlugins(name == "enable")
 		},
 	}
 }
 
-// pluginsFile lists the plugins that are explicitly enabled, one in a line. No node reads it.
+// pluginsFile lists the plugins that are explicitly enabled, one in a line. A node looks only for eventPlugin in it.
 func (c *call) pluginsFile() string {
 	if c.env.Etc == "" {
 		return ""
@@ -161,11 +166,11 @@ func (c *call) pluginsFile() string {
 	return filepath.Join(c.env.Etc, "warren", "enabled_plugins")
 }
 
-// explicitPlugins are all, until one is disabled.
+// explicitPlugins are the usual ones, until the list is changed.
 func (c *call) explicitPlugins() ([]string, error) {
 	text, err := os.ReadFile(c.pluginsFile())
 	if errors.Is(err, os.ErrNotExist) {
-		return info.Plugins(), nil
+		return usualPlugins(), nil
 	} else if err != nil {
 		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
 	}

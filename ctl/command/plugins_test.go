@@ -4,17 +4,26 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/dlclark/regexp2"
+
+	"warren/ctl/launch"
+	"warren/dataplane/broker/config"
 )
 
 func TestPlugins(t *testing.T) {
 	t.Cleanup(regexp2.StopTimeoutClock) // its goroutine outlives the last match
 	s := newSession(t)
-	s.run("rabbitmq-plugins", "list", "-E", "-m").want(t, exitOK,
-		"Listing plugins with pattern \".*\" ...\nrabbitmq_consistent_hash_exchange\nrabbitmq_federation\nrabbitmq_federation_management\n"+
-			"rabbitmq_management\nrabbitmq_management_agent\nrabbitmq_prometheus\nrabbitmq_shovel\nrabbitmq_shovel_management\n", "")
+	s.run("rabbitmq-plugins", "list", "-E", "-m", "shovel|event").want(t, exitOK,
+		"Listing plugins with pattern \"shovel|event\" ...\nrabbitmq_shovel\nrabbitmq_shovel_management\n", "")
+	for _, name := range []string{
+		"auth_backend_ldap", "auth_backend_http", "auth_backend_cache", "auth_backend_oauth2", "auth_mechanism_ssl",
+		"delayed_message_exchange", "random_exchange", "recent_history_exchange", "peer_discovery_k8s",
+	} {
+		s.run("rabbitmq-plugins", "-q", "enable", "rabbitmq_"+name).want(t, exitOK, "Plugin configuration unchanged.\n", "")
+	}
 	for _, c := range []struct {
 		args           []string
 		status         int
@@ -52,4 +61,17 @@ func TestExplicitPlugins(t *testing.T) {
 	s.run("rabbitmq-plugins", "enable", "rabbitmq_shovel")
 	s.run("rabbitmq-plugins", "-q", "list", "-E", "-m").want(t, exitOK, "rabbitmq_shovel\n", "")
 	s.run("rabbitmq-plugins", "-q", "list", "-e", "prometheus").want(t, exitOK, "[e*] rabbitmq_prometheus "+Version+"\n", "")
+}
+
+func TestEnabledPluginsFile(t *testing.T) {
+	dir := t.TempDir()
+	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management,\r\n rabbitmq_mqtt, 'rabbitmq_event_exchange']."
+	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := &launch.Config{ConfigFile: filepath.Join(dir, "rabbitmq.conf"), Config: config.Default()}
+	warnings := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
+	if len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of MQTT cannot connect") || !node.Config.EventExchange {
+		t.Errorf("warnings %v, event exchange %t", warnings, node.Config.EventExchange)
+	}
 }

@@ -18,7 +18,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if s.ConfigFile, s.ConfigFiles, err = configFiles(flag, env); err != nil {
 		return nil, err
 	}
-	sources := config.Sources{Getenv: env.Getenv, Node: s.Node}
+	sources := config.Sources{Getenv: env.Getenv, Node: s.Node, Open: config.OpenFiles}
 	for _, name := range s.ConfigFiles {
 		content, err := os.ReadFile(name)
 		if err != nil {
@@ -30,7 +30,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if s.Config, warnings, err = config.Read(sources); err != nil {
 		return nil, configError(err)
 	}
-	return warnings, nil
+	return append(warnings, readEnabledPlugins(s, env)...), nil
 }
 
 // configFiles lists the files to read, in order: the one that the flag or RABBITMQ_CONFIG_FILE names, and no other; or, if none is named,

@@ -27,9 +27,9 @@ func (a *adapter) node() admin.Node {
 		a.jobHandlers(), a.adoptionHandlers()).Audited(a.audit)
 }
 
-// caughtUp refuses requests until the node has loaded the metadata. Before that it would deny that users, virtual hosts and queues exist.
+// caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.
 func (a *adapter) caughtUp() error {
-	if a.n.CaughtUp() {
+	if a.n.CaughtUp() && !a.n.HoldsClients() {
 		return nil
 	}
 	return admin.Errorf(admin.CodeUnavailable, "node %s is starting; try again when it is up, or ask another node", a.cfg.Node)

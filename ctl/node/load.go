@@ -83,10 +83,10 @@ func (a *adapter) logImport(r *admin.ImportReport) {
 	}
 }
 
-// loadDefinitions imports definitions once this node serves clients. What the cluster refuses is an error; while the cluster
+// loadDefinitions imports definitions once this node has joined its cluster; its clients are held meanwhile. What the cluster refuses is an error; while the cluster
 // cannot take them, it is tried again until ctx ends, which is no error.
 func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) error {
-	if len(all) == 0 {
+	if len(all) == 0 || a.cfg.Config.Witness {
 		return nil
 	}
 	nodes, err := config.ParseNodeMap(a.cfg.Config.DefinitionsNodes)
@@ -101,7 +101,7 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 		case <-ctx.Done():
 			return nil
 		}
-		if !a.n.Serving() {
+		if !a.n.Joined() {
 			continue
 		}
 		r, err := a.apply(ctx, all, false, options)
@@ -115,7 +115,8 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(all))
 			return nil
 		case errors.As(err, &missing) && missing.Code == state.CodeFeature:
-			pause = time.Minute // an upgrade is under way
+			pause = time.Minute // an upgrade is under way, which needs this node to serve
+			a.n.AdmitClients()
 			a.cfg.Log.Warn("the definitions wait for a feature flag", "node", a.cfg.Node, "error", err)
 			continue
 		case ctx.Err() != nil:
@@ -125,5 +126,27 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 		}
 		pause = time.Second
 		a.cfg.Log.Warn("cluster not ready for the definitions; trying again", "node", a.cfg.Node, "error", err)
+	}
+}
+
+// provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.
+func (a *adapter) provideEventExchange(ctx context.Context) {
+	if !a.cfg.Config.EventExchange {
+		return
+	}
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Minute) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		if !a.n.Joined() {
+			continue
+		}
+		err := a.setEventExchange(ctx, admin.Switch{On: true})
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		a.cfg.Log.Warn("event exchange not created; trying again", "node", a.cfg.Node, "error", err)
 	}
 }

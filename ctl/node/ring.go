@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -17,6 +19,10 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 	ring := admin.RingInfo{
 		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: q.Status.String(), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, OnFailure: successor(q, state.ReasonFailure), OnShutdown: successor(q, state.ReasonShutdown),
+	}
+	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
+	for _, note := range declare.Ineffective(args) {
+		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its argument '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)

@@ -82,6 +82,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 }
 
 func runNode(ctx context.Context, settings broker.Config, adapt func(*broker.Node) *adapter, definitions []admin.Definition) (broker.Next, error) {
+	settings.HoldClients = len(definitions) > 0 && !settings.Witness
 	n, err := broker.Start(settings)
 	if err != nil {
 		return broker.NextNothing, err
@@ -103,6 +104,9 @@ func runNode(ctx context.Context, settings broker.Config, adapt func(*broker.Nod
 		err := a.loadDefinitions(loading, definitions)
 		if err != nil {
 			n.Stop() // as RabbitMQ does not start then
+		} else if loading.Err() == nil {
+			n.AdmitClients()
+			a.provideEventExchange(loading)
 		}
 		loaded <- err
 	}()

@@ -12,7 +12,7 @@ import (
 func (a *adapter) topologyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListExchanges.From(a.listExchanges), admin.ListBindings.From(a.listBindings), admin.ListVHosts.From(a.listVHosts),
-		admin.PutVHost.By(a.putVHost), admin.SetVHostTags.By(a.setVHostTags),
+		admin.PutVHost.By(a.putVHost), admin.SetVHostTags.By(a.setVHostTags), admin.SetEventExchange.By(a.setEventExchange),
 		admin.Protect.By(func(ctx context.Context, p admin.Protection) error {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),

@@ -99,7 +99,7 @@ func (a *api) call(verb, path, body string) (string, error) {
 		return string(text), nil
 	case answer.StatusCode == http.StatusUnauthorized:
 		return "", fmt.Errorf("*** Access refused: %s", path)
-	case answer.StatusCode == http.StatusNotFound && (verb == http.MethodGet || verb == http.MethodDelete):
+	case answer.StatusCode == http.StatusNotFound:
 		return "", fmt.Errorf("*** Not found: %s", path)
 	}
 	var said struct{ Reason string }

@@ -41,6 +41,9 @@ type Cure struct {
 // Explain explains a queue's copies: first its policy, then each copy, then what comes next.
 func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	all := mirroring(queue, r)
+	for _, text := range r.Ineffective {
+		all = append(all, Reason{Kind: Warn, Text: text})
+	}
 	behind := false // one cure is for all mirrors
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}

@@ -3,7 +3,9 @@ package amqp
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"warren/dataplane/message"
@@ -95,6 +97,13 @@ type ConnectionInfo struct {
 	HeartbeatSeconds uint16 // negotiated, 0: off
 	TLS              *tls.ConnectionState
 }
+
+// Name is the connection's name as operators see it: "peer:port -> host:port".
+func (c ConnectionInfo) Name() string {
+	return withoutBrackets.Replace(fmt.Sprintf("%v -> %v", c.Remote, c.Local))
+}
+
+var withoutBrackets = strings.NewReplacer("[", "", "]", "")
 
 // Session is one connection's use of one vhost: it owns the connection's exclusive queues.
 type Session interface {

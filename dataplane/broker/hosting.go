@@ -114,6 +114,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek,
+		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: declare.Node{Name: inc.self.Name, Locator: cfg.QueueMasterLocator, QuorumAsMirrored: cfg.QuorumAsMirrored},
 	}
 }
@@ -238,6 +239,8 @@ func (c clientNode) Closed() string {
 		return maintenanceText
 	case n.cfg.Witness:
 		return witnessText
+	case n.HoldsClients():
+		return "the node is starting"
 	}
 	return ""
 }

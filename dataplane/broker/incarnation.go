@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/broker/storage"
+	"warren/dataplane/broker/tap"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
@@ -46,6 +47,7 @@ type incarnation struct {
 	sessions *session.Service // what this node's clients ask for
 	clients  *clients.Server
 	gate     *gate.Gate
+	tap      *tap.Publisher
 	relay    relay.Local // to and from other nodes
 
 	jobs      *bridge.Runner
@@ -66,6 +68,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.routes = routing.New(inc.log)
 	inc.queues = queuehost.New(ctx, inc.hostConfig(again))
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go})
+	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.gate = gate.New(inc.adoption)
 	inc.clients = clients.New(ctx, inc.clientsConfig())
@@ -82,6 +85,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.log.Info("node is up", "incarnation", inc.self.Incarnation)
 	inc.queues.Start()
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
+	inc.tasks.Go(inc.runTap)
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)

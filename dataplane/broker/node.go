@@ -82,6 +82,7 @@ type Node struct {
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool
+	admitted   atomic.Bool // AdmitClients was called
 	next       atomic.Uint32
 	stopAsked  chan struct{} // closed by Stop
 	stopOnce   sync.Once

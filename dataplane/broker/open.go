@@ -65,7 +65,7 @@ func (n *Node) open() (err error) {
 	n.Alarms = alarms.New(alarms.Config{
 		Machine: n.machine,
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
-		Flood: flood, Limited: present{n}.memoryLimited, Changed: present{n}.updateClients, Event: n.Events.Publish,
+		Flood: flood, Limited: present{n}.memoryLimited, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
 	})
 	n.host = driver.NewHost(n.links, driver.Config{Log: n.cfg.Log})
 	n.members = membership.New(membership.Config{

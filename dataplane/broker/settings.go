@@ -40,6 +40,8 @@ type Config struct {
 	// Observe, if not nil, is told of all changes of the metadata in their order, also of those that the node finds in its log when it
 	// starts. It must not block, nor ask the Node.
 	Observe raftstore.Subscriber
+	// HoldClients keeps the listeners for clients closed until Node.AdmitClients.
+	HoldClients bool
 	// Machine is what the node runs on. Default: machine.Real.
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports, sorted. With fewer than all, which is the default, it stands for an older

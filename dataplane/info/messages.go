@@ -123,6 +123,9 @@ func (m Messages) MarshalJSON() ([]byte, error) {
 		if m.Count(group...) == 0 {
 			continue
 		}
+		if group[0] == Published && m.Count(PublishedIn) > 0 { // of an exchange
+			group = group[2:]
+		}
 		for _, d := range group {
 			b.add(m, d.String(), d)
 		}

@@ -57,7 +57,8 @@ type Figures struct {
 	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
 
-	MessageStats Messages `json:"message_stats"` // since the queue's master is where it is
+	MessageStats Messages `json:"message_stats"`      // since the queue's master is where it is
+	Discarded    Discards `json:"messages_discarded"` // as long
 
 	// Lost counts the messages that disks and promotions of unsynchronised mirrors are known to have cost the queue. LostMore: there are
 	// others.

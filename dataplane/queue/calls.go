@@ -173,6 +173,7 @@ func (p *Process) purge() int {
 		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
 	}
 	p.remove(rs, ReasonPurged)
+	p.discards.Purged += uint64(count)
 	p.ready.returned = nil
 	clear(p.ready.redelivered)
 	p.ready.cursor = max(p.ready.cursor, stats.LastSeq+1)

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/info"
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -140,6 +141,8 @@ type Process struct {
 
 	tally  traffic.Tally
 	window traffic.Window
+
+	discards info.Discards
 
 	consumers   consumers
 	had         bool

@@ -102,6 +102,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	if item.Void || ruling == refuse {
 		if taken, err = p.b.Refuse(o.id, item.Number); taken == TakenNew && !item.Void {
 			taken = TakenRefused
+			p.discards.Refused++
 		}
 	} else {
 		p.stamp(&item.Message)

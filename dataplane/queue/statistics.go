@@ -18,6 +18,7 @@ type Counters struct {
 	Exclusive                 *Consumer // the one that shuts out all others, or nil
 	Defects                   uint64    // messages that the protocol excludes: gaps in numbers, too much under way
 	Messages                  info.Messages
+	Discards                  info.Discards
 	Capacity                  float64 // the share of the last seconds in which a consumer had room
 	Steady                    bool    // time alone changes neither rates nor capacity
 }
@@ -32,7 +33,7 @@ type Consumer struct {
 func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.defects, DeadLetters: len(p.deadLetters), Held: p.heldCount(),
-		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally),
+		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally), Discards: p.discards,
 	}
 	c.Capacity, c.Steady = p.consumers.capacity()
 	c.Steady = c.Steady && p.window.Still(&p.tally)
@@ -93,5 +94,6 @@ func (p *Process) died(reason Reason, lettered bool, n uint64) {
 	}
 	if !p.holding() {
 		p.opt.Deaths.Count(causes[reason], lettered, n)
+		p.discards.Count(causes[reason], lettered, n)
 	}
 }

@@ -125,6 +125,11 @@ func (c *checker) queue(d admin.Definition) error {
 	if err == nil {
 		err = c.do(cmd, false)
 	}
+	for _, note := range declare.Ineffective(args) {
+		if err == nil {
+			c.change(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
+		}
+	}
 	if err == nil && args[queueType] == quorum && !c.o.Single {
 		cure := ""
 		if !c.o.Node.QuorumAsMirrored {
@@ -144,6 +149,11 @@ func (c *checker) binding(d admin.Definition) error {
 		return &state.Error{Code: state.CodeNotFound, Kind: state.KindVhost, Name: b.VHost}
 	}
 	source, to := object{b.VHost, state.KindExchange, b.Source}, object{b.VHost, state.Kind(b.DestinationKind), b.Destination}
+	if b.Source == state.EventExchange && !c.o.Single && !c.has(source) && c.has(to) { // an export leaves out the exchange
+		if err := c.do(state.DeclareEventExchange(b.VHost), false); err != nil {
+			return err
+		}
+	}
 	for _, end := range []object{source, to} {
 		if n, left := c.left[end]; left {
 			c.left[end] = n + 1

@@ -65,7 +65,7 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 		s.Close(ctx)
 		return nil, err
 	}
-	c.event("connection.created")
+	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
 	if pass := info.User.Pass; pass != nil {
 		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire uses the field
 		c.ending.Reset(time.Until(pass.Expires()))
@@ -131,6 +131,6 @@ func (c *connection) Close(ctx context.Context) {
 		c.ending.Stop()
 	}
 	c.Session.Close(ctx)
-	c.event("connection.closed")
+	c.event("connection.closed", "name", c.Info().Name(), "node", c.server.cfg.Self.Name)
 	c.server.open.remove(c)
 }

@@ -34,6 +34,7 @@ type Outbox struct {
 	log      *slog.Logger
 	scratch  exchange.Scratch
 	underway map[backingqueue.OriginID]*letter
+	losses   losses
 }
 
 type letter struct {
@@ -92,15 +93,20 @@ func (o *Outbox) address(q *state.Queue, to declare.DeadLetters, l *queue.Letter
 		return m, nil
 	}
 	headers, _ := amqp.HeadersOf(m.Properties)
+	var cycling []string
 	err = o.targets.Route(q.Vhost, &m, &o.scratch, func(t *state.Queue) {
 		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
-			o.log.Debug("dead-letter cycle detected, message dropped", "reason", reason, "target", t.Name)
+			cycling = append(cycling, t.Name)
 			return
 		}
 		targets = append(targets, backingqueue.ID(t.ID))
 	})
-	if err != nil {
-		o.log.Debug("dead letter dropped: it cannot be routed", "exchange", to.Exchange, "error", err)
+	for _, target := range cycling {
+		o.lose(&o.losses.cycle, now, "dead letter dropped: its x-death header shows a cycle without a rejection; "+
+			"a client that publishes a message again should remove that header", "reason", reason, "target", target)
+	}
+	if len(targets)+len(cycling) == 0 {
+		o.loseUnrouted(now, to.Exchange, m.RoutingKey, err)
 	}
 	return m, targets
 }

@@ -5,6 +5,7 @@ package events
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/feed"
@@ -32,6 +33,26 @@ type Stream struct {
 	self    string
 	traffic *traffic.Register
 	feed    feed.Feed[Event]
+
+	exchange atomic.Pointer[Exchange]
+}
+
+// Exchange hands events to AMQP clients. No method waits.
+type Exchange interface {
+	// WantsEvents says whether PublishEvent is to be called. shared: every node sees the event, and one is to publish it.
+	WantsEvents(shared bool) bool
+	PublishEvent(Event)
+}
+
+// Connect gives events to x as well, until disconnect is called.
+func (s *Stream) Connect(x Exchange) (disconnect func()) {
+	s.exchange.Store(&x)
+	return func() { s.exchange.CompareAndSwap(&x, nil) }
+}
+
+func (s *Stream) wanted(shared bool) bool {
+	x := s.exchange.Load()
+	return s.feed.Followed() || x != nil && (*x).WantsEvents(shared)
 }
 
 // New makes the stream of the node called self, which counts in traffic what clients and queues do.
@@ -50,8 +71,13 @@ func (s *Stream) Watch(ctx context.Context, row func(Event) error) error {
 }
 
 // Publish hands an event to those who watch. fields are names and values in turn.
-func (s *Stream) Publish(name string, fields ...any) {
-	if !s.feed.Followed() {
+func (s *Stream) Publish(name string, fields ...any) { s.publish(false, name, fields) }
+
+// PublishShared is Publish for an event that every node sees.
+func (s *Stream) PublishShared(name string, fields ...any) { s.publish(true, name, fields) }
+
+func (s *Stream) publish(shared bool, name string, fields []any) {
+	if !s.wanted(shared) {
 		return
 	}
 	e := Event{Name: name, At: time.Now()}
@@ -59,6 +85,9 @@ func (s *Stream) Publish(name string, fields ...any) {
 		e.Fields = append(e.Fields, Field{fields[i].(string), fields[i+1]})
 	}
 	s.feed.Send(e)
+	if x := s.exchange.Load(); x != nil && (*x).WantsEvents(shared) {
+		(*x).PublishEvent(e)
+	}
 }
 
 // ClientEvent publishes an event of a client of this node, and counts it.
@@ -77,5 +106,5 @@ func (s *Stream) Apply(c state.Change) {
 	if d, ok := queueDeed(c, s.self); ok {
 		s.traffic.Node.Count(d, 1)
 	}
-	describe(c, s.Publish)
+	describe(c, s.PublishShared)
 }

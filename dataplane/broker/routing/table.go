@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
@@ -21,12 +22,15 @@ type Table struct {
 
 	mu     sync.RWMutex
 	vhosts map[string]*vhost
+
+	listeners atomic.Pointer[listeners]
 }
 
 type vhost struct {
 	table     *exchange.Table
 	exchanges map[string]Exchange
 	queues    map[string]*state.Queue
+	taps
 }
 
 // Exchange is what clients' rights and bindings depend on.
@@ -54,6 +58,7 @@ func (t *Table) Reload(s *state.State) {
 			t.vhost(q.Vhost).queues[q.Name] = q
 		}
 	}
+	t.findListeners()
 }
 
 // Apply takes one change of the metadata.
@@ -78,11 +83,13 @@ func (t *Table) Apply(c state.Change) {
 	case state.BindingAdded:
 		t.bind(c.Binding)
 	case state.BindingRemoved:
+		t.countTap(c.Binding, -1)
 		if b, ok := t.binding(c.Binding); ok {
 			t.vhost(c.Binding.Vhost).table.Unbind(b)
 		}
 	case state.VhostDeleted:
 		delete(t.vhosts, c.Vhost)
+		t.findListeners()
 	}
 }
 
@@ -124,6 +131,7 @@ func withPolicy(args amqp.Table, p policy.Definition) amqp.Table {
 }
 
 func (t *Table) bind(b *state.Binding) {
+	t.countTap(b, 1)
 	if eb, ok := t.binding(b); ok {
 		if err := t.vhost(b.Vhost).table.Bind(eb); err != nil {
 			t.log.Error("binding cannot be used for routing", "vhost", b.Vhost, "exchange", b.Source, "error", err)

@@ -74,6 +74,9 @@ func (c *channel) Confirm(seqs []uint64, ok bool) {
 // ConsumerCancelled implements queueproxy.Receiver.
 func (c *channel) ConsumerCancelled(tag string) {
 	c.mu.Lock()
+	if k, consumes := c.consumers[tag]; consumes {
+		c.consumerEvent("consumer.deleted", k)
+	}
 	delete(c.consumers, tag)
 	c.mu.Unlock()
 	c.sink.ConsumerCancelled(tag)
@@ -84,6 +87,9 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	out := make([]amqp.Delivery, 0, len(ds))
 	c.meters.delivered(ds)
 	c.mu.Lock()
+	if c.traced() {
+		c.traceDeliveries(ds)
+	}
 	for _, d := range ds {
 		line := c.untaken[d.Tag]
 		if line == nil {
@@ -185,6 +191,9 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 		return nil, err
 	}
 	c.meters.published(p.Message.Exchange, len(p.Message.Body), len(targets))
+	if c.traced() {
+		c.tracePublish(&p.Message)
+	}
 	if p.Seq != 0 {
 		c.meters.all.Count(info.ToConfirm, 1)
 	}
@@ -192,7 +201,7 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 		return c.unrouted(&p), nil
 	}
 	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) { // a history is not a destination
-		c.meters.all.Count(info.Returned, 1)
+		c.meters.unroutable(info.Returned)
 		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
 	}
 	wait := c.queues.Publish(targets, p.Seq, p.Message)
@@ -243,10 +252,10 @@ func (c *channel) unrouted(p *amqp.Publish) (wait <-chan struct{}) {
 	switch {
 	case replied:
 	case p.Mandatory:
-		c.meters.all.Count(info.Returned, 1)
+		c.meters.unroutable(info.Returned)
 		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
 	default:
-		c.meters.all.Count(info.Dropped, 1)
+		c.meters.unroutable(info.Dropped)
 	}
 	if p.Seq != 0 {
 		c.Confirm([]uint64{p.Seq}, true)

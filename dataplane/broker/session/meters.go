@@ -45,6 +45,12 @@ func (m *meters) published(exchange string, size, targets int) {
 	m.lastMeter.Count(info.Routed, targets)
 }
 
+// unroutable counts the message that was published last, for the channel and for its exchange.
+func (m *meters) unroutable(how info.Deed) {
+	m.all.Count(how, 1)
+	m.lastMeter.Count(how, 1)
+}
+
 func (m *meters) delivered(ds []origin.Delivery) {
 	var acked, free, again int
 	for i := range ds {

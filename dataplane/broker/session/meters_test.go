@@ -91,7 +91,8 @@ func TestMeters(t *testing.T) {
 			wanted := want
 			if sum.OfExchange {
 				wanted = map[string]map[info.Deed]uint64{
-					"": {info.PublishedIn: 7, info.Routed: 5}, "amq.fanout": {info.PublishedIn: 1, info.Routed: 2},
+					"":           {info.PublishedIn: 7, info.Routed: 5, info.Returned: 1, info.Dropped: 1},
+					"amq.fanout": {info.PublishedIn: 1, info.Routed: 2},
 				}[sum.Exchange]
 			}
 			if got := counts(sum.Messages); !maps.Equal(got, wanted) {

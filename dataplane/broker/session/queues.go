@@ -28,9 +28,10 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 		return callError(q, protocol.ErrExclusiveConsumer)
 	}
 	c.mu.Lock()
-	c.consumers[r.Tag] = consumer{info.Consumer{
+	k := consumer{info.Consumer{
 		Queue: r.Queue, Tag: r.Tag, Ack: !r.NoAck, Prefetch: r.Prefetch, Exclusive: r.Exclusive, Arguments: r.Arguments.Describe(),
 	}, from}
+	c.consumers[r.Tag] = k
 	delete(c.selfAcked, r.Tag)
 	if c.global.limit > 0 && r.NoAck {
 		c.selfAcked[r.Tag], args.NoAck, args.Prefetch = true, false, 0
@@ -43,6 +44,7 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 		c.mu.Unlock()
 		return callError(q, err)
 	}
+	c.consumerEvent("consumer.created", k)
 	if q.AutoDelete && !q.HadConsumers {
 		return c.service.NoteConsumer(ctx, q)
 	}
@@ -74,6 +76,7 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 	var err error
 	if consumes {
 		err = c.queues.Cancel(ctx, k.queue, tag)
+		c.consumerEvent("consumer.deleted", k)
 	}
 	c.mu.Lock()
 	unseen := c.global.drop(tag)
@@ -98,6 +101,9 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, b
 		return amqp.Got{}, false, callError(q, err)
 	}
 	c.meters.got(noAck, d.Redelivered)
+	if c.traced() {
+		c.service.cfg.Tap.Delivered(c.tapChannel(), d.Message, name, d.Redelivered)
+	}
 	return amqp.Got{
 		Token: amqp.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message, Messages: uint32(remaining),
 	}, true, nil
@@ -145,4 +151,5 @@ func (c *channel) Close(ctx context.Context) {
 	c.replies.end("")
 	c.queues.Close(ctx)
 	c.meters.close()
+	c.closedEvents()
 }

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
+	"warren/dataplane/broker/tap"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -54,6 +55,12 @@ type Config struct {
 	ReplyWindow int64
 	// Traffic counts what clients do with messages.
 	Traffic *traffic.Register
+	// Tap takes the messages of virtual hosts that are traced.
+	Tap *tap.Publisher
+	// Event, if not nil, tells observers of channels and consumers; fields are names and values in turn.
+	Event func(name string, fields ...any)
+	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
+	EventVhost string
 }
 
 // Service carries out what clients ask for during one incarnation of the node. All methods may be called from any goroutine.

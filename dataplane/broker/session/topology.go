@@ -110,6 +110,11 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	if err != nil {
 		return err
 	}
+	if b.Source == state.EventExchange {
+		if err := c.provideEventExchange(ctx); err != nil {
+			return err
+		}
+	}
 	source, _ := c.service.cfg.Routes.Exchange(c.vhost, b.Source)
 	if err := declare.CheckBinding(source.Type, b); err != nil {
 		return err
@@ -222,6 +227,11 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 		for _, key := range declare.WithoutEffect(d) {
 			c.service.cfg.Log.Warn("quorum queue argument ignored: the queue is a mirrored queue", "queue", d.Name, "vhost", c.vhost,
 				"argument", key, "value", d.Arguments[key])
+		}
+	}
+	if r.Created && !d.ServerNamed {
+		for _, note := range declare.Ineffective(d.Arguments) {
+			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost, "argument", note.Argument, "reason", note.Reason)
 		}
 	}
 	if r.Created && d.Exclusive {

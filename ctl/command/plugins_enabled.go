@@ -1,0 +1,98 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/launch"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+	"warren/dataplane/textfile"
+)
+
+// eventPlugin is the one built-in function that is off until it is enabled: its events tell of all virtual hosts.
+const eventPlugin = "rabbitmq_event_exchange"
+
+var (
+	erlangComment = regexp.MustCompile(`%.*`)
+	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
+)
+
+// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange if that is among them, and returns
+// a warning for each one whose function Warren lacks.
+func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning) {
+	source, text := "environment variable RABBITMQ_ENABLED_PLUGINS", env.Getenv("RABBITMQ_ENABLED_PLUGINS")
+	if text == "" {
+		source = enabledPluginsFile(s.ConfigFile, env)
+		content, err := os.ReadFile(source)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
+		}
+		text = erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
+	}
+	names := pluginName.FindAllString(text, -1)
+	for _, name := range missingPlugins(names) {
+		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: name + " has no effect: " + whyNoPlugin(name)})
+	}
+	own, _ := (&call{env: env}).explicitPlugins() // rabbitmq-plugins reports a list that cannot be read
+	s.Config.EventExchange = slices.Contains(names, eventPlugin) || slices.Contains(own, eventPlugin)
+	return warnings
+}
+
+// enabledPluginsFile is the file that the environment names, or the one beside the configuration.
+func enabledPluginsFile(configFile string, env Env) string {
+	if named := env.Getenv("RABBITMQ_ENABLED_PLUGINS_FILE"); named != "" {
+		return named
+	}
+	if configFile != "" {
+		beside := filepath.Join(filepath.Dir(configFile), "enabled_plugins")
+		if _, err := os.Stat(beside); err == nil {
+			return beside
+		}
+	}
+	if env.Etc == "" {
+		return ""
+	}
+	return filepath.Join(env.Etc, "rabbitmq", "enabled_plugins")
+}
+
+func whyNoPlugin(name string) string {
+	for _, p := range []struct{ part, protocol string }{
+		{"mqtt", "MQTT"}, {"stomp", "STOMP"}, {"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
+	} {
+		if strings.Contains(name, p.part) {
+			return fmt.Sprintf("Warren speaks AMQP 0-9-1 only, so clients of %s cannot connect", p.protocol)
+		}
+	}
+	return "Warren has no plugins, and this function is not built in"
+}
+
+// usualPlugins are those that count as explicitly enabled until rabbitmq-plugins changes the list.
+func usualPlugins() []string {
+	return slices.DeleteFunc(info.Plugins(), func(name string) bool { return name == eventPlugin })
+}
+
+// switchEventExchange creates or deletes the event exchange through the node. If that does not run, the list of plugins is enough.
+func (c *call) switchEventExchange(ctx context.Context, on bool) error {
+	if c.set["offline"] {
+		return nil
+	}
+	if err := c.requireRunning(ctx); err != nil {
+		if c.set["online"] {
+			return err
+		}
+		return nil
+	}
+	err := admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on})
+	if admin.CodeOf(err) == admin.CodeUnsupported && (!on || c.set["all"]) {
+		return nil // an older node has no such function
+	}
+	return err
+}

@@ -1,0 +1,30 @@
+package declare
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/dataplane/amqp"
+)
+
+// Note says why an argument of a queue has no effect.
+type Note struct{ Argument, Reason string }
+
+// Ineffective returns a note for each argument that looks like a request, and that neither RabbitMQ nor Warren acts on. Other unknown
+// arguments are the application's own.
+func Ineffective(args amqp.Table) (notes []Note) {
+	for _, key := range slices.Sorted(maps.Keys(args)) {
+		meant := "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
+		switch {
+		case strings.HasPrefix(meant, "x-ha-"):
+			notes = append(notes, Note{key, "only policies mirror queues; set ha-mode with set_policy"})
+		case meant == "x-alternate-exchange":
+			notes = append(notes, Note{key, "only exchanges have an alternate exchange; a queue has x-dead-letter-exchange"})
+		case meant != key && slices.ContainsFunc(queueArguments, func(a queueArgument) bool { return a.key == meant }):
+			notes = append(notes, Note{key, fmt.Sprintf("the argument is spelt %s", meant)})
+		}
+	}
+	return notes
+}

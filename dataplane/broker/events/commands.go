@@ -1,0 +1,66 @@
+package events
+
+import (
+	"strings"
+
+	"warren/metadata/state"
+)
+
+// Executed publishes the events of a command that this node has proposed with success. The changes of the metadata do not say which
+// user, permission, policy or parameter is meant. Passwords and the values of parameters, which may hold some, are left out.
+func (s *Stream) Executed(cmd state.Command) {
+	if !s.wanted(false) {
+		return
+	}
+	switch c := cmd.(type) {
+	case *state.Import:
+		for _, data := range c.Commands {
+			if part, _, _, err := state.Decode(data); err == nil {
+				s.Executed(part)
+			}
+		}
+	case *state.PutUser:
+		s.Publish("user.created", "name", c.User.Name)
+	case *state.SetUserPassword:
+		name := "user.password.changed"
+		if len(c.PasswordHash) == 0 {
+			name = "user.password.cleared"
+		}
+		s.Publish(name, "name", c.Name)
+	case *state.SetUserTags:
+		s.Publish("user.tags.set", "name", c.Name, "tags", strings.Join(c.Tags, ","))
+	case *state.SetPermission:
+		p := c.Permission
+		s.Publish("permission.created", "user", p.User, "vhost", p.Vhost, "configure", p.Configure, "write", p.Write, "read", p.Read)
+	case *state.ClearPermission:
+		s.Publish("permission.deleted", "user", c.User, "vhost", c.Vhost)
+	case *state.SetTopicPermission:
+		p := c.Permission
+		s.Publish("topic.permission.created", "user", p.User, "vhost", p.Vhost, "exchange", p.Exchange, "write", p.Write, "read", p.Read)
+	case *state.ClearTopicPermission:
+		s.Publish("topic.permission.deleted", "user", c.User, "vhost", c.Vhost)
+	case *state.SetPolicy:
+		p := c.Policy
+		s.Publish(policyEvent(c.Operator, "set"), "name", p.Name, "vhost", p.Vhost, "pattern", p.Pattern, "priority", int64(p.Priority),
+			"apply-to", string(p.ApplyTo), "definition", string(p.Definition.JSON()))
+	case *state.ClearPolicy:
+		s.Publish(policyEvent(c.Operator, "cleared"), "name", c.Name, "vhost", c.Vhost)
+	case *state.SetParameter:
+		s.Publish("parameter.set", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+	case *state.ClearParameter:
+		s.Publish("parameter.cleared", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+	case *state.SetVhostLimits:
+		name := "vhost.limits.set"
+		if len(c.Limits) == 0 {
+			name = "vhost.limits.cleared"
+		}
+		s.Publish(name, "name", "limits", "vhost", c.Vhost)
+	}
+}
+
+func policyEvent(operator bool, verb string) string {
+	if operator {
+		return "operator.policy." + verb
+	}
+	return "policy." + verb
+}

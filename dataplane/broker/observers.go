@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"context"
+
+	"warren/dataplane/broker/tap"
+	"warren/metadata/state"
+)
+
+// Propose is proposer.Proposer's, and tells observers what the command has done.
+func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	r, err := n.Proposer.Propose(ctx, cmd)
+	if err == nil {
+		n.Events.Executed(cmd)
+	}
+	return r, err
+}
+
+func (inc *incarnation) tapConfig() tap.Config {
+	return tap.Config{
+		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
+	}
+}
+
+// runTap publishes traced messages and events until the incarnation ends.
+func (inc *incarnation) runTap() {
+	defer inc.node.Events.Connect(inc.tap)()
+	inc.tap.Run(inc.ctx)
+}
+
+// AdmitClients ends the hold that Config.HoldClients has put on the node's listeners.
+func (n *Node) AdmitClients() {
+	n.admitted.Store(true)
+	present{n}.updateClients()
+}
+
+// HoldsClients says whether the node waits for AdmitClients.
+func (n *Node) HoldsClients() bool { return n.cfg.HoldClients && !n.admitted.Load() }
+
+// Joined says whether the node is up in its cluster and reaches a majority, whether or not it serves clients.
+func (n *Node) Joined() bool {
+	inc := n.current.Load()
+	return inc != nil && inc.clients.Started() && n.Paused() == ""
+}

@@ -1,0 +1,56 @@
+package routing
+
+import "warren/metadata/state"
+
+// taps is what a virtual host has asked to be told of the broker's own work.
+type taps struct {
+	tracing                      bool
+	traceBindings, eventBindings int
+}
+
+// listeners are the virtual hosts in which a traced message or an event could reach a queue. It is immutable, so that a publish reads
+// it without a lock.
+type listeners struct {
+	traced map[string]bool
+	events []string
+}
+
+// Traced says whether tracing is on in a virtual host and anything is bound to its trace exchange.
+func (t *Table) Traced(vhost string) bool {
+	l := t.listeners.Load()
+	return l != nil && l.traced[vhost]
+}
+
+// EventVhosts are the virtual hosts in which anything is bound to the event exchange. The caller must not change the list.
+func (t *Table) EventVhosts() []string {
+	if l := t.listeners.Load(); l != nil {
+		return l.events
+	}
+	return nil
+}
+
+// countTap counts a binding that comes (1) or goes (-1), if its source is one of the broker's own exchanges.
+func (t *Table) countTap(b *state.Binding, by int) {
+	switch b.Source {
+	case state.TraceExchange:
+		t.vhost(b.Vhost).traceBindings += by
+	case state.EventExchange:
+		t.vhost(b.Vhost).eventBindings += by
+	default:
+		return
+	}
+	t.findListeners()
+}
+
+func (t *Table) findListeners() {
+	l := &listeners{traced: map[string]bool{}}
+	for name, v := range t.vhosts {
+		if v.tracing && v.traceBindings > 0 {
+			l.traced[name] = true
+		}
+		if v.eventBindings > 0 {
+			l.events = append(l.events, name)
+		}
+	}
+	t.listeners.Store(l)
+}

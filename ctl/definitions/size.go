@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"warren/metadata/bounds"
+
+	"warren/dataplane/textfile"
 )
 
 // What an import takes of a node's memory, estimated from above: the text is copied as it is unpacked, split, encoded and replicated,
@@ -19,7 +21,7 @@ const LeastMemory = 128 << 20
 // CheckSize refuses a file that nests too deep, or whose import would take more memory than a node with this watermark has. It takes
 // hardly any memory itself, so call it before Parse.
 func CheckSize(text []byte, watermark uint64) error {
-	values, err := bounds.Values("the file", decoded(text))
+	values, err := bounds.Values("the file", textfile.Decode(text))
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 export GOFLAGS := -trimpath $(GOFLAGS)
 
-.PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs clean soak \
+.PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
 	compare compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management
 
@@ -71,6 +71,16 @@ lint-go: ## gofmt, go vet and staticcheck, also on tests with build tags
 lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 	.ci/lint/run
 
+docs: ## write the lists of docs/ that are generated from the code
+	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics
+	$(GO) test -count=1 -run '^TestDocumentation$$' ./ctl/management -update
+
+record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
+	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
+
+api-check: ## check that the Go packages with examples are compatible with the last release (needs the history)
+	.ci/apidiff
+
 fmt: ## format all Go files
 	gofmt -w $$(git ls-files '*.go')
 
@@ -114,7 +124,7 @@ bench-growth: build ## measure clusters with more and more queues, connections, 
 bench-full: build ## the same with more measurements
 	bin/warren-bench suite --full --peer "$(BENCH_PEER)"
 
-upgrade-test: build ## upgrade clusters of an older build to this one and back, under load (needs the history)
+upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
 	.ci/tagged upgrade -vet=off -timeout 30m -v
 
 # PLATFORMS= selects some, such as linux/amd64. Two runs on one commit give the same files.

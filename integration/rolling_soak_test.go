@@ -10,7 +10,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestRollingRestart is TestRollingUpgrade with a copy of this build, for places without the history.
+// TestRollingRestart is a rolling upgrade to a copy of this build, for places without the history.
 func TestRollingRestart(t *testing.T) {
 	again := filepath.Join(t.TempDir(), "warren")
 	content, err := os.ReadFile(cluster.Binary(t))

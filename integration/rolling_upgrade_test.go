@@ -3,74 +3,76 @@
 package integration
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
 )
 
-// upgradeFrom is the oldest commit that a running cluster can be upgraded from, and back to; with the first tag it becomes that. Nodes of
-// commits before do not know what mirrors are synchronised with.
-const upgradeFrom = "7c3a63f"
+// TestUpgrades runs the tests of this file and of data_upgrade_test.go for each release of testdata/releases.txt.
+func TestUpgrades(t *testing.T) {
+	releases, err := os.ReadFile(filepath.Join("testdata", "releases.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, release := range strings.Fields(string(releases)) {
+		t.Run(release, func(t *testing.T) {
+			old := buildRelease(t, release)
+			t.Run("data of a stopped node", func(t *testing.T) { dataOpensWhole(t, old, 1, (*cluster.Cluster).StopNode) })
+			t.Run("data of a killed cluster", func(t *testing.T) { dataOpensWhole(t, old, 3, (*cluster.Cluster).Kill) })
+			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
+			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
+			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
+		})
+	}
+}
 
-// oldBinary builds warren as it was at upgradeFrom.
-func oldBinary(t *testing.T) string {
+// buildRelease builds warren from the history, and returns the binary.
+func buildRelease(t *testing.T, release string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	defer cancel()
 	dir := t.TempDir()
-	run := func(dir, name string, args ...string) error {
-		cmd := exec.CommandContext(ctx, name, args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	run := func(in, name string, args ...string) {
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Dir, cmd.Env = in, append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Logf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-			return err
-		}
-		return nil
-	}
-	if err := run("..", "git", "cat-file", "-e", upgradeFrom+"^{commit}"); err != nil {
-		t.Fatalf("the history does not reach back to %s: this looks like a shallow clone; get the rest with `git fetch --unshallow`", upgradeFrom)
-	}
-	archive := filepath.Join(dir, "old.tar")
-	for _, step := range []error{
-		run("..", "git", "archive", "-o", archive, upgradeFrom), os.Mkdir(filepath.Join(dir, "src"), 0o700),
-		run(dir, "tar", "-xf", archive, "-C", "src"),
-		run(filepath.Join(dir, "src"), "go", "build", "-o", filepath.Join(dir, "warren"), "./ctl/warren"),
-	} {
-		if step != nil {
-			t.Fatalf("build %s: %v", upgradeFrom, step)
+			t.Fatalf("%s %s: %v\n%s\nA shallow clone needs `git fetch --unshallow` first.", name, strings.Join(args, " "), err, out)
 		}
 	}
+	run("..", "git", "archive", "--prefix", "src/", "-o", filepath.Join(dir, "src.tar"), release)
+	run(dir, "tar", "-xf", "src.tar")
+	run(filepath.Join(dir, "src"), "go", "build", "-trimpath", "-o", filepath.Join(dir, "warren"), "./ctl/warren")
 	return filepath.Join(dir, "warren")
 }
 
-// TestRollingUpgrade upgrades a cluster of an older build to this one and goes back, while publishers with confirms and a consumer
-// work: nothing is lost, nothing that was acknowledged comes again, and the longest wait for a confirm is measured. It needs the
-// history and takes a minute: `make upgrade-test`.
-func TestRollingUpgrade(t *testing.T) {
-	old := oldBinary(t)
-	for _, nodes := range []int{3, 2} {
-		c := cluster.StartWith(t, nodes, old)
-		c.Ctl(1, mirrorAll...)
-		declareQueue(t, c, 1, "orders")
-		mirrorsListed(t, c, 1, "orders", nodes-1)
-		for _, to := range []string{cluster.Binary(t), old} {
-			rollUnderLoad(t, c, to)
-		}
+// rollingUpgrade upgrades a cluster, goes back, and upgrades for good, while publishers with confirms and a consumer work: nothing is lost,
+// and nothing comes twice without its flag.
+func rollingUpgrade(t *testing.T, old string, nodes int) {
+	c := cluster.StartWith(t, nodes, old)
+	c.Ctl(1, mirrorAll...)
+	declareQueue(t, c, 1, "orders")
+	mirrorsListed(t, c, 1, "orders", nodes-1)
+	for _, to := range []string{cluster.Binary(t), old, cluster.Binary(t)} {
+		rollUnderLoad(t, c, to)
+	}
+	enableAllFlags(t, c)
+}
+
+func enableAllFlags(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	c.Ctl(1, "enable_feature_flag", "all")
+	if flags := c.Ctl(c.Nodes, "list_feature_flags"); strings.Contains(flags, "disabled") {
+		t.Errorf("flags are still disabled:\n%s", flags)
 	}
 }
 
-// TestToolsDuringUpgrade: in a cluster with nodes of two versions, the tools of either version show the same on every node.
-func TestToolsDuringUpgrade(t *testing.T) {
-	old := oldBinary(t)
+// toolsDuringUpgrade: in a cluster with nodes of two versions, the tools of either version show the same on every node.
+func toolsDuringUpgrade(t *testing.T, old string) {
 	c := cluster.StartWith(t, 2, old)
 	c.Ctl(1, mirrorAll...)
 	for i := 1; i <= 2; i++ {

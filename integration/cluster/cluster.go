@@ -94,6 +94,12 @@ func StartWith(t testing.TB, n int, binary string) *Cluster {
 // StartConfigured is Start with lines added to the configuration of every node.
 func StartConfigured(t testing.TB, n int, lines string) *Cluster {
 	t.Helper()
+	return StartConfiguredWith(t, n, lines, Binary(t))
+}
+
+// StartConfiguredWith is StartConfigured with nodes that run another binary.
+func StartConfiguredWith(t testing.TB, n int, lines, binary string) *Cluster {
+	t.Helper()
 	c := Prepare(t, n)
 	for i := 1; i <= n; i++ {
 		if err := os.MkdirAll(c.nodeDir(i), 0o700); err != nil {
@@ -101,7 +107,7 @@ func StartConfigured(t testing.TB, n int, lines string) *Cluster {
 		}
 		c.Configure(i, lines)
 	}
-	c.startAll(Binary(t))
+	c.startAll(binary)
 	return c
 }
 

@@ -1,0 +1,19 @@
+package management
+
+import (
+	"regexp"
+	"testing"
+
+	"warren/integration/recorded"
+)
+
+func TestReleasedRoutes(t *testing.T) {
+	var names []string
+	variable := regexp.MustCompile(`\{\w+\}`) // its name is not part of the API
+	for _, e := range newAPI(t, nil).endpoints() {
+		for _, m := range e.methods {
+			names = append(names, m.verb+" "+variable.ReplaceAllString(e.path, "{}"))
+		}
+	}
+	recorded.OnlyGrows(t, "testdata/released.txt", names)
+}

@@ -1,0 +1,118 @@
+package metrics
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/ctl/history"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+	"warren/dataplane/traffic"
+	"warren/integration/recorded"
+)
+
+// everything is a node for which every metric has a series.
+type everything struct{ admin.Node }
+
+func (n everything) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	return n.Node.Call(ctx, request, args, func(answer any) error {
+		switch a := answer.(type) {
+		case admin.NodeActivity:
+			a.Deaths = new(traffic.Deaths).All()
+			for name := range ofEvents {
+				a.Events = append(a.Events, admin.EventCount{Counter: history.Counter{Name: name}})
+			}
+			answer = a
+		case info.Queue:
+			a.HeadTimestamp = 1
+			answer = a
+		}
+		return row(answer)
+	})
+}
+
+type described struct {
+	help, kind string
+	labels     map[string]bool
+}
+
+// scrape describes the metrics at a path, by name.
+func scrape(t *testing.T, path string) map[string]*described {
+	t.Helper()
+	w := httptest.NewRecorder()
+	New(config.Default().Prometheus, everything{node()}, About{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	all, labelName := map[string]*described{}, regexp.MustCompile(`[{,](\w+)="`)
+	var last *described
+	for line := range strings.Lines(w.Body.String()) {
+		switch words := strings.SplitN(strings.TrimSpace(line), " ", 4); {
+		case strings.HasPrefix(line, "# HELP "):
+			last = &described{help: strings.Join(words[3:], ""), labels: map[string]bool{}}
+			all[words[2]] = last
+		case last == nil:
+			t.Fatalf("%s: %d %s", path, w.Code, w.Body)
+		case strings.HasPrefix(line, "# TYPE "):
+			last.kind = words[3]
+		default:
+			for _, m := range labelName.FindAllStringSubmatch(line, -1) {
+				last.labels[m[1]] = true
+			}
+		}
+	}
+	return all
+}
+
+func TestGeneratedMetrics(t *testing.T) {
+	const page = "../../docs/monitoring.md"
+	all := scrape(t, "/metrics/per-object")
+	for _, prefix := range []string{"warren", "rabbitmq"} {
+		table := recorded.Header("metric", "labels", "")
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if m := all[name]; strings.HasPrefix(name, prefix) {
+				table += recorded.Row("`"+name+"`", strings.Join(slices.Sorted(maps.Keys(m.labels)), ", "), m.help)
+			}
+		}
+		recorded.Section(t, page, prefix+" metrics", table)
+	}
+
+	rules, err := os.ReadFile("../../packaging/prometheus/warren.rules.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := recorded.Header("alert", "severity", "condition", "what to do")
+	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
+		field := func(name string) string {
+			if m := regexp.MustCompile(`\b` + name + `: '?(.*?)['}]?\n`).FindStringSubmatch(rule); m != nil {
+				return m[1]
+			}
+			return ""
+		}
+		condition := "`" + field("expr") + "`"
+		if lasting := field("for"); lasting != "" {
+			condition += " for " + lasting
+		}
+		name, _, _ := strings.Cut(rule, "\n")
+		table += recorded.Row(name, field("severity"), condition, strings.ReplaceAll(field("todo"), `"`, "`"))
+	}
+	recorded.Section(t, page, "alerts", table)
+}
+
+func TestReleasedMetrics(t *testing.T) {
+	var names []string
+	for _, path := range []string{"/metrics", "/metrics/per-object"} {
+		for name, m := range scrape(t, path) {
+			names = append(names, path+" "+name+" "+m.kind)
+			for label := range m.labels {
+				names = append(names, path+" "+name+"{"+label+"}")
+			}
+		}
+	}
+	recorded.OnlyGrows(t, "testdata/released.txt", names)
+}

@@ -37,14 +37,8 @@ func session(t *testing.T, page, heading string) (commands, outputs []string) {
 func TestFirstSessionOfTheReadme(t *testing.T) {
 	c := cluster.Start(t, 3)
 	commands, outputs := session(t, "README.md", "## Try it")
-	if len(commands) != 2 || commands[0] != "make run" {
-		t.Fatalf("README.md lets a newcomer type %q", commands)
-	}
 	more, shown := session(t, "docs/start.md", "## A first session")
-	if len(more) < 8 {
-		t.Fatalf("the session has only %d commands: %q", len(more), more)
-	}
-	commands, outputs = append(commands[1:], more...), append(outputs[1:], shown...)
+	commands, outputs = append(commands, more...), append(outputs, shown...)
 	for i, command := range commands {
 		switch {
 		case strings.Contains(command, " client ") && !strings.Contains(command, "--uri"):

@@ -1,5 +1,4 @@
-// Package broker puts a node together: it is the only package that knows both planes. It decides nothing that one of its parts could
-// decide.
+// Package broker puts a node together, from both planes. It decides nothing that one of its parts could decide.
 //
 // A Node lives as long as its process. It owns the data directory, the inter-node listener (dataplane/link), the metadata
 // (metadata/raftstore), the failure detector (metadata/detector), the store of messages and the host of the rings.

@@ -1,0 +1,50 @@
+package mirror
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+)
+
+// What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.
+
+// Complete reports whether this copy holds the whole queue and receives all that is added to it.
+func (r *Replica) Complete() bool {
+	switch r.role {
+	case Master, Ending:
+		return len(r.q.Lost()) == 0
+	case Slave, Promoting:
+		return r.anchored && r.Synchronised() && len(r.q.Lost()) == 0
+	}
+	return false
+}
+
+// Epochs calls each for the lines of the epoch table, oldest first: epoch gave the positions from first on.
+func (r *Replica) Epochs(each func(epoch, first uint64)) {
+	for _, e := range r.meta.epochs {
+		each(e.epoch, e.first)
+	}
+}
+
+// ReturnCounts returns how often messages were given back, by position.
+func (r *Replica) ReturnCounts() map[uint64]int { return maps.Clone(r.returns.counts) }
+
+// Gaps returns the positions at which this copy may lack messages that were never removed from the queue. The ranges may overlap.
+func (r *Replica) Gaps() []backingqueue.Range {
+	gaps := slices.Clone(r.q.Lost())
+	switch m := &r.meta; {
+	case r.cfg.Recovery.More, m.unreconciled && !m.baselineKnown:
+		gaps = append(gaps, backingqueue.Range{First: 1, Last: math.MaxUint64 - 1})
+	case m.unreconciled && m.baseline > 1:
+		gaps = append(gaps, backingqueue.Range{First: 1, Last: m.baseline - 1})
+	}
+	return gaps
+}
+
+// Recoverable returns the losses that an older copy may make up for: wanted are the positions of messages that disks lost, and lossEpoch is the
+// last epoch that began with the promotion of an unsynchronised copy, 0 if there was none.
+func (r *Replica) Recoverable() (wanted []backingqueue.Range, lossEpoch uint64) {
+	return slices.Clone(r.meta.lost.wanted), r.meta.floor.epoch
+}

@@ -1,0 +1,96 @@
+package snapshot
+
+import (
+	"fmt"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+	"warren/dataplane/message/wire"
+)
+
+const (
+	// BlockBytes is the size at which a block ends. Its last message may be of any size.
+	BlockBytes = 1 << 20
+	// PieceBytes is how much of a block one request or answer carries.
+	PieceBytes = 4 << 20
+	// MaxBlock is more than any block has: a body has at most 512 MiB.
+	MaxBlock = 1 << 30
+	// maxLookups bounds the time for which a queue waits for one Collect.
+	maxLookups = 8192
+
+	recordFields   = 2
+	recordOverhead = 16
+)
+
+// Block is messages of one queue and one epoch, by ascending position.
+type Block struct {
+	Epoch     uint64 `msgpack:"epoch"`
+	Positions Set    `msgpack:"positions"`
+	// Next is where to go on: the positions below it that are not in the block were removed from the queue.
+	Next uint64 `msgpack:"next"`
+	// Data is a record for each message, or a piece of the records if Size is greater than PieceBytes.
+	Data []byte `msgpack:"data"`
+	Size int    `msgpack:"size"`
+
+	entries []backingqueue.Entry
+}
+
+// Getter finds the message at a position; see backingqueue.Queue.
+type Getter func(position uint64) (e backingqueue.Entry, ok bool, err error)
+
+// Collect gathers a block from the first of the wanted positions on, which are not empty. Encode follows; it copies the messages,
+// so the queue's owner leaves it to another goroutine.
+func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
+	b := Block{Epoch: epochs.Of(wanted.First())}
+	lookups := 0
+	for _, r := range wanted.And(epochs.Span(b.Epoch)) {
+		for position := r.First; position <= r.Last; position++ {
+			if lookups++; lookups > maxLookups || b.Size >= BlockBytes {
+				return b, nil
+			}
+			e, ok, err := get(position)
+			if err != nil {
+				return Block{}, fmt.Errorf("read the message at position %d: %w", position, err)
+			}
+			if b.Next = position + 1; ok {
+				b.entries, b.Size = append(b.entries, e), b.Size+recordOverhead+message.Size(&e.Message)
+				b.Positions.Add(position)
+			}
+		}
+	}
+	return b, nil
+}
+
+// Encode makes Data of what Collect has gathered. A record is the msgpack array [position, message].
+func (b *Block) Encode() {
+	b.Data = make([]byte, 0, b.Size)
+	for i := range b.entries {
+		e := &b.entries[i]
+		b.Data = message.Append(wire.AppendUint(wire.AppendArray(b.Data, recordFields), e.Seq), &e.Message)
+	}
+	b.Size, b.entries = len(b.Data), nil
+}
+
+// Decode calls each for the records of a block whose positions are in a set. The messages alias data. Fields that a later version
+// has added to a record are skipped.
+func Decode(data []byte, wanted Set, each func(position uint64, m message.Message)) error {
+	found := uint64(0)
+	for r, last := wire.NewReader(data), uint64(0); r.Len() > 0; {
+		fields, position := r.Array(), r.Uint()
+		m, err := message.Decode(&r)
+		if err != nil {
+			return fmt.Errorf("read a block: %w", err)
+		}
+		if r.SkipN(fields - recordFields); r.Err() != nil || fields < recordFields || position <= last {
+			return fmt.Errorf("read a block: record at position %d: %w", position, wire.ErrMalformed)
+		}
+		if last = position; wanted.Has(position) {
+			found++
+			each(position, m)
+		}
+	}
+	if n := wanted.Count(); found != n {
+		return fmt.Errorf("read a block: it has %d of %d messages: %w", found, n, wire.ErrMalformed)
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package snapshot
+
+// Address says which node a request is for, and for which backup or restore. Any node passes a request on to that one.
+type Address struct {
+	Node    string `msgpack:"node"`
+	Session uint64 `msgpack:"session"`
+}
+
+// Addressee is the name of the node that answers.
+func (a Address) Addressee() string { return a.Node }
+
+// MaxTargets is how many queues one request may name.
+const MaxTargets = 256
+
+// Target names a node's copy of a queue.
+type Target struct {
+	Queue uint64 `msgpack:"queue"`
+	// JoinIndex tells the copy from an earlier or later one on the same node.
+	JoinIndex uint64 `msgpack:"join_index"`
+	// From is the lowest position that the backup has not read yet.
+	From uint64 `msgpack:"from"`
+	// Moves: the broker passes messages on from this queue to others.
+	Moves bool `msgpack:"moves"`
+}
+
+// SurveyRequest asks what copies hold. With Watch, they keep what is removed from then on.
+type SurveyRequest struct {
+	Address `msgpack:"address"`
+	Targets []Target `msgpack:"targets"`
+	Watch   bool     `msgpack:"watch"`
+}
+
+// MarkRequest asks where watched copies end now.
+type MarkRequest struct {
+	Address `msgpack:"address"`
+	Targets []Target `msgpack:"targets"`
+}
+
+// Mark is where a copy ended.
+type Mark struct {
+	Queue uint64 `msgpack:"queue"`
+	Next  uint64 `msgpack:"next"`
+	Fault string `msgpack:"fault"`
+	// DeletedIdle goes with a Fault: the copy was deleted, and no message had left it while it was watched.
+	DeletedIdle bool `msgpack:"deleted_idle"`
+}
+
+// ReadRequest asks for the block that begins with the first of the positions, or with an Offset for a further piece of it.
+type ReadRequest struct {
+	Address   `msgpack:"address"`
+	Target    Target `msgpack:"target"`
+	Positions Set    `msgpack:"positions"`
+	Offset    int    `msgpack:"offset"`
+}
+
+// Step is what a RestoreRequest asks of a queue's master. Each may be repeated.
+type Step string
+
+// The steps of a restore.
+const (
+	// StepLook changes nothing.
+	StepLook Step = "look"
+	// StepBegin begins the restore if the queue is empty; StepAppend and StepReplace also if it is not.
+	StepBegin   Step = "begin"
+	StepAppend  Step = "append"
+	StepReplace Step = "replace"
+	// StepWrite adds a block.
+	StepWrite Step = "write"
+	// StepSettle waits until all copies have on disk what was written.
+	StepSettle Step = "settle"
+	// StepEnd forgets the restore.
+	StepEnd Step = "end"
+)
+
+// RestoreRequest is one step of the restore of one queue. The session is the restore's run, which is the same when it is resumed.
+type RestoreRequest struct {
+	Address `msgpack:"address"`
+	Step    Step   `msgpack:"step"`
+	Queue   uint64 `msgpack:"queue"`
+	Source  uint64 `msgpack:"source"` // the queue in the backup
+
+	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first one. After is the number that the
+	// queue must have reached: the one before First, or less if damaged blocks are skipped.
+	After       uint64 `msgpack:"after"`
+	First       uint64 `msgpack:"first"`
+	Positions   Set    `msgpack:"positions"`
+	Redelivered Set    `msgpack:"redelivered"`
+	Counts      Counts `msgpack:"counts"`
+	// Data is the piece at Offset of a block of Size bytes.
+	Data   []byte `msgpack:"data"`
+	Offset int    `msgpack:"offset"`
+	Size   int    `msgpack:"size"`
+}
+
+// Progress is how the restore of a queue stands.
+type Progress struct {
+	Begun    bool   `msgpack:"begun"`
+	Number   uint64 `msgpack:"number"`   // of the last message that the queue has taken
+	Messages int    `msgpack:"messages"` // that the queue holds
+	// Waiting says why the queue takes nothing at present.
+	Waiting string `msgpack:"waiting"`
+}

@@ -1,0 +1,110 @@
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sort"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/mirror"
+)
+
+// Survey is what a copy of a queue holds at one moment.
+type Survey struct {
+	Queue uint64 `msgpack:"queue"`
+	// Fault is why the copy cannot be read; the other fields are empty then.
+	Fault       string `msgpack:"fault"`
+	Held        Set    `msgpack:"held"`
+	Redelivered Set    `msgpack:"redelivered"`
+	Counts      Counts `msgpack:"counts"`
+	Epochs      Epochs `msgpack:"epochs"`
+	Next        uint64 `msgpack:"next"`  // the position that the next message gets
+	Bytes       int64  `msgpack:"bytes"` // of the bodies
+}
+
+// Counts are pairs of a position and how often its message was given back, by ascending position.
+type Counts [][2]uint64
+
+// Of is the count at a position.
+func (c Counts) Of(position uint64) uint64 {
+	if c = c.from(position); len(c) > 0 && c[0][0] == position {
+		return c[0][1]
+	}
+	return 0
+}
+
+func (c Counts) from(position uint64) Counts {
+	return c[sort.Search(len(c), func(i int) bool { return c[i][0] >= position }):]
+}
+
+// In returns the counts at the positions of a set.
+func (c Counts) In(s Set) (in Counts) {
+	for _, r := range s {
+		for c = c.from(r.First); len(c) > 0 && c[0][0] <= r.Last; c = c[1:] {
+			in = append(in, c[0])
+		}
+	}
+	return in
+}
+
+// Epochs is a copy's epoch table: pairs of an epoch and the first position that it gave, oldest first. A position names the same
+// message on two copies, or at two times, only if the same epoch gave it.
+type Epochs [][2]uint64
+
+// EpochsOf returns the table of a copy.
+func EpochsOf(r *mirror.Replica) (table Epochs) {
+	r.Epochs(func(epoch, first uint64) { table = append(table, [2]uint64{epoch, first}) })
+	return table
+}
+
+// Of is the epoch that gave a position; 0 if the table does not reach back so far.
+func (t Epochs) Of(position uint64) uint64 {
+	if i := sort.Search(len(t), func(i int) bool { return t[i][1] > position }); i > 0 {
+		return t[i-1][0]
+	}
+	return 0
+}
+
+// Newest is the last epoch of the table.
+func (t Epochs) Newest() uint64 { return t.Of(MaxPosition) }
+
+// Span is the set of the positions for which Of returns epoch.
+func (t Epochs) Span(epoch uint64) Set {
+	current, first := uint64(0), uint64(0)
+	for _, line := range t {
+		if current == epoch {
+			return Between(first, line[1])
+		}
+		current, first = line[0], line[1]
+	}
+	if current == epoch {
+		return Between(first, MaxPosition+1)
+	}
+	return nil
+}
+
+// indexed is a store that lists its positions without a walk over them.
+type indexed interface {
+	Positions() (held, delivered []backingqueue.Range)
+}
+
+// Look surveys a copy. It is called by the copy's owner.
+func Look(r *mirror.Replica) (Survey, error) {
+	q := r.Store()
+	if t, tapped := q.(*Tap); tapped {
+		q = t.Queue
+	}
+	index, ok := q.(indexed)
+	if !ok {
+		return Survey{}, errors.New("the queue's store cannot list its positions")
+	}
+	stats := q.Stats()
+	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes}
+	s.Held, s.Redelivered = index.Positions()
+	for position, count := range r.ReturnCounts() {
+		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})
+	}
+	slices.SortFunc(s.Counts, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
+	return s, nil
+}

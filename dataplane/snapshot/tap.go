@@ -1,0 +1,146 @@
+package snapshot
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+)
+
+// Tap is the store of a queue's copy. While a backup watches the queue, the tap keeps the messages that are removed before the backup
+// has read them. It is used by the copy's owner only.
+type Tap struct {
+	backingqueue.Queue
+	complete func() bool
+	watches  []*watch
+}
+
+// NewTap wraps a store. complete reports whether the copy holds the whole queue and follows it.
+func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
+	return &Tap{Queue: q, complete: complete}
+}
+
+// watch is one backup's interest in one copy. Its fields are guarded by Sessions.mu.
+type watch struct {
+	sessions *Sessions
+	tap      *Tap
+	pool     int
+	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
+	from, end uint64
+	kept      map[uint64]message.Message
+	bytes     int
+	ended     bool // the backup needs it no more
+	broken    bool // the copy has stopped following the queue
+	deleted   bool
+	removed   bool // a message has left the queue since the watch began
+}
+
+// Remove implements backingqueue.Queue.
+func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
+	if len(t.watches) > 0 {
+		t.watches = slices.DeleteFunc(t.watches, func(w *watch) bool { return !t.keep(w, rs) })
+	}
+	return t.Queue.Remove(rs)
+}
+
+// keep saves what w wants of the messages that are about to be removed, and reports whether w goes on. A message that finds no room, or
+// cannot be read, is not kept: the backup notices that it is missing.
+func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
+	from, end, active := w.removing()
+	if !active {
+		return false
+	}
+	for _, r := range rs {
+		for at, ok := t.Next(max(r.First, from)); ok && at <= r.Last && at < end; at, ok = t.Next(at + 1) {
+			if !w.hasRoom() {
+				return true
+			}
+			if e, held, err := t.Get(at); err == nil && held {
+				w.add(at, detached(e.Message))
+			}
+		}
+	}
+	return true
+}
+
+// detached returns a message that does not keep the frame or the piece of a file alive that m came in.
+func detached(m message.Message) message.Message {
+	if len(m.Body) < BlockBytes {
+		m.Exchange, m.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
+		m.Properties, m.Body = bytes.Clone(m.Properties), bytes.Clone(m.Body)
+	}
+	return m
+}
+
+// SetMeta implements backingqueue.Queue. A mirror that stops following its master notes that here first.
+func (t *Tap) SetMeta(meta []byte) (backingqueue.LSN, error) {
+	if len(t.watches) > 0 && !t.complete() {
+		t.stop(false)
+	}
+	return t.Queue.SetMeta(meta)
+}
+
+// Truncate implements backingqueue.Queue. A mirror truncates when it begins anew.
+func (t *Tap) Truncate(seq uint64) (backingqueue.LSN, error) {
+	t.stop(false)
+	return t.Queue.Truncate(seq)
+}
+
+// Close implements backingqueue.Queue.
+func (t *Tap) Close() error {
+	t.stop(false)
+	return t.Queue.Close()
+}
+
+// Delete implements backingqueue.Queue.
+func (t *Tap) Delete() error {
+	t.stop(true)
+	return t.Queue.Delete()
+}
+
+func (t *Tap) stop(deleted bool) {
+	for _, w := range t.watches {
+		w.sessions.mu.Lock()
+		w.broken, w.deleted = true, deleted
+		w.sessions.mu.Unlock()
+	}
+	t.watches = nil
+}
+
+func (w *watch) removing() (from, end uint64, active bool) {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	w.removed = true
+	return w.from, w.end, !w.ended
+}
+
+func (w *watch) hasRoom() bool {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	return w.sessions.kept[w.pool] < KeptBytes
+}
+
+// keptOverhead is the memory that a kept message takes beside its bytes.
+const keptOverhead = 160
+
+func (w *watch) add(position uint64, m message.Message) {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	if w.ended {
+		return
+	}
+	if w.kept == nil {
+		w.kept = map[uint64]message.Message{}
+	}
+	size := keptOverhead + message.Size(&m)
+	w.kept[position], w.bytes = m, w.bytes+size
+	w.sessions.kept[w.pool] += size
+}
+
+// release is called with Sessions.mu held.
+func (w *watch) release() {
+	w.sessions.kept[w.pool] -= w.bytes
+	w.kept, w.bytes, w.ended = nil, 0, true
+}

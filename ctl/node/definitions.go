@@ -51,9 +51,14 @@ func (e *exporter) add(section string, v any) {
 }
 
 func (a *adapter) exportDefinitions(_ context.Context, _ admin.None, row func(admin.Definition) error) error {
+	return ExportDefinitions(a.n.View, row)
+}
+
+// ExportDefinitions gives row the definitions of the metadata that view shows.
+func ExportDefinitions(view func(func(*state.State)), row func(admin.Definition) error) error {
 	e := &exporter{row: row}
 	var shots []func()
-	a.n.View(func(s *state.State) { // the records are immutable: what is slow happens outside of the lock
+	view(func(s *state.State) { // the records are immutable: what is slow happens outside of the lock
 		for _, v := range s.Vhosts() {
 			policies, operators := s.Policies(v.Name, false), s.Policies(v.Name, true)
 			queues, exchanges, bindings := s.VhostQueues(v.Name), s.Exchanges(v.Name), s.Bindings(v.Name)
@@ -93,7 +98,9 @@ func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, p
 		e.add(admin.SectionTopicPermissions, info.TopicPermission{User: p.User, VHost: p.Vhost, Exchange: p.Exchange, Write: p.Write, Read: p.Read})
 	}
 	for _, g := range globals {
-		e.add(admin.SectionGlobals, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
+		if !strings.HasPrefix(g.Name, admin.BackupParameters) {
+			e.add(admin.SectionGlobals, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
+		}
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"warren/dataplane/broker/storage"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
+	"warren/dataplane/snapshot"
 	"warren/dataplane/traffic"
 	"warren/dataplane/vfs"
 	"warren/metadata/detector"
@@ -79,6 +80,7 @@ type Node struct {
 	relay     *relay.Relay
 	listeners *clients.Listeners
 	members   *membership.Members
+	backups   snapshot.Sessions
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool

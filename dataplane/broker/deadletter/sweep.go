@@ -75,6 +75,9 @@ func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next source
 	}
 	old := map[backingqueue.ID][]protocol.Position{}
 	for _, id := range ids {
+		if queue.IsRestore(id) { // it ends with its restore
+			continue
+		}
 		if !s.seen[target][id] {
 			if next[target] == nil {
 				next[target] = map[backingqueue.OriginID]bool{}

@@ -1,0 +1,76 @@
+package admin
+
+import "warren/dataplane/snapshot"
+
+// The requests of warren backup (docs/design/backup.md). Those with a snapshot.Address may be sent to any node. They fail with
+// CodeUnavailable while the copy that they are about cannot answer.
+const (
+	// BackupCluster describes the cluster with every change that was answered before. Error: CodeUnavailable.
+	BackupCluster Query[None, BackupClusterInfo] = "backup_cluster"
+	// BackupQueues lists the durable queues likewise.
+	BackupQueues List[None, BackupQueue] = "backup_queues"
+
+	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
+	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
+	BackupRead   Query[snapshot.ReadRequest, snapshot.Block]   = "backup_read"
+	// BackupEnd frees what a session holds on a node.
+	BackupEnd Query[snapshot.Address, None] = "backup_end"
+	// BackupRestore is one step of a restore. Error: CodeRefused if it can never succeed.
+	BackupRestore Query[snapshot.RestoreRequest, snapshot.Progress] = "backup_restore"
+)
+
+// Global parameters in which warren backup keeps its records. They are about one cluster, so exports of definitions leave them out.
+const (
+	// BackupParameters is how their names begin.
+	BackupParameters = "warren_backup_"
+	// LastBackupParameter holds a LastBackup.
+	LastBackupParameter = BackupParameters + "last"
+	// RestoreParameters is how the records of unfinished restores begin.
+	RestoreParameters = BackupParameters + "restore_"
+)
+
+// LastBackup is the newest complete backup of a cluster.
+type LastBackup struct {
+	ID       string   `json:"id"`
+	Time     int64    `json:"time"` // when it was finished, in Unix seconds
+	Queues   int      `json:"queues"`
+	Messages uint64   `json:"messages"`
+	VHosts   []string `json:"vhosts,omitempty"` // empty: all
+}
+
+// BackupClusterInfo is what a backup or a restore needs to know of a cluster.
+type BackupClusterInfo struct {
+	ID   string `msgpack:"id"`
+	Name string `msgpack:"name"`
+	// Node is the one that answered.
+	Node string `msgpack:"node"`
+	// Addresses are the inter-node addresses, by node.
+	Addresses map[string]string `msgpack:"addresses"`
+	VHosts    []string          `msgpack:"vhosts"`
+	// Restores says whether the feature flag that restores need is enabled.
+	Restores bool `msgpack:"restores"`
+}
+
+// BackupQueue is a durable queue, and where it can be read.
+type BackupQueue struct {
+	ID    uint64 `msgpack:"id"`
+	VHost string `msgpack:"vhost"`
+	Name  string `msgpack:"name"`
+	Type  string `msgpack:"type"`
+	Down  bool   `msgpack:"down"`
+	// Moves: the queue has a dead letter exchange, holds delayed messages, or is the source of a shovel.
+	Moves bool `msgpack:"moves"`
+	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
+	Term      string `msgpack:"term"`
+	LossEpoch uint64 `msgpack:"loss_epoch"`
+	// Master and Mirrors are the copies that hold the whole queue. Behind is how many others are up or joining.
+	Master  BackupCopy   `msgpack:"master"`
+	Mirrors []BackupCopy `msgpack:"mirrors"`
+	Behind  int          `msgpack:"behind"`
+}
+
+// BackupCopy is a member of a queue's view.
+type BackupCopy struct {
+	Node      string `msgpack:"node"`
+	JoinIndex uint64 `msgpack:"join_index"`
+}

@@ -1,0 +1,143 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/snapshot"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+func (a *adapter) backupHandlers() []admin.Handler {
+	return []admin.Handler{
+		admin.BackupCluster.By(a.backupCluster), admin.BackupQueues.From(a.backupQueues),
+		admin.BackupSurvey.From(addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
+		admin.BackupMark.From(addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
+		admin.BackupRead.By(addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.BackupRestore.By(addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
+		admin.BackupEnd.By(addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+			b.Sessions.End(at.Session)
+			return admin.None{}, nil
+		})),
+	}
+}
+
+// addressed answers a request that is for this node, and passes on one that is for another.
+func addressed[A interface{ Addressee() string }, R any](
+	a *adapter, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
+) func(context.Context, A) (R, error) {
+	return func(ctx context.Context, request A) (r R, err error) {
+		if node := request.Addressee(); node != a.cfg.Node {
+			return forward(ctx, a.peer(node), request)
+		}
+		backups, err := a.n.Backups()
+		if err == nil {
+			r, err = answer(backups, ctx, request)
+		}
+		if refused := (*admin.Error)(nil); err != nil && !errors.As(err, &refused) {
+			err = admin.Errorf(admin.CodeUnavailable, "%v", err)
+		}
+		return r, err
+	}
+}
+
+func (a *adapter) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+	var q *state.Queue
+	enabled := false
+	a.n.View(func(s *state.State) {
+		q, _ = s.QueueByID(r.Queue)
+		enabled = s.FeatureEnabled(state.FeatureBackup)
+	})
+	if !enabled { // an older master would take the restore's origin for a dead letter's, and forget it
+		return snapshot.Progress{}, admin.Errorf(admin.CodeRefused, "the feature flag %s is not enabled", state.FeatureBackup)
+	}
+	p, err := b.Restore(ctx, r)
+	if errors.Is(err, backingqueue.ErrTooLarge) {
+		return p, admin.Errorf(admin.CodeRefused, "a message is too large for the disk of %s", a.cfg.Node)
+	}
+	if q != nil && (r.Step == snapshot.StepBegin || r.Step == snapshot.StepAppend || r.Step == snapshot.StepReplace) && p.Begun && err == nil {
+		a.cfg.Log.Info("restore of a backup begun", "node", a.cfg.Node, "queue", q.Name, "vhost", q.Vhost, "mode", string(r.Step))
+	}
+	return p, err
+}
+
+func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	a.n.View(func(s *state.State) {
+		c = admin.BackupClusterInfo{
+			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
+			Restores: s.FeatureEnabled(state.FeatureBackup),
+		}
+		for _, n := range s.Nodes() {
+			c.Addresses[n.Name] = n.Addresses.Internode
+		}
+		for _, v := range s.Vhosts() {
+			c.VHosts = append(c.VHosts, v.Name)
+		}
+	})
+	return c, nil
+}
+
+func (a *adapter) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	var queues []*state.Queue
+	var parameters []*state.Parameter
+	a.n.View(func(s *state.State) { queues, parameters = s.Queues(), s.AllParameters() })
+	return BackupQueues(queues, parameters), nil
+}
+
+// BackupQueues describes those of the queues that belong in a backup. parameters are all runtime parameters.
+func BackupQueues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.BackupQueue) {
+	// By name alone: a shovel may reach its own cluster under any address, and a queue that is named in error costs little.
+	shovelled := map[string]bool{}
+	for _, p := range parameters {
+		if p.Component != parameter.ComponentShovel {
+			continue
+		}
+		if s, err := parameter.ParseShovel(p.Value); err == nil && s.Source.Queue != nil {
+			shovelled[*s.Source.Queue] = true
+		}
+	}
+	for _, q := range queues {
+		if q.Durable && !q.Exclusive {
+			b := backupQueue(q)
+			b.Moves = b.Moves || shovelled[q.Name]
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+func backupQueue(q *state.Queue) admin.BackupQueue {
+	b := admin.BackupQueue{ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: "classic", Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch}
+	for _, arg := range q.Compared {
+		if arg.Key == "x-queue-type" {
+			b.Type = arg.Text
+		}
+	}
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	b.Moves = declare.SettingsOf(q, args).DeadLetter
+	for _, m := range q.Members {
+		place := admin.BackupCopy{Node: m.Node, JoinIndex: m.JoinIndex}
+		switch {
+		case m.State == state.MemberAway || b.Down:
+		case m.Node == q.Master:
+			b.Master, b.Term = place, fmt.Sprintf("%d %s %d %d", q.Epoch, m.Node, m.Incarnation, m.JoinIndex)
+		case m.Synchronised:
+			b.Mirrors = append(b.Mirrors, place)
+		default:
+			b.Behind++
+		}
+	}
+	return b
+}

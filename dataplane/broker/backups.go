@@ -1,0 +1,12 @@
+package broker
+
+import "warren/dataplane/broker/queuehost"
+
+// Backups serves backups and restores from this node's copies of queues. Error: ErrNotUp.
+func (n *Node) Backups() (queuehost.Backups, error) {
+	host := present{n}.queues()
+	if host == nil {
+		return queuehost.Backups{}, ErrNotUp
+	}
+	return queuehost.Backups{Host: host, Sessions: &n.backups, Blocked: func() bool { return n.Alarms.All() != 0 }}, nil
+}

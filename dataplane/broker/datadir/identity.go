@@ -1,0 +1,23 @@
+package datadir
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// ReadIdentity reads whose a data directory is, without opening or changing it.
+func ReadIdentity(path string) (id Identity, _ error) {
+	b, err := os.ReadFile(filepath.Join(path, "node"))
+	if err == nil {
+		err = json.Unmarshal(b, &id)
+	}
+	if err != nil {
+		return id, fmt.Errorf("read the node's identity: %w", err)
+	}
+	if id.Format > format {
+		return id, fmt.Errorf("it has format %d, written by a newer Warren; this one knows up to %d", id.Format, format)
+	}
+	return id, nil
+}

@@ -1,0 +1,109 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/snapshot"
+)
+
+var (
+	errIncomplete = errors.New("this node's copy of the queue is not synchronised")
+	errBehind     = errors.New("this node's copy of the queue has not reached these positions")
+)
+
+// Backups serves backups and restores from the copies of a host (docs/design/backup.md).
+type Backups struct {
+	Host     *Host
+	Sessions *snapshot.Sessions
+	// Blocked reports whether a resource alarm blocks publishers.
+	Blocked func() bool
+}
+
+// tapped wraps the store of a copy, so that backups can watch it.
+func (c *queueCopy) tapped(q backingqueue.Queue) backingqueue.Queue {
+	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.Complete() })
+}
+
+// askComplete runs f as an event of the copy that t names, if that holds the whole queue.
+func askComplete[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
+	c := h.copy(backingqueue.ID(t.Queue))
+	if c == nil {
+		return none, errNoCopy
+	}
+	return ask(ctx, c, func() (T, error) {
+		tap, ok := c.store.(*snapshot.Tap)
+		if !ok || c.replica == nil || c.replica.Self().JoinIndex != t.JoinIndex || !c.replica.Complete() {
+			return none, errIncomplete
+		}
+		return f(c, tap)
+	})
+}
+
+// Survey tells what copies hold, and begins to watch them if the request says so.
+func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []snapshot.Survey, _ error) {
+	if len(r.Targets) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
+	}
+	for _, t := range r.Targets {
+		s, err := askComplete(ctx, b.Host, t, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Survey, error) {
+			if r.Watch {
+				if err := b.Sessions.Watch(r.Session, tap, t); err != nil {
+					return snapshot.Survey{}, err
+				}
+			}
+			return snapshot.Look(c.replica)
+		})
+		if s.Queue = t.Queue; err != nil {
+			s.Fault = err.Error()
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// Mark tells where watched copies end. It asks each copy's actor: a mirror passes a message on before it stores it.
+func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapshot.Mark, _ error) {
+	if len(r.Targets) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
+	}
+	for _, t := range r.Targets {
+		next, err := askComplete(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (uint64, error) {
+			return b.Sessions.Mark(r.Session, t.Queue, tap)
+		})
+		m := snapshot.Mark{Queue: t.Queue, Next: next}
+		if err != nil {
+			m.Fault, m.DeletedIdle = err.Error(), b.Sessions.DeletedIdle(r.Session, t.Queue)
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// Read returns a block, or a piece of one.
+func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapshot.Block, err error) {
+	if len(r.Positions) == 0 {
+		return block, errors.New("request for messages names no position")
+	}
+	transfer := snapshot.Transfer{Session: r.Session, Queue: r.Target.Queue, First: r.Positions.First()}
+	if r.Offset != 0 {
+		block.Data, err = b.Sessions.Piece(transfer, r.Offset)
+		return block, err
+	}
+	block, err = askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
+		if r.Positions.Last() >= tap.Stats().NextSeq {
+			return snapshot.Block{}, errBehind
+		}
+		return snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
+	})
+	if err != nil {
+		return block, err
+	}
+	if block.Encode(); block.Size > snapshot.PieceBytes {
+		err = b.Sessions.Offer(transfer, block.Data)
+		block.Data = block.Data[:snapshot.PieceBytes]
+	}
+	return block, err
+}

@@ -1,0 +1,152 @@
+package queuehost
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/dataplane/snapshot"
+)
+
+const (
+	// restorePoll is how often a restore first looks again whether its queue has room, or has reached the disks.
+	restorePoll = time.Millisecond
+	// restoreWait is how long one request waits for that before it tells its tool why.
+	restoreWait = 2 * time.Second
+
+	waitingForAlarm  = "a memory or disk alarm blocks publishers"
+	waitingForCopies = "a copy of the queue is slow or has no room, or too few copies are in sync"
+)
+
+// restoring is one request of a restore at a queue's master.
+type restoring struct {
+	Backups
+	c      *queueCopy
+	origin backingqueue.OriginID
+}
+
+// Restore carries out one step of a restore on a queue whose master is here.
+func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+	c := b.Host.copy(backingqueue.ID(r.Queue))
+	if c == nil {
+		return snapshot.Progress{}, errNoCopy
+	}
+	re := restoring{b, c, queue.RestoreOrigin(r.Session, r.Source)}
+	switch r.Step {
+	case snapshot.StepLook:
+		return re.change(ctx, func(queue.RestoreState) error { return nil })
+	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
+		return re.settle(ctx, func(s queue.RestoreState) error {
+			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
+				return nil
+			}
+			return c.process.BeginRestore(re.origin, r.Step == snapshot.StepReplace)
+		})
+	case snapshot.StepWrite:
+		return re.write(ctx, r)
+	case snapshot.StepSettle:
+		return re.settle(ctx, func(queue.RestoreState) error { return nil })
+	case snapshot.StepEnd:
+		return re.change(ctx, func(queue.RestoreState) error { return c.process.EndRestore(re.origin) })
+	}
+	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
+}
+
+// change runs f as an event of the master, and returns the progress after it. A failure of the store reaches the copy with the
+// next Flush of its process.
+func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+	return ask(ctx, re.c, func() (snapshot.Progress, error) {
+		if !re.c.acting() {
+			return snapshot.Progress{}, errNotMaster
+		}
+		s, err := re.c.process.RestoreState(re.origin)
+		if err == nil && re.c.replica.Blocked() {
+			return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages, Waiting: "the queue is being synchronised"}, nil
+		}
+		if err == nil {
+			err = f(s)
+		}
+		if err == nil {
+			s, err = re.c.process.RestoreState(re.origin)
+		}
+		return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages}, err
+	})
+}
+
+// settle is change, after which it waits until all copies have the result on disk.
+func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+	var barrier queue.Barrier
+	p, err := re.change(ctx, func(s queue.RestoreState) error {
+		err := f(s)
+		barrier = re.c.process.Barrier()
+		return err
+	})
+	if err != nil || p.Waiting != "" {
+		return p, err
+	}
+	passed, err := poll(ctx, func() (bool, error) {
+		return ask(ctx, re.c, func() (bool, error) { return re.c.process.Passed(barrier) })
+	})
+	if !passed {
+		p.Waiting = waitingForCopies
+	}
+	return p, err
+}
+
+func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
+	data, err := re.Sessions.Assemble(snapshot.Transfer{Session: r.Session, Queue: r.Queue, First: r.First}, r.Offset, r.Size, r.Data)
+	if err != nil || data == nil {
+		return p, err
+	}
+	var messages []queue.Restoring
+	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
+		messages = append(messages, queue.Restoring{Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Message: m})
+	})
+	if err != nil {
+		return p, err
+	}
+	if r.First <= r.After {
+		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
+	}
+	end, blocked := r.First+uint64(len(messages)), false
+	done, err := poll(ctx, func() (_ bool, err error) {
+		held := re.Blocked()
+		blocked = held
+		p, err = re.change(ctx, func(s queue.RestoreState) error {
+			next := max(s.Number+1, r.First)
+			if held || !s.Begun || s.Number < r.After || next >= end {
+				return nil
+			}
+			_, err := re.c.process.Restore(re.origin, next, messages[next-r.First:])
+			return err
+		})
+		return !p.Begun || p.Number < r.After || p.Number+1 >= end, err
+	})
+	switch {
+	case done || p.Waiting != "":
+	case blocked:
+		p.Waiting = waitingForAlarm
+	default:
+		p.Waiting = waitingForCopies
+	}
+	return p, err
+}
+
+// poll calls try until it succeeds or fails, for at most restoreWait.
+func poll(ctx context.Context, try func() (bool, error)) (bool, error) {
+	for began := time.Now(); ; {
+		done, err := try()
+		waited := time.Since(began)
+		if done || err != nil || waited > restoreWait {
+			return done, err
+		}
+		select {
+		case <-time.After(restorePoll + waited/8):
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
+}

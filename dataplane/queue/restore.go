@@ -1,0 +1,133 @@
+package queue
+
+import (
+	"container/heap"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/info"
+	"warren/dataplane/message"
+)
+
+// A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The origin's number
+// is stored and replicated together with the messages. It therefore says exactly how far the restore has come (backup.md, Restore).
+
+// RestoreOrigin is the origin under which a run of a restore publishes the messages of the backed-up queue source.
+func RestoreOrigin(run, source uint64) backingqueue.OriginID {
+	return backingqueue.OriginID{Connection: run, Channel: source}
+}
+
+// IsRestore tells the origin of a restore from that of a dead letter, which names a queue as its incarnation.
+func IsRestore(id backingqueue.OriginID) bool { return id.Node == "" && id.Incarnation == 0 }
+
+// Restoring is a message of a backup.
+type Restoring struct {
+	Position  uint64 // in the queue that was backed up
+	Delivered bool
+	Returns   int
+	Message   message.Message
+}
+
+// RestoreState is how a restore stands in a queue.
+type RestoreState struct {
+	Begun    bool
+	Number   uint64 // of the last message that was taken or skipped
+	Messages int    // in the queue, from whatever source
+}
+
+// RestoreState returns how the restore with this origin stands. Error: ErrIdle.
+func (p *Process) RestoreState(id backingqueue.OriginID) (RestoreState, error) {
+	if !p.delivers() || p.table == nil {
+		return RestoreState{}, ErrIdle
+	}
+	s := RestoreState{Messages: p.b.Stats().Messages}
+	for _, line := range p.table.Origins() {
+		if line.ID == id {
+			s.Begun, s.Number = true, line.Number
+		}
+	}
+	return s, nil
+}
+
+// BeginRestore opens the origin, after RestoreState has succeeded. With purge the ready messages are dropped first, and unfinished
+// restores lose their progress.
+func (p *Process) BeginRestore(id backingqueue.OriginID, purge bool) error {
+	if purge {
+		p.purge()
+		for _, line := range p.table.Origins() {
+			if IsRestore(line.ID) {
+				p.fail("close an origin", p.b.CloseOrigin(line.ID))
+			}
+		}
+	}
+	p.used()
+	p.fail("begin a restore", p.b.AttachOrigin(id, 1))
+	return p.err
+}
+
+// Restore appends messages with the numbers from first on, after RestoreState has succeeded with a lower number. It returns how many it
+// took: fewer while the ring or the disk is full, or too few copies are in sync. A limit that refuses publishes does not refuse these.
+func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Restoring) (taken int, err error) {
+	if p.short {
+		return 0, nil
+	}
+	p.used()
+	p.fail("continue a restore", p.b.AttachOrigin(id, first))
+	var delivered []backingqueue.Range
+	for ; taken < len(messages) && p.active(); taken++ {
+		m, number := messages[taken], first+uint64(taken)
+		if !p.holding() || m.Message.Expiry == 0 { // a delayed message stays due when it was
+			p.stamp(&m.Message)
+		}
+		result, seq, err := p.b.Publish(id, backingqueue.Entry{Number: number, Message: m.Message})
+		if p.fail("store a restored message", err); result == TakenRefused {
+			return taken, backingqueue.ErrTooLarge
+		} else if result != TakenNew {
+			break
+		}
+		p.tally[info.Published]++
+		if m.Delivered {
+			delivered = addRange(delivered, seq)
+		}
+		if m.Returns > 0 {
+			p.b.SetReturns(seq, m.Returns)
+		}
+		if p.holding() && p.ready.scanned {
+			heap.Push(&p.later, later{m.Message.Expiry, seq})
+			p.ready.cursor = seq + 1
+		}
+		p.published(seq, m.Message.Priority)
+		if len(p.missing) > 0 {
+			p.arrived(&originState{id: id}, number, seq, true)
+		}
+	}
+	if len(delivered) > 0 && p.active() {
+		p.fail("mark messages delivered", p.b.Delivered(delivered))
+	}
+	return taken, p.err
+}
+
+// EndRestore forgets the origin, after RestoreState has succeeded.
+func (p *Process) EndRestore(id backingqueue.OriginID) error {
+	p.fail("end a restore", p.b.CloseOrigin(id))
+	return p.err
+}
+
+// Barrier is a point in a master's term.
+type Barrier struct {
+	epoch uint64
+	op    Op
+}
+
+// Barrier marks all that was done so far.
+func (p *Process) Barrier() Barrier {
+	p.remove(emptyRemoval(), ReasonDropped)
+	return Barrier{p.epoch, p.lastOp}
+}
+
+// Passed reports whether all copies have on disk what was done before b, and enough of them are in sync. Error: ErrIdle, if the term has ended.
+func (p *Process) Passed(b Barrier) (bool, error) {
+	if !p.active() || p.epoch != b.epoch {
+		return false, ErrIdle
+	}
+	return p.stable >= b.op && !p.short, nil
+}

@@ -123,7 +123,8 @@ type operatorRule uint8
 
 const (
 	operatorWins operatorRule = iota + 1
-	smallerWins
+	smallerWins               // a negative number is no limit
+	largerWins
 )
 
 // settings are the keys of classic queues and exchanges, and those of other queue types that RabbitMQ takes in any policy.
@@ -139,7 +140,7 @@ var settings = map[string]setting{
 	"max-in-memory-length":          {atLeast(0), "maximum memory in messages", smallerWins},
 	"max-in-memory-bytes":           {atLeast(0), "maximum memory in bytes", smallerWins},
 	"overflow":                      {oneOf("drop-head", "reject-publish", "reject-publish-dlx"), "overflow value", operatorWins},
-	"delivery-limit":                {atLeast(0), "delivery limit", smallerWins},
+	"delivery-limit":                {atLeast(-1), "delivery limit", smallerWins},
 	"queue-mode":                    {oneOf("default", "lazy"), "queue-mode value", 0},
 	"queue-version":                 {isVersion, "queue-version value", 0},
 	"queue-leader-locator":          {oneOf("client-local", "balanced", "random", "least-leaders"), "queue leader locator value", 0},
@@ -147,7 +148,7 @@ var settings = map[string]setting{
 	"max-age":                       {isMaxAge, "max age", 0},
 	"stream-max-segment-size-bytes": {atLeast(0), "segment size", 0},
 	"stream-filter-size-bytes":      {atLeast(0), "filter size", 0},
-	"target-group-size":             {atLeast(1), "target group size", 0},
+	"target-group-size":             {atLeast(1), "target group size", largerWins},
 	"consumer-timeout":              {atLeast(0), "consumer timeout", 0},
 	"federation-upstream":           {isString, "federation upstream name", 0},
 	"federation-upstream-set":       {isString, "federation upstream set name", 0},

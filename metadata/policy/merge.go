@@ -38,10 +38,10 @@ func Merge(user, operator Definition) Definition {
 }
 
 func mergeValue(key string, user, operator Definition, u, o string) string {
-	if settings[key].operator == smallerWins {
+	if rule := settings[key].operator; rule == smallerWins || rule == largerWins {
 		un, _ := user.Int(key)
 		on, _ := operator.Int(key)
-		if un < on {
+		if rule == smallerWins && uint64(un) < uint64(on) || rule == largerWins && un > on {
 			return u
 		}
 		return o

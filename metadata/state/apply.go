@@ -79,6 +79,10 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.replaceMirror(index, c)
 	case *PromoteMirror:
 		return s.promoteMirror(index, c)
+	case *AddMember:
+		return s.addMember(index, c)
+	case *DeleteMember:
+		return s.deleteMember(index, c)
 	case *DeclareQueue:
 		return s.declareQueue(index, c)
 	case *DeleteQueue:
@@ -94,7 +98,7 @@ func (s *State) execute(index uint64, cmd Command) Result {
 	case *ForgetNode:
 		return s.forgetNode(index, c)
 	case *EnableFeature:
-		return s.enableFeature(c)
+		return s.enableFeature(index, c)
 	case *Import:
 		return s.importAll(index, c)
 	}

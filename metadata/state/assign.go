@@ -78,8 +78,9 @@ func (s *State) lostForGood(q *Queue) bool {
 	return q.Status == QueueDown && !q.Durable && s.FeatureEnabled(FeatureTransient)
 }
 
-// publish puts a changed queue, raising the view version if the view is another one. It deletes one that is lost for good.
-func (s *State) publish(index uint64, q *Queue) {
+// publish puts a changed queue, raising the view version if the view is another one. It deletes one that is lost for good. damaged are
+// members that have said that their copies are not whole.
+func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	slices.SortFunc(q.Members, func(a, b Member) int {
 		if (a.State == MemberUp) != (b.State == MemberUp) {
 			if a.State == MemberUp {
@@ -96,6 +97,11 @@ func (s *State) publish(index uint64, q *Queue) {
 	if ok && s.lostForGood(q) {
 		s.dropQueue(was)
 		return
+	}
+	if ok {
+		s.limitVoters(q)
+		q.keepReserve(was, damaged)
+		q.callReserve()
 	}
 	if !ok || !slices.Equal(was.View(), q.View()) {
 		q.ViewVersion = index

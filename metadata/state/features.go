@@ -11,6 +11,8 @@ const (
 	FeatureLifecycle = "warren_lifecycle"
 	// FeatureQuorum: queues declared as quorum queues, which are mirrored by themselves.
 	FeatureQuorum = "warren_quorum_as_mirrored"
+	// FeatureQueueTypes: a queue's record has its type, quorum queues confirm by majority, and policies apply by type.
+	FeatureQueueTypes = "warren_queue_types"
 	// FeatureIdentity: both ends of a connection between nodes, or of a tool, prove who they are; the handshake of older versions, which
 	// somebody in between can relay, is refused.
 	FeatureIdentity = "warren_identity"
@@ -45,6 +47,7 @@ func SupportedFeatures() []string {
 		FeatureOperators,
 		FeatureParameters,
 		FeatureProtection,
+		FeatureQueueTypes,
 		FeatureQuorum,
 		FeatureStorage,
 		FeatureTransient,
@@ -54,7 +57,7 @@ func SupportedFeatures() []string {
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature needs
 // none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
-	if d, ok := cmd.(*DeclareQueue); ok && quorumSize(d.Compared) > 0 {
+	if d, ok := cmd.(*DeclareQueue); ok && declaredType(d.Compared) == Quorum {
 		return FeatureQuorum
 	}
 	if x, ok := cmd.(*DeclareExchange); ok && (x.Type == DelayedExchange || x.Type == "x-random") {
@@ -75,6 +78,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureParameters
 	case n == numReplaceParameter:
 		return FeatureAdoption
+	case n == numAddMember, n == numDeleteMember:
+		return FeatureQueueTypes
 	case n == numMoveMirror:
 		return FeatureMoves
 	case n == numProtect:
@@ -116,4 +121,3 @@ func (s *State) Unsupported(feature string) (node string, ok bool) {
 	}
 	return "", false
 }
-

@@ -13,6 +13,11 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of a new version; never over those of a released one")
 
+// laterFields were added to released commands, behind a feature flag. Without them a command keeps its bytes.
+var laterFields = map[string]bool{
+	"EnableFeature.Vhosts": true,
+}
+
 // fill sets every field of v to something that is not zero.
 func fill(v reflect.Value, n *int64) {
 	*n++
@@ -22,7 +27,9 @@ func fill(v reflect.Value, n *int64) {
 		fill(v.Elem(), n)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i), n)
+			if !laterFields[v.Type().Name()+"."+v.Type().Field(i).Name] {
+				fill(v.Field(i), n)
+			}
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {

@@ -193,6 +193,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 			continue // Apply says so
 		}
 		one := &Preparation{vhost: v, policies: trial.s.Policies(v.Name, false), operators: trial.s.Policies(v.Name, true), check: p.check}
+		one.byType = trial.s.FeatureEnabled(FeatureQueueTypes)
 		if all[v.Name], err = one.matcher(); err != nil {
 			return nil, err
 		}
@@ -254,7 +255,7 @@ func matchDeclared(cmds []Command, all map[string]rules, check func() error) (er
 		}
 		switch c := cmd.(type) {
 		case *DeclareQueue:
-			c.Match, err = all[c.Vhost].match(kindOf(c.Compared), c.Name)
+			c.Match, err = all[c.Vhost].match(declaredType(c.Compared).PolicyKind(), c.Name)
 		case *DeclareExchange:
 			c.Match, err = all[c.Vhost].match(policy.ApplyToExchanges, c.Name)
 		}

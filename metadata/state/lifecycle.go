@@ -30,6 +30,8 @@ type ForgetNode struct {
 // names both.
 type EnableFeature struct {
 	Names []string `msgpack:"n"`
+	// Vhosts is filled in by Prepare if FeatureQueueTypes is among the names: it changes which policies apply.
+	Vhosts []VhostPlan `msgpack:"v,omitempty"`
 }
 
 func (*SetDraining) number() uint16   { return numSetDraining }
@@ -37,14 +39,20 @@ func (*ForgetNode) number() uint16    { return numForgetNode }
 func (*EnableFeature) number() uint16 { return numEnableFeature }
 
 func lifecycleCommands() []Command {
-	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}}
+	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}}
 }
 
-func (s *State) enableFeature(c *EnableFeature) Result {
+func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 	for _, name := range c.Names {
 		if node, missing := s.Unsupported(name); missing {
 			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
 		}
+	}
+	if s.enablesTypes(c) {
+		if r, ok := s.plansFit(c.Vhosts); !ok {
+			return r
+		}
+		s.adoptTypes(index, c.Vhosts)
 	}
 	s.addFeatures(c.Names)
 	for _, q := range s.queues.all() {
@@ -154,7 +162,8 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 
 func (s *State) assignAgain(index uint64, was *Queue) {
 	q := was.clone()
-	if s.assign(q); !slices.Equal(was.Members, q.Members) {
+	s.limitVoters(q)
+	if s.assign(q); !slices.Equal(was.Members, q.Members) || was.Voters != q.Voters {
 		s.publish(index, q)
 	}
 }

@@ -58,6 +58,7 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 	}
 	m.Synchronised = true
 	s.assign(q) // surplus copies may go now
+	q.admitVoters()
 	s.publish(index, q)
 	return r
 }
@@ -81,7 +82,7 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	default:
 		m.Synchronised = false
 	}
-	s.publish(index, q)
+	s.publish(index, q, c.Node)
 	return r
 }
 

@@ -17,7 +17,8 @@ type Preparation struct {
 	vhost     *Vhost
 	queues    []*Queue
 	exchanges []*Exchange
-	image     *Image // of an import
+	image     *Image // of an import, or where FeatureQueueTypes is enabled
+	byType    bool   // policies with keys of other types of queues are passed over
 	check     func() error
 }
 
@@ -25,7 +26,7 @@ type Preparation struct {
 // so the leader holds such commands back meanwhile (metadata/raftstore).
 func Rematches(cmd Command) bool {
 	switch cmd.(type) {
-	case *SetPolicy, *ClearPolicy, *Import:
+	case *SetPolicy, *ClearPolicy, *Import, *EnableFeature:
 		return true
 	}
 	return false
@@ -45,6 +46,11 @@ func Gather(cmd Command, s *State) *Preparation {
 		vhost = c.Vhost
 	case *Import:
 		return gatherImport(c, s)
+	case *EnableFeature:
+		if !s.enablesTypes(c) {
+			return nil
+		}
+		return &Preparation{cmd: c, image: s.Image()}
 	default:
 		return nil
 	}
@@ -53,6 +59,7 @@ func Gather(cmd Command, s *State) *Preparation {
 		return nil // Apply says so
 	}
 	p := &Preparation{cmd: cmd, vhost: v, policies: s.Policies(vhost, false), operators: s.Policies(vhost, true)}
+	p.byType = s.FeatureEnabled(FeatureQueueTypes)
 	if Rematches(cmd) {
 		p.queues, p.exchanges = s.VhostQueues(vhost), s.Exchanges(vhost)
 	}
@@ -79,6 +86,8 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 		return &out, err
 	case *Import:
 		return p.completeImport(c)
+	case *EnableFeature:
+		return p.completeTypes(c)
 	}
 	m, err := p.matcher()
 	if err != nil {
@@ -88,7 +97,7 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	case *DeclareQueue:
 		out := *c
 		out.PolicyVersion = p.vhost.PolicyVersion
-		out.Match, err = m.match(kindOf(c.Compared), c.Name)
+		out.Match, err = m.match(declaredType(c.Compared).PolicyKind(), c.Name)
 		return &out, err
 	case *DeclareExchange:
 		out := *c
@@ -111,36 +120,44 @@ func without(ps []*Policy, name string) []*Policy {
 	return slices.DeleteFunc(slices.Clone(ps), func(p *Policy) bool { return p.Name == name })
 }
 
-// rules are the sorted rules of both kinds of policies.
-type rules struct{ user, operator []policy.Rule }
+// rules are the sorted rules of both kinds of policies, for each kind of object.
+type rules struct {
+	user, operator map[policy.ApplyTo][]policy.Rule
+}
 
 func (p *Preparation) matcher() (rules, error) {
-	user, err := compile(p.policies)
+	user, err := compile(p.policies, p.byType)
 	if err != nil {
 		return rules{}, err
 	}
-	operator, err := compile(p.operators)
+	operator, err := compile(p.operators, p.byType)
 	return rules{user, operator}, err
 }
 
-func compile(ps []*Policy) ([]policy.Rule, error) {
-	out := make([]policy.Rule, len(ps))
-	for i, p := range ps {
+func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
+	out := map[policy.ApplyTo][]policy.Rule{}
+	for _, p := range ps {
 		m, err := policy.NewMatcher(p.Pattern)
 		if err != nil {
 			return nil, fmt.Errorf("compile policy '%s': %w", p.Name, err)
 		}
-		out[i] = policy.Rule{Name: p.Name, Matcher: m, ApplyTo: p.ApplyTo, Priority: p.Priority}
+		for _, kind := range []policy.ApplyTo{policy.ApplyToExchanges, policy.ApplyToClassic, policy.ApplyToQuorum, policy.ApplyToStreams} {
+			if !byType || p.Definition.ForeignKey(kind) == "" {
+				out[kind] = append(out[kind], policy.Rule{Name: p.Name, Matcher: m, ApplyTo: p.ApplyTo, Priority: p.Priority})
+			}
+		}
 	}
-	policy.Sort(out)
+	for _, ofKind := range out {
+		policy.Sort(ofKind)
+	}
 	return out, nil
 }
 
 func (r rules) match(kind policy.ApplyTo, name string) (m Match, err error) {
-	if m.Policy, m.HasPolicy, err = policy.Choose(r.user, kind, name); err != nil {
+	if m.Policy, m.HasPolicy, err = policy.Choose(r.user[kind], kind, name); err != nil {
 		return m, tooLong(name, err)
 	}
-	if m.Operator, m.HasOperator, err = policy.Choose(r.operator, kind, name); err != nil {
+	if m.Operator, m.HasOperator, err = policy.Choose(r.operator[kind], kind, name); err != nil {
 		return m, tooLong(name, err)
 	}
 	return m, nil
@@ -164,7 +181,7 @@ func (p *Preparation) plan() (Plan, error) {
 		if err := p.check(); err != nil {
 			return plan, err
 		}
-		now, err := m.match(kindOf(q.Compared), q.Name)
+		now, err := m.match(q.DeclaredType().PolicyKind(), q.Name)
 		if err != nil {
 			return plan, err
 		}

@@ -27,7 +27,12 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		return stale(KindQueue, c.Vhost, c.Name, "its policies do not exist")
 	}
 	q := &Queue{ID: s.newQueueID(index), Vhost: c.Vhost, Name: c.Name, Durable: c.Durable, AutoDelete: c.AutoDelete, Exclusive: c.Exclusive,
-		Arguments: c.Arguments, Compared: c.Compared, Effective: withType(c.Compared, effective), Status: QueueRunning, Epoch: 1}
+		Arguments: c.Arguments, Compared: c.Compared, Status: QueueRunning, Epoch: 1}
+	if s.FeatureEnabled(FeatureQueueTypes) {
+		q.Type, q.GroupSize = q.DeclaredType(), declaredSize(c.Compared)
+		q.Voters = min(q.GroupSize, s.dataNodes()) // nodes that are down count: a confirm must not rest on fewer disks because of them
+	}
+	q.setEffective(effective)
 	q.setMatch(c.Match)
 	if c.Exclusive {
 		q.Owner = c.Owner
@@ -35,6 +40,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	if err := s.placeQueue(index, q, c); err != nil {
 		return Result{Err: err}
 	}
+	q.admitVoters()
 	if q.ID > index {
 		s.lastQueue = q.ID
 	}

@@ -158,6 +158,6 @@ func (s *State) dropBinding(b *Binding) {
 func (q *Queue) clone() *Queue {
 	c := *q
 	c.Members = slices.Clone(q.Members)
-	c.LastSynchronised = slices.Clone(q.LastSynchronised)
+	c.LastSynchronised, c.Reserve = slices.Clone(q.LastSynchronised), slices.Clone(q.Reserve)
 	return &c
 }

@@ -75,7 +75,7 @@ type Vhost struct {
 	Description   string `msgpack:"d,omitempty"`
 	// Tags are for the operators; the broker does not look at them.
 	Tags []string `msgpack:"t,omitempty"`
-	// DefaultQueueType is what a definition file or an operator gave; all queues are classic ones.
+	// DefaultQueueType names the type of queues that are declared without one; "": the node's default_queue_type decides.
 	DefaultQueueType string `msgpack:"q,omitempty"`
 	// Protected: it cannot be deleted.
 	Protected bool `msgpack:"x,omitempty"`
@@ -269,6 +269,15 @@ type Queue struct {
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.
 	Protected bool `msgpack:"pr,omitempty"`
+
+	// Type is set from FeatureQueueTypes on; see DeclaredType. The fields below it are those of types that confirm by majority.
+	Type QueueType `msgpack:"ty,omitempty"`
+	// GroupSize is how many members the declaration and the operators have asked for. A smaller cluster has fewer until it grows.
+	GroupSize int `msgpack:"gs,omitempty"`
+	// Voters is the number of members of which a confirm needs a majority.
+	Voters int `msgpack:"vo,omitempty"`
+	// Reserve are the members that left the view when the queue lost its majority, or later. They hold all that was confirmed.
+	Reserve []Place `msgpack:"rs,omitempty"`
 }
 
 // ViewMember is one member of a view.

@@ -1,0 +1,188 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+)
+
+// The members of queues that confirm by majority (docs/design/metadata.md, Quorum queues).
+
+// Numbers of the commands; see command.go.
+const (
+	numAddMember    = 90
+	numDeleteMember = 91
+)
+
+// AddMember gives a node a copy of a quorum queue or stream, whose group grows by one. Result.Created is false if the node has one already.
+// CodeInvalid for a classic queue, CodeNoNode if the node may not get a copy, CodeQueueDown.
+type AddMember struct {
+	Queue uint64 `msgpack:"q"`
+	Node  string `msgpack:"n"`
+}
+
+// DeleteMember takes a node's copy of a quorum queue or stream away; the group shrinks by one. A node without a copy changes nothing.
+// CodeInUse for the master, which has to be moved first; CodeInvalid for a classic queue, the last member, and a group that a policy keeps at
+// its size; CodeQueueDown.
+type DeleteMember struct {
+	Queue uint64 `msgpack:"q"`
+	Node  string `msgpack:"n"`
+}
+
+func (*AddMember) number() uint16    { return numAddMember }
+func (*DeleteMember) number() uint16 { return numDeleteMember }
+
+// MinCopies is how many synchronised copies a confirm needs, the master included: a majority of the voters, or ha-min-in-sync.
+func (q *Queue) MinCopies() int {
+	switch {
+	case q.Type.ByMajority():
+		return q.Voters/2 + 1
+	case q.Mirrored():
+		return q.Effective.HA().MinInSync
+	}
+	return 1
+}
+
+// SynchronisedCopies is how many copies in the view hold everything, the master included.
+func (q *Queue) SynchronisedCopies() int { return synchronisedUp(q) }
+
+// MembersUp is how many members' nodes are up.
+func (q *Queue) MembersUp() int { return len(q.Members) - len(q.byAge(MemberAway)) }
+
+// HasMinCopies reports whether the queue may confirm.
+func (q *Queue) HasMinCopies() bool { return q.SynchronisedCopies() >= q.MinCopies() }
+
+// InReserve reports whether the node's copy is not synchronised and yet holds every message that was confirmed.
+func (q *Queue) InReserve(node string) bool { return hasPlace(q.Reserve, node) }
+
+func hasPlace(places []Place, node string) bool {
+	return slices.ContainsFunc(places, func(p Place) bool { return p.Node == node })
+}
+
+// seats is how many members the queue has, without those that are about to be given up.
+func (q *Queue) seats() (n int) {
+	for _, m := range q.Members {
+		if !m.Leaving && (m.Replaces == "" || q.member(m.Replaces) == nil) {
+			n++
+		}
+	}
+	return n
+}
+
+// dataNodes is how many nodes of the cluster can carry queues, up or not.
+func (s *State) dataNodes() (n int) {
+	for _, node := range s.nodes.all() {
+		if !node.Witness {
+			n++
+		}
+	}
+	return n
+}
+
+// admitVoters counts new members towards the majority, as far as the synchronised ones still are one: publishers never wait because a
+// group grows.
+func (q *Queue) admitVoters() {
+	if q.Type.ByMajority() {
+		q.Voters = max(q.Voters, min(q.rule().Count, q.seats(), 2*synchronisedUp(q)-1))
+	}
+}
+
+// limitVoters keeps the voters within the group's size and the cluster's.
+func (s *State) limitVoters(q *Queue) {
+	if q.Type.ByMajority() {
+		q.Voters = max(1, min(q.Voters, q.rule().Count, s.dataNodes()))
+	}
+}
+
+// keepReserve notes the members that have left the view of a queue that cannot confirm any more. Nothing is confirmed without them, so each
+// of them can continue the queue if the remaining copies are lost. was is the record before the change.
+func (q *Queue) keepReserve(was *Queue, damaged []string) {
+	if !q.Type.ByMajority() || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
+		q.Reserve = nil
+		return
+	}
+	for _, m := range was.Members {
+		now := q.member(m.Node)
+		if m.Synchronised && now != nil && now.State != MemberUp && !q.InReserve(m.Node) {
+			q.Reserve = append(q.Reserve, Place{m.Node, m.Incarnation})
+		}
+	}
+	q.Reserve = slices.DeleteFunc(q.Reserve, func(p Place) bool {
+		m := q.member(p.Node)
+		return m == nil || m.Synchronised || slices.Contains(damaged, p.Node)
+	})
+}
+
+// callReserve lets the reserve vouch for a queue that is down.
+func (q *Queue) callReserve() {
+	if q.Status != QueueDown {
+		return
+	}
+	for _, p := range q.Reserve {
+		if !hasPlace(q.LastSynchronised, p.Node) {
+			q.LastSynchronised = append(q.LastSynchronised, p)
+		}
+	}
+}
+
+// onGroup finds the queue whose members a command changes.
+func (s *State) onGroup(id uint64) (*Queue, Result, bool) {
+	q, r, ok := s.onQueue(id)
+	switch {
+	case !ok:
+		return nil, r, false
+	case !q.Type.ByMajority():
+		return nil, groupRefusal(q, CodeInvalid, "it is a classic queue; policies place its mirrors"), false
+	case q.Status != QueueRunning:
+		return nil, queueDown(q), false
+	}
+	return q, r, true
+}
+
+func groupRefusal(q *Queue, code Code, format string, args ...any) Result {
+	return Result{Queue: q.ID, Err: &Error{Code: code, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: fmt.Sprintf(format, args...)}}
+}
+
+func (s *State) addMember(index uint64, c *AddMember) Result {
+	q, r, ok := s.onGroup(c.Queue)
+	if !ok || q.member(c.Node) != nil {
+		return r
+	}
+	n, known := s.nodes.get(c.Node)
+	switch {
+	case !known || !n.Status.Up():
+		return groupRefusal(q, CodeNoNode, "node %s is not running", c.Node)
+	case n.Witness:
+		return groupRefusal(q, CodeNoNode, "node %s is a witness, and stores no messages", c.Node)
+	case n.Status == NodeDraining:
+		return groupRefusal(q, CodeNoNode, "node %s is in maintenance; revive it first", c.Node)
+	}
+	q.Members = append(q.Members, Member{Node: c.Node, Incarnation: n.Incarnation, State: MemberJoining})
+	q.GroupSize = max(q.GroupSize, q.seats())
+	q.setEffective(q.Effective)
+	s.publish(index, q)
+	r.Created = true
+	return r
+}
+
+func (s *State) deleteMember(index uint64, c *DeleteMember) Result {
+	q, r, ok := s.onGroup(c.Queue)
+	if !ok || q.member(c.Node) == nil {
+		return r
+	}
+	switch {
+	case len(q.Members) == 1:
+		return groupRefusal(q, CodeInvalid, "the last node cannot be removed")
+	case c.Node == q.Master:
+		return groupRefusal(q, CodeInUse, "its leader is on node %s", c.Node)
+	}
+	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == c.Node })
+	q.forgetVoucher(c.Node)
+	if target, _ := q.Effective.Int("target-group-size"); int(target) > q.seats() {
+		return groupRefusal(q, CodeInvalid, "its policy keeps %d members (target-group-size); lower that first", target)
+	}
+	q.GroupSize = q.seats()
+	q.setEffective(q.Effective)
+	s.assign(q)
+	s.publish(index, q)
+	return r
+}

@@ -1,0 +1,195 @@
+package state
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/metadata/policy"
+)
+
+// QueueType is the type of a queue. The zero value is the classic queue, so records from before there were types keep their bytes.
+type QueueType string
+
+// The types of queues.
+const (
+	Classic QueueType = ""
+	Quorum  QueueType = "quorum"
+	Stream  QueueType = "stream"
+)
+
+// queueTraits is what a type means for the metadata. The arguments and properties that it allows are in package declare.
+type queueTraits struct {
+	name     string
+	policies policy.ApplyTo
+	// sizeArgument names how many members a new queue has. A type that has one confirms by majority, whatever policies say; a type that
+	// has none is replicated by ha-mode.
+	sizeArgument string
+}
+
+var queueTypes = map[QueueType]queueTraits{
+	Classic: {name: "classic", policies: policy.ApplyToClassic},
+	Quorum:  {name: "quorum", policies: policy.ApplyToQuorum, sizeArgument: "x-quorum-initial-group-size"},
+	Stream:  {name: "stream", policies: policy.ApplyToStreams, sizeArgument: "x-initial-cluster-size"},
+}
+
+// ArgQueueType is the argument that names a queue's type. It is a compared argument, unless it names the classic queue.
+const ArgQueueType = "x-queue-type"
+
+const (
+	defaultGroupSize = 3    // RabbitMQ's
+	maxGroupSize     = 1000 // more than there are nodes
+)
+
+// ParseQueueType reads the name of a type, as clients and operators write it.
+func ParseQueueType(name string) (t QueueType, ok bool) {
+	for t, traits := range queueTypes {
+		if traits.name == name {
+			return t, true
+		}
+	}
+	return Classic, false
+}
+
+// String is the name that clients and operators use.
+func (t QueueType) String() string { return queueTypes[t].name }
+
+// ByMajority reports whether a confirm of such a queue means that a majority of its members has the message on disk.
+func (t QueueType) ByMajority() bool { return queueTypes[t].sizeArgument != "" }
+
+// PolicyKind is the apply-to of policies for this type alone.
+func (t QueueType) PolicyKind() policy.ApplyTo { return queueTypes[t].policies }
+
+// DeclaredType is the type that the queue was declared with. It differs from Type only for a quorum queue of a cluster that has not enabled
+// FeatureQueueTypes yet: clients see a quorum queue, and the metadata treat it as a mirrored one.
+func (q *Queue) DeclaredType() QueueType { return declaredType(q.Compared) }
+
+func declaredType(compared []Argument) QueueType {
+	a, _ := argument(compared, ArgQueueType)
+	t, _ := ParseQueueType(a.Text)
+	return t
+}
+
+// declaredSize is how many members the declaration of a queue asks for; 0 for a type that policies replicate.
+func declaredSize(compared []Argument) int {
+	t := declaredType(compared)
+	if !t.ByMajority() {
+		return 0
+	}
+	a, _ := argument(compared, queueTypes[t].sizeArgument)
+	if n, err := strconv.Atoi(a.Text); err == nil && n > 0 {
+		return min(n, maxGroupSize)
+	}
+	return defaultGroupSize
+}
+
+// Replicas returns the nodes of a quorum queue or stream, those that are down included; nil for a classic queue.
+func (q *Queue) Replicas() []string {
+	if !q.DeclaredType().ByMajority() {
+		return nil
+	}
+	all := make([]string, len(q.Members))
+	for i, m := range q.Members {
+		all[i] = m.Node
+	}
+	return all
+}
+
+// PolicyDefinition is what the queue's policies say, without the mirroring keys that stand for its type in Effective.
+func (q *Queue) PolicyDefinition() policy.Definition {
+	if !q.Type.ByMajority() {
+		return q.Effective
+	}
+	return withoutMirroring(q.Effective)
+}
+
+func withoutMirroring(d policy.Definition) policy.Definition {
+	return slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return strings.HasPrefix(e.Key, "ha-") })
+}
+
+// setEffective sets the effective policy from what the policies say. The replication that the queue's type demands is written as mirroring
+// keys, so that placement, promotion and synchronisation have one form of rule for all types.
+func (q *Queue) setEffective(d policy.Definition) {
+	_, holding := q.HoldsFor()
+	_, mirrored := d.Raw("ha-mode")
+	switch size := declaredSize(q.Compared); {
+	case holding:
+		q.Effective = mirroredForAll(d)
+	case q.Type.ByMajority():
+		target, _ := d.Int("target-group-size")
+		q.Effective = withGroup(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
+	case size > 0 && !mirrored: // before FeatureQueueTypes
+		q.Effective = withGroup(d, size)
+	default:
+		q.Effective = d
+	}
+}
+
+// withGroup adds the keys for so many copies that synchronise by themselves, of which only a complete one is promoted.
+func withGroup(d policy.Definition, size int) policy.Definition {
+	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return e.Key == "ha-params" })
+	for _, e := range []policy.Entry{
+		{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: strconv.Itoa(size)},
+		{Key: "ha-promote-on-failure", Value: `"when-synced"`}, {Key: "ha-sync-mode", Value: `"automatic"`},
+	} {
+		if _, said := out.Raw(e.Key); !said {
+			out = append(out, e)
+			slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })
+		}
+	}
+	return out
+}
+
+// adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of their types. A quorum
+// queue keeps the copies that an ha-mode policy has given it.
+func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
+	for _, was := range s.queues.all() {
+		if t := was.DeclaredType(); t.ByMajority() {
+			q := was.clone()
+			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
+			q.Voters = min(q.GroupSize, s.dataNodes(), max(q.seats(), 1))
+			s.putQueue(q)
+		}
+	}
+	for _, v := range plans {
+		s.replan(index, v.Name, v.Plan)
+	}
+}
+
+// plansFit refuses plans that do not cover every virtual host as it is now.
+func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
+	if len(plans) != len(s.vhosts.all()) {
+		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(s.vhosts.all())), false
+	}
+	for _, v := range plans {
+		if _, ok := s.vhosts.get(v.Name); !ok {
+			return stale(KindVhost, "", v.Name, "it was deleted"), false
+		}
+		if r, ok := s.importFits(&v); !ok {
+			return r, false
+		}
+	}
+	return Result{}, true
+}
+
+// enablesTypes reports whether the command switches FeatureQueueTypes on.
+func (s *State) enablesTypes(c *EnableFeature) bool {
+	return slices.Contains(c.Names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
+}
+
+// completeTypes matches the queues of all virtual hosts against the policies of their types.
+func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
+	s, out := p.image.State(), EnableFeature{Names: c.Names}
+	for _, v := range s.Vhosts() {
+		one := &Preparation{
+			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
+			byType: true, check: p.check,
+		}
+		plan, err := one.plan()
+		if err != nil {
+			return nil, err
+		}
+		out.Vhosts = append(out.Vhosts, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
+	}
+	return &out, nil
+}

@@ -12,11 +12,9 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestQuorumQueues: without the configuration key a quorum queue is refused. With it, the declaration creates a mirrored queue, under
-// RabbitMQ's rules for properties and arguments, and the queue survives its master. A stream is always refused. The texts are those of
-// RabbitMQ 3.10.8.
+// TestQuorumQueues: a quorum queue is declared under RabbitMQ's rules for properties and arguments, with its texts, and survives its master.
 func TestQuorumQueues(t *testing.T) {
-	c := cluster.StartConfigured(t, 3, "warren.quorum_queues_as_mirrored = true")
+	c := cluster.Start(t, 3)
 	conn := dial(t, c.URI(1))
 	declare := func(name string, durable, autoDelete bool, args amqp.Table) func(*amqp.Channel) error {
 		return func(ch *amqp.Channel) error {
@@ -34,7 +32,7 @@ func TestQuorumQueues(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	group := with(amqp.Table{"x-quorum-initial-group-size": 2, "x-delivery-limit": 5, "x-dead-letter-strategy": "at-most-once"})
+	group := with(amqp.Table{"x-quorum-initial-group-size": 2, "x-delivery-limit": 5, "x-dead-letter-strategy": "at-least-once"})
 	fine(declare("orders", true, false, with(amqp.Table{})))
 	fine(declare("orders", true, false, with(amqp.Table{})))
 	fine(declare("pair", true, false, group))
@@ -49,10 +47,10 @@ func TestQuorumQueues(t *testing.T) {
 		{declare("x", false, false, with(amqp.Table{})), "invalid property 'non-durable' for queue 'x' in vhost '/'"},
 		{declare("x", true, true, with(amqp.Table{})), "invalid property 'auto-delete' for queue 'x' in vhost '/'"},
 		{declare("", true, false, with(amqp.Table{})), "Cannot declare a server-named queue for type rabbit_quorum_queue"},
-		{declare("x", true, false, with(amqp.Table{"x-max-priority": 3})), "invalid arg 'x-max-priority' for queue 'x' in vhost '/' of queue type rabbit_quorum_queue"},
+		{declare("x", true, false, with(amqp.Table{"x-queue-mode": "lazy"})), "invalid arg 'x-queue-mode' for queue 'x' in vhost '/' of queue type rabbit_quorum_queue"},
 		{declare("x", true, false, with(amqp.Table{"x-quorum-initial-group-size": 0})), "invalid arg 'x-quorum-initial-group-size' for queue 'x' in vhost '/': {value_zero,0}"},
 		{declare("x", true, false, amqp.Table{"x-delivery-limit": 3}), "invalid arg 'x-delivery-limit' for queue 'x' in vhost '/' of queue type rabbit_classic_queue"},
-		{declare("x", true, false, amqp.Table{"x-queue-type": "stream"}), "invalid arg 'x-queue-type' for queue 'x' in vhost '/': Warren has classic queues only, not 'stream'"},
+		{declare("x", true, false, amqp.Table{"x-queue-type": "stream"}), "invalid arg 'x-queue-type' for queue 'x' in vhost '/': Warren has classic and quorum queues, not 'stream'"},
 		{func(ch *amqp.Channel) error {
 			_, err := ch.Consume("plain", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
 			return err
@@ -68,7 +66,7 @@ func TestQuorumQueues(t *testing.T) {
 	}
 	mirrorsListed(t, c, 1, "orders", 2)
 	mirrorsListed(t, c, 1, "pair", 1)
-	if !strings.Contains(c.Log(1), "argument=x-dead-letter-strategy") {
+	if !strings.Contains(c.Log(1), "setting=dead-letter-strategy") {
 		t.Error("the log does not say that x-dead-letter-strategy has no effect")
 	}
 	poison(t, conn)
@@ -108,7 +106,7 @@ func poison(t *testing.T, conn *amqp.Connection) {
 	}
 	for want := range int64(2) {
 		d, ok, err := ch.Get("poison", false)
-		if err != nil || !ok || d.Headers["x-delivery-count"] != want {
+		if got, _ := d.Headers["x-delivery-count"].(int64); err != nil || !ok || got != want {
 			t.Fatalf("delivery %d: %t, headers %v, %v", want, ok, d.Headers, err)
 		}
 		if err := d.Nack(false, true); err != nil {

@@ -79,7 +79,7 @@ func (a *adapter) enableFeature(ctx context.Context, t admin.Named) error {
 	return refusal(err)
 }
 
-// historicFlags are RabbitMQ's flags, which scripts look for; what they stand for is always there, or never (quorum_queue).
+// historicFlags are RabbitMQ's flags, which scripts look for; what they stand for is always there.
 func historicFlags() []admin.FeatureFlag {
 	flag := func(name, text string) admin.FeatureFlag {
 		return admin.FeatureFlag{Name: name, State: "enabled", Stability: "stable", Description: text}
@@ -103,6 +103,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 	texts := map[string]string{
 		state.FeatureLifecycle:    "Maintenance mode and removal of nodes",
 		state.FeatureIdentity:     "Nodes and tools prove who they are; connections of older versions are refused",
+		state.FeatureQueueTypes:   "Quorum queues confirm by majority; default queue types hold; policies apply by queue type",
 		state.FeatureQuorum:       "Declarations of quorum queues become mirrored queues",
 		state.FeatureMoves:        "rebalance gives nodes that were added copies of queues with ha-mode exactly",
 		state.FeatureStorage:      "Messages are stored in a format that no message body can imitate; older versions cannot read it",

@@ -33,7 +33,7 @@ func withComputers(t *testing.T, count int, conf string, test func(t *testing.T,
 	t.Helper()
 	brokertest.Run(t, func(t *testing.T) {
 		conf = "loopback_users = none\nvm_memory_high_watermark.absolute = 1GiB\n" + conf
-		hosts := []string{"a", "b", "c"}[:count]
+		hosts := []string{"a", "b", "c", "d", "e"}[:count]
 		for _, host := range hosts {
 			conf += fmt.Sprintf("\ncluster_formation.classic_config.nodes.%[1]s = rabbit@%[1]s", host)
 		}

@@ -13,7 +13,7 @@ import (
 
 // A poison message's count goes on through a restart of every node in turn and through a failure, until the limit ends it.
 func TestDeliveryCountOutlivesMasters(t *testing.T) {
-	inCluster(t, 3, "warren.quorum_queues_as_mirrored = true", func(t *testing.T, n []*member) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].client().declare("ha.dead", nil).declare("q", rabbit.Table{
 			"x-queue-type": "quorum", "x-delivery-limit": 5, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "ha.dead",
 		}).publish("q", "poison")
@@ -22,7 +22,7 @@ func TestDeliveryCountOutlivesMasters(t *testing.T) {
 			t.Helper()
 			for range 2 {
 				d := c.take("q")
-				if got := d.Headers["x-delivery-count"]; got != count {
+				if got, _ := d.Headers["x-delivery-count"].(int64); got != count {
 					t.Fatalf("x-delivery-count is %v, want %d", got, count)
 				}
 				check(t, d.Reject(true))

@@ -13,6 +13,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/link"
@@ -138,4 +139,13 @@ func (c Config) links() (out link.Config, err error) {
 		out.ServerTLS, out.ClientTLS, err = link.TLSFiles{CA: t.CACertFile, Cert: t.CertFile, Key: t.KeyFile}.Load()
 	}
 	return out, err
+}
+
+// typeSettings is what the configuration says about types of queues.
+func typeSettings(types config.QueueTypes) declare.TypeSettings {
+	usual, _ := state.ParseQueueType(types.Default)
+	return declare.TypeSettings{
+		Default: usual, Relaxed: types.Relaxed,
+		RefuseQuorum: types.QuorumAsMirrored == "false", QuorumAsMirrored: types.QuorumAsMirrored == "true",
+	}
 }

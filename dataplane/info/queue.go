@@ -46,6 +46,11 @@ type Figures struct {
 	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the consumer that shuts out all others
 	ExclusiveConsumerPID       PID    `json:"-" msgpack:"exclusive_consumer_pid"`
 
+	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
+	MessagesDLX uint64 `json:"messages_dlx"`
+	// PublishesWaiting have reached the master and are not stored yet: they wait for a majority, the ring or room on the disk.
+	PublishesWaiting uint64 `json:"publishes_waiting"`
+
 	SingleActiveConsumerTag string `json:"single_active_consumer_tag"`
 
 	// ConsumerCapacity is the share of the last seconds in which a consumer had room for a message; 0 without consumers.

@@ -91,6 +91,8 @@ type Assignment struct {
 	// Recovering: the master was named by RecoverQueue and MasterActing is not committed yet.
 	Recovering bool
 	Sync       SyncPolicy
+	// StoreReturns: how often messages were given back is kept on disk (returns.go).
+	StoreReturns bool
 }
 
 // Term is a master's time in office.
@@ -221,6 +223,8 @@ type Config struct {
 	Incarnation uint64
 	// Durable: the queue survives a restart, so persistent messages are confirmed when they are on disk.
 	Durable bool
+	// StoreAll: every message counts as persistent, whatever its delivery mode.
+	StoreAll bool
 	// Store is this node's copy, open; Recovery is what Open said of it. The Replica closes it.
 	Store    backingqueue.Queue
 	Recovery backingqueue.Recovery

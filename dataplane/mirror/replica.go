@@ -94,7 +94,7 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More
 	r.next = max(1, r.q.Stats().NextSeq)
-	r.origin.load(r.q.Origins())
+	r.origin.load(r.returns.load(r.q.Origins()))
 	return r, nil
 }
 
@@ -383,6 +383,9 @@ func (r *Replica) Flush() error {
 	}
 	if r.role == Expelled {
 		return r.err
+	}
+	if err := r.storeReturns(); err != nil {
+		return err
 	}
 	if err := r.settle(); err != nil {
 		return err

@@ -115,7 +115,7 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 	if !r.meta.lost.wants(e.Seq) {
 		return nil
 	}
-	if _, err := r.q.Insert(*e); errors.Is(err, backingqueue.ErrExists) {
+	if _, err := r.q.Insert(r.stored(*e)); errors.Is(err, backingqueue.ErrExists) {
 		return nil
 	} else if err != nil {
 		return r.failed("store a message that was lost", err)

@@ -10,11 +10,21 @@ import (
 // returnsPerMessage limits the counts in one ring message.
 const returnsPerMessage = 1024
 
+// On disk a count is a line in the store's table of origins, whose Ref is countRef and the position, and whose Number is the count. Refs of
+// origins count from 1 and never get there. The store writes the whole table now and then, so the number of such lines is limited; further
+// counts are in memory alone.
+const (
+	countRef        = 1 << 63
+	maxStoredCounts = 100_000
+)
+
 // returns is how often consumers gave messages back, in queues that count it. Every copy has the counts in memory, at most one for each
 // message of the queue, so that the next master counts on.
 type returns struct {
 	counts map[uint64]int      // by position
 	untold map[uint64]struct{} // on the master: positions whose counts the mirrors lack
+	// changed are positions whose counts the store lacks, or must drop; onDisk those of which it has one.
+	changed, onDisk map[uint64]struct{}
 }
 
 // returnCount is one count as it goes over the ring.
@@ -26,8 +36,60 @@ type returnCount struct {
 func (t *returns) set(seq uint64, count int) {
 	if t.counts == nil {
 		t.counts, t.untold = map[uint64]int{}, map[uint64]struct{}{}
+		t.changed, t.onDisk = map[uint64]struct{}{}, map[uint64]struct{}{}
 	}
-	t.counts[seq] = count
+	t.counts[seq], t.changed[seq] = count, struct{}{}
+}
+
+func (t *returns) drop(seq uint64) {
+	delete(t.counts, seq)
+	delete(t.untold, seq)
+	if _, stored := t.onDisk[seq]; stored {
+		t.changed[seq] = struct{}{}
+	}
+}
+
+// load takes the counts out of the store's table of origins, and returns the origins.
+func (t *returns) load(lines []backingqueue.Origin) []backingqueue.Origin {
+	origins := slices.DeleteFunc(lines, func(o backingqueue.Origin) bool {
+		if o.Ref >= countRef {
+			t.set(o.Ref-countRef, int(o.Number))
+			t.onDisk[o.Ref-countRef] = struct{}{}
+		}
+		return o.Ref >= countRef
+	})
+	clear(t.changed)
+	return origins
+}
+
+// storeReturns writes the counts that have changed.
+func (r *Replica) storeReturns() error {
+	t := &r.returns
+	if len(t.changed) == 0 {
+		return nil
+	}
+	defer clear(t.changed)
+	if !r.a.StoreReturns {
+		return nil
+	}
+	for _, seq := range slices.Sorted(maps.Keys(t.changed)) {
+		count, counted := t.counts[seq]
+		_, stored := t.onDisk[seq]
+		var err error
+		switch {
+		case counted && (stored || len(t.onDisk) < maxStoredCounts):
+			t.onDisk[seq] = struct{}{}
+			_, err = r.q.SetOrigin(backingqueue.Origin{Ref: countRef + seq, Number: uint64(count)})
+		case stored:
+			delete(t.onDisk, seq)
+			_, err = r.q.CloseOrigin(countRef + seq)
+		}
+		if err != nil {
+			return r.failed("store a delivery count", err)
+		}
+	}
+	r.persist.want(r.q.Last(), needSoon)
+	return nil
 }
 
 // forget drops the counts of messages that are removed.
@@ -40,8 +102,7 @@ func (t *returns) forget(rs []backingqueue.Range) {
 			t.forgetIf(func(seq uint64) bool { return seq >= r.First && seq <= r.Last })
 		default:
 			for seq := r.First; seq <= r.Last; seq++ {
-				delete(t.counts, seq)
-				delete(t.untold, seq)
+				t.drop(seq)
 			}
 		}
 	}
@@ -50,8 +111,7 @@ func (t *returns) forget(rs []backingqueue.Range) {
 func (t *returns) forgetIf(gone func(seq uint64) bool) {
 	for seq := range t.counts {
 		if gone(seq) {
-			delete(t.counts, seq)
-			delete(t.untold, seq)
+			t.drop(seq)
 		}
 	}
 }

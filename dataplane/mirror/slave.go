@@ -124,7 +124,7 @@ func (r *Replica) applyPublish(p *op) error {
 		return r.defect(fmt.Sprintf("publish at %d by origin %d, this copy is at %d", p.seq, p.ref, r.next))
 	}
 	e := backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg}
-	if _, err := r.q.Append(e); err != nil {
+	if _, err := r.q.Append(r.stored(e)); err != nil {
 		return r.failed("store a publish", err)
 	}
 	r.next++
@@ -194,7 +194,8 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return r.failed("set the position", err)
 	}
 	r.next, r.missing, r.unknown = p.seq, max(0, p.count-kept), false
-	r.incoming, r.from, r.verified, r.returns = nil, 0, 0, returns{}
+	r.incoming, r.from, r.verified = nil, 0, 0
+	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
 	r.meta.lost.raise(p.lost)
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true
@@ -216,6 +217,7 @@ func (r *Replica) setAside(n int, why string) error {
 	r.q = q
 	r.persist.replaced()
 	r.term.replaced()
+	clear(r.returns.onDisk)
 	r.env.Report(r.event(SetAside, r.self, n, why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)

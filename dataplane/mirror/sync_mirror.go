@@ -131,7 +131,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 		return nil
 	}
 	e.Delivered = e.Delivered || r.incoming.delivered.Contains(e.Seq)
-	if _, err := r.q.Insert(*e); errors.Is(err, backingqueue.ErrExists) {
+	if _, err := r.q.Insert(r.stored(*e)); errors.Is(err, backingqueue.ErrExists) {
 		return nil
 	} else if errors.Is(err, backingqueue.ErrFull) {
 		return errNoRoom

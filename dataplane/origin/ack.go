@@ -13,7 +13,7 @@ type keptAck struct {
 	outcome protocol.Outcome
 }
 
-func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome) {
+func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome, asked bool) {
 	if ch == nil || a.closed {
 		return
 	}
@@ -25,7 +25,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome)
 		delete(ch.outstanding, id)
 		var batch uint64
 		if a.state == open {
-			batch = a.sendAck(d.Named, outcome, d.epoch == a.epoch)
+			batch = a.sendAck(d.Named, outcome, asked, d.epoch == a.epoch)
 		}
 		if outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
 			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: outcome})
@@ -34,10 +34,10 @@ func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome)
 }
 
 // sendAck adds to the newest Ack or begins another, and returns its number. bySeq: the master of the session delivered it.
-func (a *Attachment) sendAck(n protocol.Named, outcome protocol.Outcome, bySeq bool) uint64 {
+func (a *Attachment) sendAck(n protocol.Named, outcome protocol.Outcome, asked, bySeq bool) uint64 {
 	ack := a.openAck
-	if ack == nil || ack.Outcome != outcome || a.openCovered >= protocol.MaxItems {
-		ack = &protocol.Ack{Header: a.head(), Outcome: outcome}
+	if ack == nil || ack.Outcome != outcome || ack.Asked != asked || a.openCovered >= protocol.MaxItems {
+		ack = &protocol.Ack{Header: a.head(), Outcome: outcome, Asked: asked}
 		if outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber

@@ -31,6 +31,7 @@ type Attachment struct {
 	links   map[protocol.NodeID]bool
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
 	down    protocol.Code             // not 0: the queue has no master and none is to come soon
+	paused  bool                      // the same, but publishes and consumers wait for one
 	closed  bool                      // deleted
 
 	channels map[Channel]*channel
@@ -218,7 +219,7 @@ func (a *Attachment) CloseChannel(key Channel) {
 			a.grant(c, protocol.Credit{})
 		}
 	}
-	a.settle(ch, ids, protocol.Requeued)
+	a.settle(ch, ids, protocol.Requeued, false)
 	for _, c := range cs {
 		a.dropConsumer(c)
 	}
@@ -304,16 +305,18 @@ func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
 }
 
 // Ack ends deliveries of the channel for good; unknown IDs are ignored. It is kept until its removal is stable.
-func (a *Attachment) Ack(key Channel, ids []uint64) { a.settle(a.channels[key], ids, protocol.Acked) }
+func (a *Attachment) Ack(key Channel, ids []uint64) {
+	a.settle(a.channels[key], ids, protocol.Acked, false)
+}
 
 // Reject drops deliveries of the channel (to the dead letters where the queue has them); kept like an Ack.
 func (a *Attachment) Reject(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, protocol.Rejected)
+	a.settle(a.channels[key], ids, protocol.Rejected, false)
 }
 
-// Requeue gives deliveries back to the queue, to their old positions, redelivered.
+// Requeue gives deliveries back to the queue because the client asks for it; they come again as redelivered.
 func (a *Attachment) Requeue(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, protocol.Requeued)
+	a.settle(a.channels[key], ids, protocol.Requeued, true)
 }
 
 func (a *Attachment) head() protocol.Header {

@@ -129,6 +129,10 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 }
 
 func (a *Attachment) submit(c *call) {
+	if a.paused {
+		a.reply(c, &Reply{Code: protocol.ErrDown})
+		return
+	}
 	if a.down != 0 {
 		a.reply(c, &Reply{Code: a.down})
 		return
@@ -274,6 +278,6 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 // ignores it.
 func (a *Attachment) giveBack(items []protocol.DeliverItem) {
 	for i := range items {
-		a.sendAck(protocol.Named{Position: items[i].Position}, protocol.Requeued, true)
+		a.sendAck(protocol.Named{Position: items[i].Position}, protocol.Requeued, false, true)
 	}
 }

@@ -125,7 +125,11 @@ func (a *Attachment) letterResult(r protocol.Result) {
 		return
 	}
 	l.done, l.message = true, message.Message{}
-	a.outs = append(a.outs, Output{Kind: Lettered, Letter: l.id})
+	answer := Output{Kind: Lettered, Letter: l.id}
+	if r.Nack {
+		answer.Code = protocol.ErrRefused
+	}
+	a.outs = append(a.outs, answer)
 }
 
 func (a *Attachment) sortedLetters() []*letter {

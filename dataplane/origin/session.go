@@ -15,7 +15,7 @@ func (a *Attachment) SetMaster(node protocol.NodeID, epoch uint64) {
 		return
 	}
 	moved := a.epoch != 0 && a.master != node
-	a.master, a.epoch, a.down = node, epoch, 0
+	a.master, a.epoch, a.down, a.paused = node, epoch, 0, false
 	if moved {
 		a.cancelConsumers(protocol.ErrFailover, func(c *consumer) bool { return c.args.CancelOnFailover && c.active })
 	}
@@ -50,13 +50,31 @@ func (a *Attachment) LinkDown(node protocol.NodeID) {
 // and consumers end. Acknowledgements and deliveries are kept for the master that returns (SetMaster with a higher epoch). That
 // master's own word may come before what this node's metadata say of the time before it: then Down is too old, and ignored.
 func (a *Attachment) Down(epoch uint64) {
-	if epoch < a.epoch {
+	if a.loseMaster(epoch) {
+		a.fail(protocol.ErrDown)
+	}
+}
+
+// Pause is Down for a queue that confirms by majority: only calls fail. Publishes, dead letters and consumers wait for the next master.
+func (a *Attachment) Pause(epoch uint64) {
+	if a.closed || !a.loseMaster(epoch) {
 		return
+	}
+	a.paused, a.state = true, detached
+	a.seal()
+	a.failCalls(protocol.ErrDown)
+	a.unblock() // those that waited for room on the link
+}
+
+// loseMaster reports whether it is news that the master of epoch has no successor.
+func (a *Attachment) loseMaster(epoch uint64) bool {
+	if epoch < a.epoch {
+		return false
 	}
 	if epoch > a.epoch { // the master of that epoch was never heard of, and is not to be believed if it is heard now
 		a.master, a.epoch = protocol.NodeID{}, epoch
 	}
-	a.fail(protocol.ErrDown)
+	return true
 }
 
 // Delete says that the queue is gone for good: as Down, but nothing is kept and every later operation fails.
@@ -73,22 +91,26 @@ func (a *Attachment) fail(code protocol.Code) {
 	if a.closed {
 		return
 	}
-	a.down, a.state = code, detached
+	a.down, a.paused, a.state = code, false, detached
 	a.seal()
 	a.answerAll(code == protocol.ErrDeleted)
 	a.failLetters(code)
+	a.failCalls(code) // first, so that a consumer which its channel cancels ends by that
+	a.cancelConsumers(code, func(c *consumer) bool { return c.active })
+}
+
+func (a *Attachment) failCalls(code protocol.Code) {
 	calls := a.calls
 	a.calls = nil
-	for _, c := range calls { // first, so that a consumer which its channel cancels ends by that
+	for _, c := range calls {
 		a.reply(c, &Reply{Code: code})
 	}
-	a.cancelConsumers(code, func(c *consumer) bool { return c.active })
 }
 
 func (a *Attachment) greet() {
 	a.state = detached
 	a.seal()
-	if a.closed || a.down != 0 || !a.links[a.master] {
+	if a.closed || a.down != 0 || a.paused || !a.links[a.master] {
 		return
 	}
 	if a.cfg.NextSession != nil {
@@ -156,7 +178,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	a.ackNumber = 0
 	for i := range a.keptAcks.Len() {
 		k := a.keptAcks.At(i)
-		k.batch = a.sendAck(k.Named, k.outcome, false)
+		k.batch = a.sendAck(k.Named, k.outcome, false, false)
 	}
 	a.seal()
 	a.attachConsumers()

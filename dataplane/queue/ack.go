@@ -46,7 +46,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		for seq := r.First; seq <= r.Last && items <= 2*protocol.MaxItems; seq++ {
 			items++
 			if u, ok := p.unacked[seq]; ok && u.node == n {
-				rs = p.settle(rs, seq, u, m.Outcome)
+				rs = p.settle(rs, seq, u, m.Outcome, m.Asked)
 			}
 		}
 	}
@@ -68,8 +68,8 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	}
 }
 
-// settle ends one delivery: the message is given back, or added to what is to be removed.
-func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome protocol.Outcome) []backingqueue.Range {
+// settle ends one delivery: the message is given back, or added to what is to be removed. asked is protocol.Ack.Asked.
+func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome protocol.Outcome, asked bool) []backingqueue.Range {
 	delete(p.unacked, seq)
 	p.unackedBytes -= u.size
 	p.unpin(u.pin)
@@ -78,9 +78,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome
 		p.activate(c)
 	}
 	if outcome == protocol.Requeued {
-		if !p.returned(seq) {
-			p.giveBack(seq)
-		}
+		p.requeue(seq, asked)
 		return rs
 	}
 	if outcome == protocol.Acked {
@@ -96,7 +94,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		u, held := p.unacked[seq]
 		switch {
 		case held && (u.node == n || m.Outcome != protocol.Requeued):
-			return p.settle(rs, seq, u, m.Outcome)
+			return p.settle(rs, seq, u, m.Outcome, m.Asked)
 		case !held && m.Outcome != protocol.Requeued:
 			delete(p.ready.redelivered, seq)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
@@ -271,6 +269,10 @@ func (p *Process) remove(rs []backingqueue.Range, reason Reason) {
 
 // OpStable implements Events.
 func (p *Process) OpStable(op Op) {
+	if p.short && p.set.Majority { // the nodes keep their acknowledgements for a member that continues the queue without knowing of them
+		p.stableDue = max(p.stableDue, op)
+		return
+	}
 	p.stable = max(p.stable, op)
 	if !p.active() {
 		return

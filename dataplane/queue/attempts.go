@@ -5,7 +5,7 @@ import (
 	"warren/dataplane/message"
 )
 
-// Queues that were declared as quorum queues count how often a message was given back: clients see it in x-delivery-count, and a message
+// Quorum queues count how often a message was given back: clients see it in x-delivery-count, and a message
 // that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. The Backing keeps the counts. If it has
 // lost them, a message that was delivered before shows 1.
 
@@ -29,7 +29,37 @@ func (p *Process) counted(e *backingqueue.Entry) message.Message {
 	if p.opt.Attempts == nil {
 		return e.Message
 	}
-	return p.opt.Attempts.Mark(e.Message, p.attempts(e))
+	n := p.attempts(e)
+	if n > 0 && p.b.Returns(e.Seq) == 0 { // its consumer ended with the last master
+		p.b.SetReturns(e.Seq, n)
+	}
+	return p.opt.Attempts.Mark(e.Message, n)
+}
+
+// requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that a poison message
+// does not block the queue; any other goes to its old position.
+func (p *Process) requeue(seq uint64, asked bool) {
+	switch {
+	case p.returned(seq):
+	case asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
+		p.giveBackBehind(seq)
+	default:
+		p.giveBack(seq)
+	}
+}
+
+// deathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a letter of it again, and
+// does not deliver it.
+const deathMark = 1 << 30
+
+// doomed reports whether a message at the head must die instead of being delivered, and why.
+func (p *Process) doomed(e *backingqueue.Entry) (Reason, bool) {
+	if p.opt.Attempts != nil {
+		if n := p.b.Returns(e.Seq); n > deathMark {
+			return Reason(n - deathMark), true
+		}
+	}
+	return ReasonExpired, p.expired(e)
 }
 
 // returned counts a message that was given back. It reports whether that was once too often, and ends the message then.
@@ -37,7 +67,7 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.opt.Attempts == nil {
 		return false
 	}
-	n := p.b.Returns(seq) + 1
+	n := min(p.b.Returns(seq)+1, deathMark)
 	p.b.SetReturns(seq, n)
 	if limit := p.set.DeliveryLimit; !limit.Set || int64(n) <= limit.Value {
 		return false

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
+	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -174,7 +175,7 @@ func (p *Process) purge() int {
 	}
 	p.remove(rs, ReasonPurged)
 	p.discards.Purged += uint64(count)
-	p.ready.returned = nil
+	p.ready.returned, p.ready.behind = nil, deque.Deque[requeued]{}
 	clear(p.ready.redelivered)
 	p.ready.cursor = max(p.ready.cursor, stats.LastSeq+1)
 	for l := range p.ready.levels {

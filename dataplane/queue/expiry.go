@@ -47,14 +47,15 @@ func (p *Process) expireHeads() {
 	for l := range p.ready.count() {
 		for p.active() && p.canDiscard() {
 			e, ok := p.peek(l)
-			if !ok || !p.expired(&e) {
+			reason, dies := p.doomed(&e)
+			if !ok || !dies {
 				if ok && e.Message.Expiry != 0 && (p.nextExpiry == 0 || e.Message.Expiry < p.nextExpiry) {
 					p.nextExpiry = e.Message.Expiry
 				}
 				break
 			}
 			p.popHead(l, e.Seq)
-			rs = p.discard(rs, &e, ReasonExpired)
+			rs = p.discard(rs, &e, reason)
 		}
 	}
 	p.remove(rs, ReasonExpired)

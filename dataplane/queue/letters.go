@@ -36,6 +36,7 @@ type pendingLetter struct {
 	reason Reason
 	size   int64 // body
 	sent   bool
+	parked bool // sent, and takes no room in the window
 	// The Ack that rejected it, if any: it is stable only when the message is removed.
 	node    *node
 	session uint64
@@ -165,16 +166,56 @@ func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
 func (p *Process) forgetDeadLetter(seq uint64, d *pendingLetter) {
 	delete(p.deadLetters, seq)
 	p.deadLetterBytes -= d.size
-	if d.sent {
+	p.leaveWindow(d)
+	p.releaseRejection(d)
+}
+
+func (p *Process) leaveWindow(d *pendingLetter) {
+	if d.sent && !d.parked {
+		d.parked = true
 		p.letterBytes -= d.size
 		p.lettersOut--
 	}
+}
+
+// releaseRejection lets the Ack that rejected a message become stable with everything removed so far.
+func (p *Process) releaseRejection(d *pendingLetter) {
+	defer func() { d.ack = 0 }()
 	if d.ack != 0 && d.session == d.node.session && p.nodes[d.node.id] == d.node {
 		b := d.node.acks.At(int(d.ack - d.node.firstAck))
 		b.missing--
 		b.op = p.lastOp
 		p.releaseAcks(d.node)
 	}
+}
+
+// LettersParked says that letters of this term wait for their targets: the owner has let go of their messages, and reads them with LetterAt.
+func (p *Process) LettersParked(positions []protocol.Position) {
+	for _, at := range positions {
+		d := p.deadLetters[at.Seq]
+		if d == nil || !d.sent || !p.active() {
+			continue
+		}
+		p.leaveWindow(d)
+		if p.set.KeepLetters && p.set.Majority && d.reason != ReasonExpired {
+			p.b.SetReturns(at.Seq, deathMark+int(d.reason))
+			p.releaseRejection(d)
+		}
+	}
+}
+
+// LetterAt reads a letter that was sent in this term; ok is false if the queue does not hold its message any more.
+func (p *Process) LetterAt(at protocol.Position) (l Letter, ok bool) {
+	d := p.deadLetters[at.Seq]
+	if d == nil || !p.active() {
+		return l, false
+	}
+	e, ok, err := p.b.Get(at.Seq)
+	if p.fail("read a message", err); !ok {
+		p.forgetDeadLetter(at.Seq, d)
+		return l, false
+	}
+	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message}, true
 }
 
 // LettersDone says that letters of this term are stable in all their targets, or have none. LettersBuried follows for each.

@@ -16,6 +16,9 @@ func (p *Process) readyBytes() int64 {
 // exceeded tells whether so many messages and bytes more than are ready would be too much.
 func (p *Process) exceeded(messages int, bytes int64) bool {
 	s := &p.set
+	if s.KeepLetters {
+		messages, bytes = messages+len(p.deadLetters), bytes+p.deadLetterBytes
+	}
 	return s.MaxLength.Set && int64(p.readyCount()+messages) > s.MaxLength.Value ||
 		s.MaxBytes.Set && p.readyBytes()+bytes > s.MaxBytes.Value
 }
@@ -46,9 +49,9 @@ func (p *Process) trim() {
 type verdict uint8
 
 const (
-	accept         verdict = iota
-	wait                   // until something was delivered
-	waitForLetters         // until dead letters have left
+	accept   verdict = iota
+	wait             // until something was delivered
+	waitLong         // until dead letters have left, or a majority is back
 	refuse
 	deadLetter // take it and dead-letter it, but nack it
 )
@@ -65,6 +68,8 @@ func (p *Process) crowded(item *protocol.PublishItem) bool {
 // judge looks at a publish: the queue may be full, or have too few members in sync.
 func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	switch {
+	case p.short && p.set.Majority:
+		return waitLong
 	case p.short && IsLetter(o.id):
 		return wait // its source keeps it, and would take a refusal for the end
 	case p.short:
@@ -76,7 +81,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile, or two
 		// full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.crowded(item) {
-			return waitForLetters
+			return waitLong
 		}
 		return accept
 	}

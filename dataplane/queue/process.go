@@ -120,7 +120,7 @@ type Process struct {
 	expiring   bool   // there may be messages that expire
 	nextExpiry int64
 	waiting    bool // held publishes wait for something else than the ring's window
-	// letterbound: they wait for dead letters to leave, which may take long.
+	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
 	letterbound bool
 
 	ready        ready
@@ -154,6 +154,7 @@ type Process struct {
 	endTold     int64 // when the owner was told so, Unix milliseconds
 	lastOp      Op
 	stable      Op
+	stableDue   Op // as the Backing reported, but a majority is missing
 	outs        []Output
 	marks       []backingqueue.Range // to be marked delivered
 	drops       drops                // delivered without acknowledgement
@@ -239,7 +240,7 @@ func (p *Process) reset() {
 	p.tried, p.expiring, p.nextExpiry, p.waiting = 0, false, 0, false
 	p.consumers, p.passed = consumers{}, nil
 	p.calls, p.delayed, p.frozenBy, p.ending = nil, 0, nil, false
-	p.lastOp, p.stable = 0, 0
+	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
 	p.marks, p.drops = nil, drops{}
 	p.toldHad, p.doubtful = false, false
@@ -294,11 +295,11 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 
 // anew begins the term again. Its operations go on where they are: what was done may not be stable yet.
 func (p *Process) anew() error {
-	last, stable := p.lastOp, p.stable
+	last, stable, due := p.lastOp, p.stable, p.stableDue
 	doubtful := p.doubtful
 	err := p.Promote(p.b, p.epoch, false)
 	p.doubtful = doubtful
-	p.lastOp, p.stable = max(p.lastOp, last), max(p.stable, stable)
+	p.lastOp, p.stable, p.stableDue = max(p.lastOp, last), max(p.stable, stable), due
 	return err
 }
 

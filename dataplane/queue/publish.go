@@ -91,8 +91,8 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	}
 	ruling := accept
 	if !item.Void {
-		if ruling = p.judge(o, item); ruling == wait || ruling == waitForLetters {
-			p.waiting, p.letterbound = true, ruling == waitForLetters
+		if ruling = p.judge(o, item); ruling == wait || ruling == waitLong {
+			p.waiting, p.letterbound = true, ruling == waitLong
 			return false
 		}
 	}
@@ -133,7 +133,9 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		p.published(seq, item.Message.Priority)
 		if ruling == deadLetter {
 			p.addDeadLetter(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
-			taken = TakenRefused
+			if !IsLetter(o.id) { // a source that keeps its letters would send it again, and each attempt would die here once more
+				taken = TakenRefused
+			}
 		}
 	}
 	p.answer(n, o, item, taken)
@@ -178,15 +180,18 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 	p.closeIfStable(o)
 }
 
-// SetInSync says whether as many members of the queue are synchronised as ha-min-in-sync asks for (metadata.md, promotion). While
-// they are not, what is published is refused before it is stored, and what is stored already is confirmed later. The owner
-// tells it before the view in which they are too few takes effect.
+// SetInSync says whether as many members of the queue are synchronised as a confirm needs (metadata.md, Promotion). While they are
+// not, what is published is refused before it is stored (with Settings.Majority it waits), and what is stored already is confirmed later.
+// The owner tells it before the view in which they are too few takes effect.
 func (p *Process) SetInSync(enough bool) {
 	if p.short = !enough; p.short {
 		return
 	}
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.due > o.confirmed }) {
 		p.Confirmable(o.id, o.due)
+	}
+	if p.stableDue > p.stable {
+		p.OpStable(p.stableDue)
 	}
 }
 

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"container/heap"
+	"math"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/deque"
@@ -13,11 +14,16 @@ import (
 type ready struct {
 	cursor   uint64
 	returned seqHeap // below cursor; may name messages that are gone
+	// behind are messages below cursor that were given back to the tail, in that order; it may name messages that are gone.
+	behind deque.Deque[requeued]
 	// redelivered are messages at or above cursor that were delivered before and given back.
 	redelivered map[uint64]struct{}
 	levels      []level // of a priority queue, the lowest first
 	scanned     bool    // levels know all that is ready
 }
+
+// requeued is a message at the tail: it follows all positions below before.
+type requeued struct{ seq, before uint64 }
 
 // level is what is ready of one priority. It may name messages that are gone.
 type level struct {
@@ -51,6 +57,35 @@ func (p *Process) giveBack(seq uint64) {
 	default:
 		r.redelivered[seq] = struct{}{}
 	}
+}
+
+// giveBackBehind makes a message ready again, behind all that are there now. Only this master knows that order.
+func (p *Process) giveBackBehind(seq uint64) {
+	r := &p.ready
+	switch {
+	case seq >= r.cursor || r.levels != nil && !r.scanned:
+		p.giveBack(seq)
+	case r.levels == nil:
+		r.behind.Push(requeued{seq, p.b.Stats().NextSeq})
+	default:
+		e, ok, err := p.b.Get(seq)
+		p.fail("read a message", err)
+		if ok {
+			r.redelivered[seq] = struct{}{}
+			r.add(p.levelOf(e.Message.Priority), seq)
+		}
+	}
+}
+
+// headBehind is the first message at the tail, if its turn comes before that of the position next.
+func (p *Process) headBehind(next uint64) (seq uint64, ok bool) {
+	for behind := &p.ready.behind; behind.Len() > 0; behind.Pop() {
+		first := behind.At(0)
+		if at, held := p.b.Next(first.seq); held && at == first.seq && !p.taken(at) {
+			return at, first.before <= next
+		}
+	}
+	return 0, false
 }
 
 // Restored implements Events.
@@ -91,6 +126,12 @@ func (p *Process) headOf(l int) (seq uint64, again, ok bool) {
 	for {
 		seq, ok := p.b.Next(r.cursor)
 		if !ok {
+			seq = math.MaxUint64
+		}
+		if first, due := p.headBehind(seq); due {
+			return first, true, true
+		}
+		if !ok {
 			return 0, false, false
 		}
 		if len(r.redelivered) > 0 {
@@ -115,6 +156,10 @@ func (p *Process) popHead(l int, seq uint64) {
 	}
 	if len(r.returned) > 0 && r.returned[0] == seq {
 		heap.Pop(&r.returned)
+		return
+	}
+	if r.behind.Len() > 0 && r.behind.At(0).seq == seq {
+		r.behind.Pop()
 		return
 	}
 	r.cursor = seq + 1
@@ -163,12 +208,12 @@ func (p *Process) next() (backingqueue.Entry, bool) {
 			p.remove(rs, ReasonExpired)
 			return e, false
 		}
-		if p.expired(&e) {
+		if reason, dies := p.doomed(&e); dies {
 			if !p.canDiscard() {
 				return e, false // until letters have left
 			}
 			p.popHead(l, e.Seq)
-			rs = p.discard(rs, &e, ReasonExpired)
+			rs = p.discard(rs, &e, reason)
 			continue
 		}
 		p.popHead(l, e.Seq)

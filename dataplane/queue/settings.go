@@ -32,6 +32,10 @@ type Settings struct {
 	DeliveryLimit Limit
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
 	DeadLetter bool
+	// KeepLetters: letters may wait for long, so they count towards the limits and hold up no acknowledgement.
+	KeepLetters bool
+	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts as stable.
+	Majority bool
 }
 
 // Configure changes the settings; what follows from it happens at the next Flush.

@@ -12,6 +12,7 @@ type Counters struct {
 	Ready, Unacked, Consumers int
 	UnackedBytes              int64     // bodies
 	DeadLetters               int       // messages whose dead letters are not stable yet
+	KeptLetters               int       // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
 	Held                      int       // publishes that wait for the ring's window
 	Waiting                   int       // nodes that have not attached since the promotion
 	Sole                      *Consumer // the active one of a queue with a single active consumer, or nil
@@ -34,6 +35,9 @@ func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.defects, DeadLetters: len(p.deadLetters), Held: p.heldCount(),
 		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally), Discards: p.discards,
+	}
+	if p.set.KeepLetters {
+		c.KeptLetters = c.DeadLetters
 	}
 	c.Capacity, c.Steady = p.consumers.capacity()
 	c.Steady = c.Steady && p.window.Still(&p.tally)

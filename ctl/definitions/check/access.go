@@ -130,6 +130,9 @@ func (c *checker) vhost(d admin.Definition) error {
 			now.DefaultQueueType = *kind
 		}
 	}
+	if _, known := state.ParseQueueType(now.DefaultQueueType); !known && now.DefaultQueueType != "" && now.DefaultQueueType != was.DefaultQueueType {
+		return admin.Errorf(admin.CodeValidation, "default_queue_type must be classic, quorum or stream, not '%s'", now.DefaultQueueType)
+	}
 	var differs []string
 	if now.Description != was.Description || !slices.Equal(now.Tags, was.Tags) || now.DefaultQueueType != was.DefaultQueueType {
 		differs = []string{"description, tags and default queue type"}

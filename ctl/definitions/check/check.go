@@ -18,7 +18,7 @@ import (
 
 // Options of an import.
 type Options struct {
-	// Node is where queues are placed that say nothing about it, and whether quorum queues become mirrored ones.
+	// Node is where queues are placed that say nothing about it, and which type they get.
 	Node declare.Node
 	// MapNodes gives nodes that policies name their names in this cluster.
 	MapNodes map[string]string

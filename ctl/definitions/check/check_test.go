@@ -71,7 +71,7 @@ func TestLines(t *testing.T) {
 		{"nothing to tell", `{"vhosts":[{"name":"v"}],"exchanges":[{"name":"x","vhost":"v","type":"topic"}],"queues":[{"name":"q","vhost":"v"}],
 			"bindings":[{"source":"x","vhost":"v","destination":"q","destination_type":"queue","routing_key":"k"}]}`, Options{}, nil},
 		{"a quorum queue", `{"queues":[{"name":"q","vhost":"/","durable":true,"type":"quorum","arguments":{"x-queue-type":"quorum"}}]}`, Options{}, []string{
-			"changed: queue 'q' in vhost '/': it was a quorum queue, and becomes a mirrored one (set warren.quorum_queues_as_mirrored if its clients declare it as a quorum queue)"}},
+			"changed: queue 'q' in vhost '/': it is a mirrored queue until the cluster has quorum queues (enable the feature flag warren_queue_types)"}},
 		{"a stream with a binding", `{"queues":[{"name":"s","vhost":"/","durable":true,"type":"stream"}],
 			"bindings":[{"source":"amq.topic","vhost":"/","destination":"s","destination_type":"queue"}]}`, Options{}, []string{
 			"ignored: queue 's' in vhost '/': it is a stream, which Warren does not have; 1 binding is left out with it (leave its clients where they are, or give them a queue)"}},

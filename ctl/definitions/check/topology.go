@@ -27,13 +27,6 @@ type QueueJSON struct {
 	VHost      string         `json:"vhost"`
 }
 
-// Types of queues, and the argument that names them.
-const (
-	queueType = "x-queue-type"
-	quorum    = "quorum"
-	stream    = "stream"
-)
-
 // federated says whether a link of federation created an object at its upstream: RabbitMQ calls these so.
 func federated(name string) bool { return strings.HasPrefix(name, "federation: ") }
 
@@ -95,47 +88,50 @@ func (c *checker) queue(d admin.Definition) error {
 		return err
 	}
 	o := object{q.VHost, state.KindQueue, q.Name}
-	args := amqp.TableOf(q.Arguments)
-	if _, given := args[queueType]; !given && q.Type != "" && q.Type != "classic" {
-		args = maps.Clone(args)
-		if args == nil {
-			args = amqp.Table{}
-		}
-		args[queueType] = q.Type
+	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: amqp.TableOf(q.Arguments)}
+	_, named := declaration.Arguments[state.ArgQueueType]
+	t, known := state.ParseQueueType(q.Type)
+	switch {
+	case named || q.Type == "":
+	case !known:
+		return c.lacking(o, admin.Errorf(admin.CodeValidation, "unsupported queue type '%s'", q.Type))
+	case t != state.Classic || declare.DefaultType(c.s, q.VHost, c.o.Node.Types.Default) != state.Classic:
+		declaration = declare.WithType(declaration, t) // the queue keeps the type that it had where the file was made
+	}
+	declaration, node, err := declare.Resolve(c.s, q.VHost, declaration, c.o.Node)
+	if err != nil {
+		c.stays(o, err)
+		return nil
 	}
 	switch {
 	case c.o.Single:
 	case federated(q.Name):
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
-	case args[queueType] == stream:
+	case declaration.Arguments[state.ArgQueueType] == state.Stream.String():
 		c.leaveOut(o, errors.New("it is a stream, which Warren does not have"), "leave its clients where they are, or give them a queue")
 		return nil
 	}
-	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: args}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
 		c.stays(o, declare.SameQueue(was, declaration, state.Owner{}))
 		return nil
 	}
-	node := c.o.Node
-	node.QuorumAsMirrored = node.QuorumAsMirrored || !c.o.Single
+	if !c.o.Single && node.Types.Pending && !node.Types.RefuseQuorum {
+		node.Types.QuorumAsMirrored = true // a file must not be refused in the middle of an upgrade
+	}
 	seed := fnv.New64a()
 	_, _ = seed.Write([]byte(o.String())) // it never fails
 	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, node, seed.Sum64())
 	if err == nil {
 		err = c.do(cmd, false)
 	}
-	for _, note := range declare.Ineffective(args) {
+	for _, note := range declare.Ineffective(declaration.Arguments) {
 		if err == nil {
 			c.change(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
 		}
 	}
-	if err == nil && args[queueType] == quorum && !c.o.Single {
-		cure := ""
-		if !c.o.Node.QuorumAsMirrored {
-			cure = "set warren.quorum_queues_as_mirrored if its clients declare it as a quorum queue"
-		}
-		c.change(o.String(), "it was a quorum queue, and becomes a mirrored one", cure)
+	if err == nil && node.Types.Pending && declaration.Arguments[state.ArgQueueType] == state.Quorum.String() && !c.o.Alone {
+		c.change(o.String(), "it is a mirrored queue until the cluster has quorum queues", "enable the feature flag "+state.FeatureQueueTypes)
 	}
 	return c.lacking(o, err)
 }

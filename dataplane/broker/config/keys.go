@@ -9,7 +9,7 @@ import (
 
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
-	return slices.Concat(clientKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
+	return slices.Concat(clientKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
 }
 
 func clientKeys() []key {
@@ -112,7 +112,6 @@ func warrenKeys() []key {
 		timing("warren.recovery_wait", func(t *Timing) *time.Duration { return &t.RecoveryWait }, 0),
 		value("warren.metadata_snapshot_after", func(c *Config) *uint64 { return &c.SnapshotAfter }, optional(number[uint64](16, 1_000_000))),
 		value("warren.witness", func(c *Config) *bool { return &c.Witness }, flag()),
-		value("warren.quorum_queues_as_mirrored", func(c *Config) *bool { return &c.QuorumAsMirrored }, flag()),
 		value("warren.load_definitions.skip_unsupported", func(c *Config) *bool { return &c.DefinitionsSkip }, flag()),
 		value("warren.load_definitions.map_nodes", func(c *Config) *string { return &c.DefinitionsNodes }, form[string]{func(s string) (string, error) {
 			_, err := ParseNodeMap(s)

@@ -42,6 +42,7 @@ func TestEveryRefusalIsReadable(t *testing.T) {
 			continue
 		}
 		group, _, _ := strings.Cut(k.name, "*")
+		group = strings.TrimSuffix(clip(group), "…")
 		if text := at.Error(); !strings.HasPrefix(text, "f:2: "+group) || len(text) > 300 || strings.Contains(text, "  ") || strings.Contains(text, "%!") {
 			t.Errorf("%.300s", text)
 		}

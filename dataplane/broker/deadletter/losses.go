@@ -21,6 +21,9 @@ type losses struct{ cycle, noExchange, unroutable loss }
 
 // lose counts a letter that is dropped, and logs it unless that was done a moment ago.
 func (o *Outbox) lose(l *loss, now time.Time, text string, fields ...any) {
+	if o.to.Keep { // it waits for a route
+		return
+	}
 	l.count++
 	if now.Sub(l.warned) >= warnInterval {
 		l.warned = now

@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -27,49 +28,122 @@ type Targets interface {
 	Forget(target backingqueue.ID, letter backingqueue.OriginID)
 }
 
+// Source is the queue whose letters an Outbox sends; see queue.Process.
+type Source interface {
+	LetterAt(protocol.Position) (queue.Letter, bool)
+}
+
 // Outbox follows the letters of one queue that are on their way from its master here. It is used by one goroutine at a time.
 type Outbox struct {
 	queue    backingqueue.ID
 	targets  Targets
+	source   Source
 	log      *slog.Logger
 	scratch  exchange.Scratch
+	q        *state.Queue // as of the last Send or Retry, like to
+	to       declare.DeadLetters
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
+	flights  map[flight]uint64 // since which interval
+	lines    map[backingqueue.ID]*line
+
+	intervals, order uint64
+	done, parked     []protocol.Position // for Take
 }
 
 type letter struct {
-	at      protocol.Position
-	message message.Message
-	targets []backingqueue.ID
-	missing map[backingqueue.ID]bool
-	down    []backingqueue.ID // of missing: to be tried again
+	at       protocol.Position
+	died     time.Time
+	size     int64  // body
+	order    uint64 // in lines
+	targets  []backingqueue.ID
+	missing  map[backingqueue.ID]bool
+	arrived  bool // at some target
+	parked   bool
+	refusals int
 }
 
 // NewOutbox makes the outbox of a queue.
-func NewOutbox(q backingqueue.ID, t Targets, log *slog.Logger) Outbox {
-	return Outbox{queue: q, targets: t, log: log}
+func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Outbox {
+	return Outbox{queue: q, targets: t, source: source, log: log}
 }
 
-// Send publishes a letter of queue q to where its dead letters go at present. It returns false if no queue takes it: there is nothing
-// to wait for.
+// Send publishes a letter of queue q to where its dead letters go at present. It returns false if no queue takes it and it need not be
+// kept: there is nothing to wait for.
 func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now time.Time) bool {
+	o.q, o.to = q, to
 	m, targets := o.address(q, to, l, now)
-	if len(targets) == 0 {
+	if len(targets) == 0 && !to.Keep {
 		return false
 	}
-	sent := &letter{at: l.Position, message: m, targets: targets, missing: map[backingqueue.ID]bool{}}
-	for _, t := range targets {
-		sent.missing[t] = true
-	}
 	if o.underway == nil {
-		o.underway = map[backingqueue.OriginID]*letter{}
+		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
-	id := l.ID(o.queue)
-	o.underway[id] = sent
+	sent := &letter{at: l.Position, died: now, size: int64(len(m.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	o.underway[l.ID(o.queue)] = sent
+	o.dispatch(sent, targets, m, l.Again)
+	return true
+}
+
+func (o *Outbox) nextOrder() uint64 {
+	o.order++
+	return o.order
+}
+
+// dispatch gives a letter to those of the targets that it was not given to before.
+func (o *Outbox) dispatch(l *letter, targets []backingqueue.ID, m message.Message, again bool) {
 	for _, t := range targets {
-		o.targets.Publish(t, id, m, l.Again)
+		if slices.Contains(l.targets, t) {
+			continue
+		}
+		l.targets, l.missing[t] = append(l.targets, t), true
+		if o.lines[t] != nil {
+			o.wait(l, t)
+		} else {
+			o.publish(l, t, m, again)
+		}
+	}
+	o.keepIfLost(l)
+}
+
+// keepIfLost has a letter wait for a route if it must arrive somewhere and has no target left.
+func (o *Outbox) keepIfLost(l *letter) {
+	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
+		return
+	}
+	if o.lines[unrouted] == nil {
+		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
+	}
+	l.targets, l.missing[unrouted] = nil, true
+	o.wait(l, unrouted)
+}
+
+func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, again bool) {
+	o.flights[flight{l, target}] = o.intervals
+	if ln := o.lines[target]; ln != nil {
+		ln.flying++
+		ln.bytes += l.size
+	}
+	o.targets.Publish(target, o.id(l.at), m, again)
+}
+
+// land ends a flight; ok is false if there was none.
+func (o *Outbox) land(f flight) (ok bool) {
+	if _, ok = o.flights[f]; !ok {
+		return false
+	}
+	delete(o.flights, f)
+	if ln := o.lines[f.target]; ln != nil {
+		ln.flying--
+		ln.bytes -= f.letter.size
 	}
 	return true
+}
+
+// Take returns the positions of letters that have nothing to wait for any more, and of those that were parked, since the last call.
+func (o *Outbox) Take() (done, parked []protocol.Position) {
+	done, parked, o.done, o.parked = o.done, o.parked, nil, nil
+	return done, parked
 }
 
 // address makes the message as it is published, and finds the queues that it goes to.
@@ -143,36 +217,36 @@ const (
 	Pending Answer = iota
 	// Delivered: every target has the letter or will never take it.
 	Delivered
-	// Retry: the target is down. Retry is to be called after a while.
+	// Retry: the letter waits for another attempt.
 	Retry
 )
 
 // Answered takes a target's answer to Publish. at is the letter's position if it is Delivered.
 func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) (a Answer, at protocol.Position) {
 	l := o.underway[id]
-	switch {
-	case l == nil || !l.missing[target]:
+	if l == nil || !o.land(flight{l, target}) {
 		return Pending, at
-	case code == protocol.ErrDown:
-		l.down = append(l.down, target)
+	}
+	if refused := code == protocol.ErrRefused && (o.to.Keep || o.to.Due); refused || code == protocol.ErrDown {
+		if refused { // the target would refuse a repeat for as long as it remembers the letter
+			o.targets.Confirm(target, id)
+		}
+		o.again(l, target)
 		return Retry, at
 	}
-	if delete(l.missing, target); len(l.missing) > 0 {
+	delete(l.missing, target)
+	l.arrived = l.arrived || code == 0
+	o.keepIfLost(l)
+	if ln := o.lines[target]; ln != nil {
+		if ln.window > 0 {
+			ln.window, ln.pause = min(ln.window+1, lineCount), 1
+		}
+		o.advance(target, ln)
+	}
+	if len(l.missing) > 0 {
 		return Pending, at
 	}
-	l.message = message.Message{}
 	return Delivered, l.at
-}
-
-// Retry publishes again what went to queues that were down.
-func (o *Outbox) Retry() {
-	for id, l := range o.underway {
-		down := l.down
-		l.down = nil
-		for _, t := range down {
-			o.targets.Publish(t, id, l.message, true)
-		}
-	}
 }
 
 // Confirm says that the letters at these positions will never be sent again: their messages are gone from every copy of the queue.
@@ -191,9 +265,15 @@ func (o *Outbox) Confirm(positions []protocol.Position) {
 // Forget ends the master's term. The next master sends again what is not confirmed.
 func (o *Outbox) Forget() {
 	for id, l := range o.underway {
-		for _, t := range l.targets {
-			o.targets.Forget(t, id)
-		}
+		o.forget(id, l)
 	}
-	clear(o.underway)
+	o.underway, o.flights, o.lines, o.done, o.parked = nil, nil, nil, nil, nil
+}
+
+func (o *Outbox) forget(id backingqueue.OriginID, l *letter) {
+	for _, t := range l.targets {
+		o.land(flight{l, t})
+		o.targets.Forget(t, id)
+	}
+	delete(o.underway, id)
 }

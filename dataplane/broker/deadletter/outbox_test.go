@@ -36,6 +36,12 @@ func (f *fakeTargets) Route(vhost string, m *message.Message, _ *exchange.Scratc
 	return nil
 }
 
+func (f *fakeTargets) LetterAt(at protocol.Position) (queue.Letter, bool) {
+	l := dead
+	l.Position = at
+	return l, true
+}
+
 func (f *fakeTargets) note(what string, target backingqueue.ID, letter backingqueue.OriginID) {
 	f.calls = append(f.calls, fmt.Sprintf("%s %d/%d.%d to %d", what, letter.Incarnation, letter.Connection, letter.Channel, target))
 }
@@ -78,7 +84,7 @@ func newOutbox() (*Outbox, *fakeTargets) {
 	f := &fakeTargets{routes: map[string][]*state.Queue{
 		"/x": {queueNamed(1, "one"), queueNamed(2, "two")}, "/self": {source}, "/none": nil,
 	}}
-	o := NewOutbox(5, f, slog.New(slog.DiscardHandler))
+	o := NewOutbox(5, f, f, slog.New(slog.DiscardHandler))
 	return &o, f
 }
 
@@ -126,9 +132,9 @@ func TestTargetIsDown(t *testing.T) {
 	if answer, _ := o.Answered(2, letter5, protocol.ErrDeleted); answer != Pending {
 		t.Errorf("a target that was deleted: %d", answer)
 	}
-	o.Retry()
+	o.Retry(source, toX)
 	f.expect(t, "publish 5/2.30 to 1")
-	o.Retry()
+	o.Retry(source, toX)
 	f.expect(t)
 	if answer, _ := o.Answered(1, letter5, 0); answer != Delivered {
 		t.Errorf("the last target has the letter: %d", answer)
@@ -145,7 +151,7 @@ func TestForget(t *testing.T) {
 	if answer, _ := o.Answered(1, letter5, 0); answer != Pending {
 		t.Errorf("an answer after the term: %d", answer)
 	}
-	o.Retry()
+	o.Retry(source, toX)
 	f.expect(t)
 }
 
@@ -204,6 +210,6 @@ func TestExpiredLetterOverTheEndOfATerm(t *testing.T) {
 	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
 	o.Answered(1, letter5, protocol.ErrDown)
 	o.Forget()
-	o.Retry()
+	o.Retry(source, toX)
 	f.expect(t, "forget 5/2.30 to 1", "forget 5/2.30 to 2")
 }

@@ -36,7 +36,12 @@ var queueArguments = []queueArgument{
 	{key: "x-dead-letter-exchange", types: anyType, compared: true, // checkQueue checks it first
 		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
 	{key: "x-expires", types: anyType, compared: true, check: number(1, maxTimer),
-		set: func(s *Settings, v merged) { s.Expires = v.limit() }},
+		set: func(s *Settings, v merged) {
+			s.Expires = v.limit()
+			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst {
+				s.Expires.Value = byPolicy
+			}
+		}},
 	{key: "x-message-ttl", types: anyType, compared: true, check: number(0, maxTimer),
 		set: func(s *Settings, v merged) { s.TTL = v.limit() }},
 	{key: "x-dead-letter-routing-key", types: anyType, compared: true, check: deadLetterKey,
@@ -45,13 +50,16 @@ var queueArguments = []queueArgument{
 		set: func(s *Settings, v merged) { s.MaxLength = v.limit() }},
 	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
 		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
-	{key: "x-max-priority", types: classic, compared: true, check: priority, fix: func(o *queue.Options, v any) {
+	{key: "x-max-priority", types: classic | quorum, compared: true, check: priority, fix: func(o *queue.Options, v any) {
 		if n, ok := amqp.Integer(v); ok && n >= 0 && n <= maxPriority {
 			o.Priorities = int(n) + 1
 		}
 	}},
 	{key: "x-overflow", types: anyType, compared: true, check: overflow, set: func(s *Settings, v merged) {
 		word, _ := v.text()
+		if byPolicy, ok := v.policies.String(v.policyKey()); ok && v.policyFirst {
+			word = byPolicy
+		}
 		s.Overflow = overflows[word]
 	}},
 	{key: "x-queue-mode", types: classic, compared: true, check: func(v any, _ amqp.Table) string {
@@ -65,20 +73,22 @@ var queueArguments = []queueArgument{
 	}},
 	{key: singleActive, types: anyType, compared: true, check: boolean,
 		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
-	{key: "x-delivery-limit", types: quorum, compared: true, check: number(0, math.MaxInt64),
+	{key: "x-delivery-limit", types: quorum, compared: true, check: deliveryLimit,
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
-	{key: "x-quorum-initial-group-size", types: quorum, compared: true, check: number(1, math.MaxInt64)},
-	{key: queueType, types: anyType, compared: true, check: func(v any, _ amqp.Table) string {
-		return oneOf(v, fmt.Sprintf(`"unsupported queue type '%v'"`, v), typeClassic, typeQuorum, typeStream)
-	}, fix: func(o *queue.Options, v any) {
-		if v == typeQuorum {
-			o.Attempts = deliveryCount{}
-		}
+	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},
+	{key: queueType, types: anyType, compared: true}, // checkQueue checks it before all others
+	{key: "x-dead-letter-strategy", types: quorum, check: func(v any, _ amqp.Table) string {
+		return oneOf(v, "invalid_dlx_strategy", "at-most-once", atLeastOnce)
+	}, set: func(s *Settings, v merged) {
+		word, _ := v.text()
+		s.KeepLetters = word == atLeastOnce
 	}},
-	{key: "x-dead-letter-strategy", types: quorum},
-	{key: "x-max-in-memory-bytes", types: quorum},
-	{key: "x-max-in-memory-length", types: quorum},
-	{key: "x-quorum-target-group-size", types: quorum},
+	{key: "x-max-in-memory-bytes", types: quorum, check: number(0, math.MaxInt64)},
+	{key: "x-max-in-memory-length", types: quorum, check: number(0, math.MaxInt64)},
+	{key: targetSize, types: quorum},
+	{key: leaderLocator, types: anyType, check: func(v any, _ amqp.Table) string {
+		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
+	}},
 	{key: "x-initial-cluster-size", types: stream},
 	{key: "x-max-age", types: stream},
 	{key: "x-stream-filter-size-bytes", types: stream},
@@ -87,9 +97,22 @@ var queueArguments = []queueArgument{
 
 // Keys that are looked at on their own, too.
 const (
-	singleActive = "x-single-active-consumer"
-	queueType    = "x-queue-type"
+	singleActive  = "x-single-active-consumer"
+	queueType     = state.ArgQueueType
+	leaderLocator = "x-queue-leader-locator"
+	initialSize   = "x-quorum-initial-group-size"
+	targetSize    = "x-quorum-target-group-size"
 )
+
+const atLeastOnce = "at-least-once"
+
+// deliveryLimit allows negative numbers, by which clients of RabbitMQ 4 ask for no limit.
+func deliveryLimit(v any, _ amqp.Table) string {
+	if _, ok := amqp.Integer(v); !ok {
+		return notInteger(v)
+	}
+	return ""
+}
 
 var overflows = map[string]queue.Overflow{
 	"drop-head": queue.DropHead, "reject-publish": queue.RejectPublish, "reject-publish-dlx": queue.RejectPublishDLX,
@@ -135,6 +158,8 @@ type DeadLetters struct {
 	Key      string
 	// Due: the messages were held back by the exchange, and go on through it as they are.
 	Due bool
+	// Keep: a letter waits in its queue while a target refuses it or there is none, instead of being dropped.
+	Keep bool
 }
 
 // merged is one setting as an argument (x-max-length) and the policies (max-length) give it.
@@ -142,16 +167,19 @@ type merged struct {
 	key      string
 	args     amqp.Table
 	policies policy.Definition
+	// policyFirst: for expires and overflow the policy overrides the argument, as in RabbitMQ's quorum queues.
+	policyFirst bool
 }
 
 func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 
 func (m merged) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
+	ok = ok && n >= 0
 	if a, given := amqp.Integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
 		n, ok = a, true
 	}
-	return queue.Limit{Set: ok && n >= 0, Value: n}
+	return queue.Limit{Set: ok, Value: n}
 }
 
 func (m merged) text() (string, bool) {
@@ -161,28 +189,13 @@ func (m merged) text() (string, bool) {
 	return m.policies.String(m.policyKey())
 }
 
-// queueTypes is a set of RabbitMQ's types of queues. Warren has classic queues only. A quorum queue is refused, or becomes a
-// mirrored queue that its client may declare as RabbitMQ's quorum queues are (warren.quorum_queues_as_mirrored). Streams are refused.
-type queueTypes uint8
-
-const (
-	classic queueTypes = 1 << iota
-	quorum
-	stream
-
-	anyType = classic | quorum | stream
-)
-
-const (
-	typeClassic = "classic"
-	typeQuorum  = "quorum"
-	typeStream  = "stream"
-)
-
-// deliveryCount implements queue.Attempts for queues that clients declared as quorum queues.
+// deliveryCount implements queue.Attempts for quorum queues.
 type deliveryCount struct{}
 
 func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
+	if attempts == 0 {
+		return m
+	}
 	return amqp.WithDeliveryCount(m, attempts)
 }
 
@@ -190,7 +203,7 @@ func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
 // names no type.
 func appendCompared(out []state.Argument, args amqp.Table, key string) []state.Argument {
 	v, given := args[key]
-	if !given || key == queueType && v == typeClassic {
+	if !given || key == queueType && v == state.Classic.String() {
 		return out
 	}
 	kind, text := rendered(v)

@@ -10,10 +10,9 @@ import (
 
 // Consumer translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
 // an *amqp.Error.
-func Consumer(vhost string, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
+func Consumer(vhost string, t state.QueueType, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
 	if _, given := r.Arguments["x-stream-offset"]; given {
-		return origin.Consume{}, amqp.Errorf(amqp.PreconditionFailed,
-			"invalid arg 'x-stream-offset' for queue '%s' in vhost '%s' of queue type rabbit_classic_queue", r.Queue, vhost)
+		return origin.Consume{}, foreignArgument("x-stream-offset", r.Queue, vhost, t)
 	}
 	args, err := amqp.AppendTable(nil, r.Arguments)
 	if err != nil {

@@ -11,14 +11,14 @@ import (
 
 // Node is what a declaration needs to know of the node that it arrives at.
 type Node struct {
-	Name             string
-	Locator          string // the master locator of queues that name none
-	QuorumAsMirrored bool   // quorum queues may be declared, and are mirrored queues
+	Name    string
+	Locator string // the master locator of queues that name none
+	Types   TypeSettings
 }
 
 // Queue makes the command that declares a queue. Seed decides where chance does. The error is an *amqp.Error.
 func Queue(vhost string, d amqp.QueueDeclare, owner state.Owner, at Node, seed uint64) (*state.DeclareQueue, error) {
-	if err := checkQueue(vhost, d, at.QuorumAsMirrored); err != nil {
+	if err := checkQueue(vhost, d, at.Types); err != nil {
 		return nil, err
 	}
 	args, err := amqp.AppendTable(nil, d.Arguments)
@@ -37,7 +37,7 @@ func queueCommand(vhost string, d amqp.QueueDeclare, owner state.Owner) *state.D
 	}
 }
 
-func checkQueue(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error {
+func checkQueue(vhost string, d amqp.QueueDeclare, types TypeSettings) error {
 	if v, ok := d.Arguments["x-dead-letter-exchange"]; ok {
 		if _, isName := v.(string); !isName {
 			kind, _ := rendered(v)
@@ -45,7 +45,11 @@ func checkQueue(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error 
 				"invalid type '%s' for arg 'x-dead-letter-exchange' in queue '%s' in vhost '%s'", kind, d.Name, vhost)
 		}
 	}
-	if err := checkForeign(vhost, d); err != nil {
+	t, err := typeOf(vhost, d)
+	if err != nil {
+		return err
+	}
+	if err := checkForeign(vhost, d, t); err != nil {
 		return err
 	}
 	for _, a := range queueArguments {
@@ -57,14 +61,14 @@ func checkQueue(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error 
 			return invalidArgument(a.key, d.Name, vhost, fault)
 		}
 	}
-	return checkType(vhost, d, quorumAsMirrored)
+	return checkType(vhost, d, t, types)
 }
 
 // locator is the master locator that arguments name; one that nobody knows is ignored, as with RabbitMQ.
 func locator(args amqp.Table) (locator string) {
-	for _, key := range []string{"x-queue-master-locator", "x-queue-leader-locator"} {
+	for _, key := range []string{"x-queue-master-locator", leaderLocator} {
 		if v, ok := args[key].(string); ok {
-			locator = strings.Replace(v, "balanced", "min-masters", 1)
+			locator = strings.NewReplacer("balanced", "min-masters", "least-leaders", "min-masters").Replace(v)
 		}
 	}
 	if !slices.Contains([]string{"client-local", "min-masters", "random"}, locator) {
@@ -96,7 +100,7 @@ func SameQueue(q *state.Queue, d amqp.QueueDeclare, owner state.Owner) error {
 	if err != nil {
 		return fmt.Errorf("compare queue '%s' in vhost '%s' with its declaration: %w", q.Name, q.Vhost, err)
 	}
-	for _, key := range []string{"x-queue-version", queueType, "x-queue-master-locator"} {
+	for _, key := range append([]string{"x-queue-version", queueType}, typeRules[q.DeclaredType()].alsoCompared...) {
 		if e := sameArgument(key, have, d.Arguments); e != nil {
 			e.Vhost, e.Name = q.Vhost, q.Name
 			return e

@@ -2,6 +2,7 @@ package declare
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -89,7 +90,7 @@ func TestQueueArgumentFaults(t *testing.T) {
 }
 
 func TestQueueTypes(t *testing.T) {
-	asMirrored := Node{QuorumAsMirrored: true}
+	usual := Node{}
 	of := func(kind string, more ...string) amqp.Table {
 		args := amqp.Table{"x-queue-type": kind}
 		for _, key := range more {
@@ -102,29 +103,38 @@ func TestQueueTypes(t *testing.T) {
 		at    Node
 		fault string
 	}{
-		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-delivery-limit")}, asMirrored, ""},
-		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{}, "Warren has classic queues only, not 'quorum'"},
-		{amqp.QueueDeclare{Durable: true, Arguments: of("stream")}, asMirrored, "Warren has classic queues only, not 'stream'"},
-		{amqp.QueueDeclare{Arguments: of("quorum")}, asMirrored, "invalid property 'non-durable'"},
-		{amqp.QueueDeclare{Durable: true, AutoDelete: true, Arguments: of("quorum")}, asMirrored, "invalid property 'auto-delete'"},
-		{amqp.QueueDeclare{Durable: true, Exclusive: true, Arguments: of("quorum")}, asMirrored, "invalid property 'exclusive-owner'"},
-		{amqp.QueueDeclare{Durable: true, ServerNamed: true, Arguments: of("quorum")}, asMirrored, "Cannot declare a server-named queue"},
-		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-max-priority")}, asMirrored,
-			"invalid arg 'x-max-priority' for queue 'q' in vhost '/' of queue type rabbit_quorum_queue"},
-		{amqp.QueueDeclare{Arguments: of("classic", "x-max-age", "x-delivery-limit")}, asMirrored,
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-delivery-limit")}, usual, ""},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{RefuseQuorum: true}}, "switched off"},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{Pending: true}}, "enable_feature_flag warren_queue_types"},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{Pending: true, QuorumAsMirrored: true}}, ""},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-dead-letter-strategy")}, usual, "{unacceptable_type,signedint}"},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-max-priority")}, usual, ""},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("stream")}, usual, "Warren has classic and quorum queues, not 'stream'"},
+		{amqp.QueueDeclare{Arguments: of("quorum")}, usual, "invalid property 'non-durable'"},
+		{amqp.QueueDeclare{Durable: true, AutoDelete: true, Arguments: of("quorum")}, usual, "invalid property 'auto-delete'"},
+		{amqp.QueueDeclare{Durable: true, Exclusive: true, Arguments: of("quorum")}, usual, "invalid property 'exclusive-owner'"},
+		{amqp.QueueDeclare{Durable: true, ServerNamed: true, Arguments: of("quorum")}, usual, "Cannot declare a server-named queue"},
+		{amqp.QueueDeclare{Durable: true, Arguments: of("quorum", "x-max-age")}, usual,
+			"invalid arg 'x-max-age' for queue 'q' in vhost '/' of queue type rabbit_quorum_queue"},
+		{amqp.QueueDeclare{Arguments: of("classic", "x-max-age", "x-delivery-limit")}, usual,
 			"invalid arg 'x-delivery-limit' for queue 'q' in vhost '/' of queue type rabbit_classic_queue"},
 	} {
 		if _, got := declared(t, c.d, c.at); !strings.Contains(got, c.fault) || (got == "") != (c.fault == "") {
 			t.Errorf("%+v: %q, want %q", c.d, got, c.fault)
 		}
 	}
-	d := amqp.QueueDeclare{Arguments: of("quorum", "x-dead-letter-strategy", "x-max-length")}
-	if got := WithoutEffect(d); !slices.Equal(got, []string{"x-dead-letter-strategy"}) {
-		t.Errorf("without effect: %v", got)
-	}
-	for _, args := range []amqp.Table{of("quorum"), of("classic", "x-dead-letter-strategy")} {
-		if got := WithoutEffect(amqp.QueueDeclare{Arguments: args}); got != nil {
-			t.Errorf("%v: without effect: %v", args, got)
+	for want, more := range map[string]amqp.Table{
+		"[]": {"x-dead-letter-exchange": "x", "x-overflow": "reject-publish"},
+		"[{dead-letter-strategy at-least-once needs overflow reject-publish}]": {"x-dead-letter-exchange": "x"},
+		"[{dead-letter-strategy at-least-once needs a dead letter exchange}]":  {"x-overflow": "reject-publish"},
+	} {
+		more["x-queue-type"], more["x-dead-letter-strategy"] = "quorum", "at-least-once"
+		cmd, err := Queue("/", amqp.QueueDeclare{Durable: true, Arguments: more}, state.Owner{}, usual, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(WithoutEffect(&state.Queue{Arguments: cmd.Arguments, Compared: cmd.Compared})); got != want {
+			t.Errorf("without effect: %s, want %s", got, want)
 		}
 	}
 }
@@ -249,7 +259,7 @@ func TestImpossibleArguments(t *testing.T) {
 	_, queue := Queue("/", amqp.QueueDeclare{Name: "q", Arguments: args}, state.Owner{}, Node{}, 1)
 	_, exchange := Exchange("/", amqp.ExchangeDeclare{Name: "e", Type: "direct", Arguments: args}, false)
 	_, binding := Binding("/", amqp.Binding{Arguments: args}, state.KindQueue)
-	_, consumer := Consumer("/", amqp.Consume{Queue: "q", Tag: "t", Arguments: args}, nil)
+	_, consumer := Consumer("/", state.Classic, amqp.Consume{Queue: "q", Tag: "t", Arguments: args}, nil)
 	for what, err := range map[string]error{"queue": queue, "exchange": exchange, "binding": binding, "consumer": consumer} {
 		var e *amqp.Error
 		if !errors.As(err, &e) || e.Code != amqp.SyntaxError || !strings.Contains(e.Text, "arguments of") {
@@ -273,7 +283,7 @@ func TestOptions(t *testing.T) {
 	if got := OptionsOf(&state.Queue{}, amqp.Table{"x-queue-type": "classic"}); got.Attempts != nil {
 		t.Error("a classic queue marks its messages")
 	}
-	attempts := OptionsOf(&state.Queue{}, amqp.Table{"x-queue-type": "quorum"}).Attempts
+	attempts := OptionsOf(&state.Queue{Compared: comparedArguments(amqp.Table{"x-queue-type": "quorum"})}, nil).Attempts
 	if attempts == nil {
 		t.Fatal("a quorum queue does not mark its messages")
 	}
@@ -296,7 +306,7 @@ func TestPoliciesKnowTheSettings(t *testing.T) {
 		}
 		key := merged{key: a.key}.policyKey()
 		taken := false
-		for _, value := range []string{"1", `"x"`, `"drop-head"`} {
+		for _, value := range []string{"1", `"x"`, `"drop-head"`, `"at-least-once"`} {
 			_, err := policy.Parse(`{"`+key+`":`+value+`}`, false)
 			taken = taken || err == nil
 		}

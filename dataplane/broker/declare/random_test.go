@@ -37,7 +37,7 @@ func TestRandomDeclarations(t *testing.T) {
 	taken := 0
 	for range 20_000 {
 		d := amqp.QueueDeclare{Name: "q", Durable: r.IntN(2) == 0, AutoDelete: r.IntN(4) == 0, Arguments: randomArguments(r)}
-		cmd, err := Queue("/", d, state.Owner{}, Node{Name: "n", QuorumAsMirrored: r.IntN(2) == 0}, 1)
+		cmd, err := Queue("/", d, state.Owner{}, Node{Name: "n", Types: TypeSettings{RefuseQuorum: r.IntN(2) == 0}}, 1)
 		if err != nil {
 			var e *amqp.Error
 			if !errors.As(err, &e) || e.Code != amqp.PreconditionFailed || e.Text == "" {

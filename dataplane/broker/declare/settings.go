@@ -14,10 +14,14 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 	}
 	for _, a := range queueArguments {
 		if a.set != nil {
-			a.set(&s, merged{key: a.key, args: args, policies: q.Effective})
+			a.set(&s, merged{key: a.key, args: args, policies: q.Effective, policyFirst: q.Type == state.Quorum})
 		}
 	}
 	s.DeadLetter = s.DeadLetters.On
+	// A queue that drops its head could not be held to its length while it keeps its letters.
+	s.KeepLetters = s.KeepLetters && s.DeadLetter && s.Overflow == queue.RejectPublish && q.DeclaredType() == state.Quorum
+	s.DeadLetters.Keep = s.KeepLetters
+	s.Majority = q.Type.ByMajority()
 	return s
 }
 
@@ -27,6 +31,9 @@ func OptionsOf(q *state.Queue, args amqp.Table) queue.Options {
 		return queue.Options{Delays: headerDelay{}}
 	}
 	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers}
+	if q.DeclaredType() == state.Quorum {
+		o.Attempts = deliveryCount{}
+	}
 	for _, a := range queueArguments {
 		if v, given := args[a.key]; given && a.fix != nil {
 			a.fix(&o, v)

@@ -1,34 +1,157 @@
 package declare
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"warren/dataplane/amqp"
+	"warren/metadata/state"
 )
 
-// typeOf is the type that a declaration names; its value is checked elsewhere.
-func typeOf(d amqp.QueueDeclare) string {
-	if kind, ok := d.Arguments[queueType].(string); ok {
-		return kind
-	}
-	return typeClassic
+// queueTypes is a set of types of queues.
+type queueTypes uint8
+
+const (
+	classic queueTypes = 1 << iota
+	quorum
+	stream
+
+	anyType = classic | quorum | stream
+)
+
+// typeRule is what declarations of one type of queue may say. Which arguments a type has stands in queueArguments.
+type typeRule struct {
+	set    queueTypes
+	module string // RabbitMQ's name of the type, which its errors use
+	// shared: such a queue is durable, has a name that a client chose, and is neither exclusive nor auto-delete.
+	shared bool
+	// alsoCompared are arguments that a second declaration must repeat, beyond those that the metadata compare.
+	alsoCompared []string
 }
 
-// checkType refuses types that are not there, and quorum queues that RabbitMQ does not allow.
-func checkType(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error {
-	kind := typeOf(d)
-	if kind == typeQuorum && !quorumAsMirrored {
-		return invalidArgument(queueType, d.Name, vhost,
-			"Warren has classic queues only, not 'quorum'; mirror them with a policy, or set warren.quorum_queues_as_mirrored")
+var typeRules = map[state.QueueType]typeRule{
+	state.Classic: {set: classic, module: "rabbit_classic_queue", alsoCompared: []string{"x-queue-master-locator"}},
+	state.Quorum: {set: quorum, module: "rabbit_quorum_queue", shared: true,
+		alsoCompared: []string{"x-dead-letter-strategy", "x-max-in-memory-length", "x-max-in-memory-bytes", leaderLocator}},
+	state.Stream: {set: stream, module: "rabbit_stream_queue", shared: true, alsoCompared: []string{leaderLocator}},
+}
+
+// TypeSettings is what the configuration of a node and the metadata say about types of queues.
+type TypeSettings struct {
+	// Default is the type of queues that are declared without one.
+	Default state.QueueType
+	// Relaxed: a quorum queue may be declared again as a classic queue.
+	Relaxed bool
+	// RefuseQuorum and QuorumAsMirrored are warren.quorum_queues_as_mirrored, set to false and to true. With true, quorum queues may be
+	// declared before the cluster has types.
+	RefuseQuorum, QuorumAsMirrored bool
+	// Pending: the cluster has not enabled state.FeatureQueueTypes yet. Resolve sets it.
+	Pending bool
+}
+
+// Resolve returns a declaration with the type that it gets, and the node with what the metadata say about types. Every way to declare a
+// queue passes here before Queue and SameQueue. The error is a *state.Error.
+func Resolve(s *state.State, vhost string, d amqp.QueueDeclare, at Node) (amqp.QueueDeclare, Node, error) {
+	at.Types.Pending = !s.FeatureEnabled(state.FeatureQueueTypes)
+	existing, _ := s.Queue(vhost, d.Name)
+	if named, given := d.Arguments[queueType]; !given || named == "undefined" {
+		d = withDefaultType(d, DefaultType(s, vhost, at.Types.Default), existing)
 	}
-	if kind != typeClassic && kind != typeQuorum {
-		return invalidArgument(queueType, d.Name, vhost, "Warren has classic queues only, not '"+kind+"'")
+	if t, err := typeOf(vhost, d); err == nil && t == state.Classic && at.Types.Relaxed && existing != nil && existing.Type == state.Quorum {
+		d, err = relaxed(existing, d)
+		return d, at, err
 	}
-	if kind == typeClassic {
+	return d, at, nil
+}
+
+// DefaultType is the type of the queues that are declared in a virtual host without one: the virtual host's, or else the node's.
+func DefaultType(s *state.State, vhost string, ofNode state.QueueType) state.QueueType {
+	if !s.FeatureEnabled(state.FeatureQueueTypes) {
+		return state.Classic
+	}
+	if v, ok := s.Vhost(vhost); ok {
+		if t, known := state.ParseQueueType(v.DefaultQueueType); known {
+			return t
+		}
+	}
+	return ofNode
+}
+
+// withDefaultType names the default type in a declaration that has none. Queues that cannot be of that type are classic ones, and so is a
+// queue that was declared without a type before the default was set: its clients must go on working.
+func withDefaultType(d amqp.QueueDeclare, t state.QueueType, existing *state.Queue) amqp.QueueDeclare {
+	d.Arguments = maps.Clone(d.Arguments)
+	delete(d.Arguments, queueType)
+	if t == state.Classic {
+		return d
+	}
+	if existing != nil {
+		if had, err := Arguments(existing.Arguments); err == nil && had[queueType] == nil {
+			return d
+		}
+	}
+	if !d.Durable || d.Exclusive || d.AutoDelete {
+		t = state.Classic
+	}
+	return WithType(d, t)
+}
+
+// WithType returns the declaration with a type.
+func WithType(d amqp.QueueDeclare, t state.QueueType) amqp.QueueDeclare {
+	args := amqp.Table{}
+	maps.Copy(args, d.Arguments)
+	args[queueType] = t.String()
+	d.Arguments = args
+	return d
+}
+
+// relaxed compares the declaration of a classic queue with the quorum queue of its name by the arguments that both types have, and returns
+// the quorum queue's own declaration.
+func relaxed(q *state.Queue, d amqp.QueueDeclare) (amqp.QueueDeclare, error) {
+	have, err := Arguments(q.Arguments)
+	if err != nil {
+		return d, fmt.Errorf("compare queue '%s' in vhost '%s' with its declaration: %w", q.Name, q.Vhost, err)
+	}
+	for _, key := range []string{
+		"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-expires", "x-max-length", "x-max-length-bytes", singleActive, "x-message-ttl",
+	} {
+		if e := sameArgument(key, have, d.Arguments); e != nil {
+			e.Vhost, e.Name = q.Vhost, q.Name
+			return d, e
+		}
+	}
+	return amqp.QueueDeclare{Name: q.Name, Durable: true, Arguments: have}, nil
+}
+
+// typeOf is the type that a declaration names.
+func typeOf(vhost string, d amqp.QueueDeclare) (state.QueueType, error) {
+	v, given := d.Arguments[queueType]
+	if !given {
+		return state.Classic, nil
+	}
+	name, isText := v.(string)
+	if !isText {
+		return state.Classic, invalidArgument(queueType, d.Name, vhost, unacceptable(v))
+	}
+	t, known := state.ParseQueueType(name)
+	if !known {
+		return t, invalidArgument(queueType, d.Name, vhost, fmt.Sprintf(`"unsupported queue type '%s'"`, name))
+	}
+	return t, nil
+}
+
+// checkType refuses a type that this cluster does not offer, and properties that the type does not allow.
+func checkType(vhost string, d amqp.QueueDeclare, t state.QueueType, settings TypeSettings) error {
+	if why := settings.refusal(t); why != "" {
+		return invalidArgument(queueType, d.Name, vhost, why)
+	}
+	rule := typeRules[t]
+	if !rule.shared {
 		return nil
 	}
 	if d.ServerNamed {
-		return amqp.Errorf(amqp.PreconditionFailed, "Cannot declare a server-named queue for type rabbit_quorum_queue")
+		return amqp.Errorf(amqp.PreconditionFailed, "Cannot declare a server-named queue for type %s", rule.module)
 	}
 	for _, p := range []struct {
 		name string
@@ -41,35 +164,59 @@ func checkType(vhost string, d amqp.QueueDeclare, quorumAsMirrored bool) error {
 	return nil
 }
 
-// checkForeign refuses arguments that only other types of queues have; it names the first by name.
-func checkForeign(vhost string, d amqp.QueueDeclare) error {
-	kind := typeOf(d)
-	is, known := map[string]queueTypes{typeClassic: classic, typeQuorum: quorum}[kind]
-	if !known {
-		return nil // the type is refused
+// refusal says why queues of a type cannot be declared, with the cure; "" if they can.
+func (s TypeSettings) refusal(t state.QueueType) string {
+	switch {
+	case t == state.Stream:
+		return "Warren has classic and quorum queues, not 'stream'"
+	case t == state.Quorum && s.RefuseQuorum:
+		return "quorum queues are switched off; remove warren.quorum_queues_as_mirrored = false from the configuration"
+	case t == state.Quorum && s.Pending && !s.QuorumAsMirrored:
+		return "quorum queues need a feature flag; upgrade all nodes, then run: rabbitmqctl enable_feature_flag " + state.FeatureQueueTypes
 	}
+	return ""
+}
+
+// checkForeign refuses arguments that only other types of queues have; it names the first by name.
+func checkForeign(vhost string, d amqp.QueueDeclare, t state.QueueType) error {
+	rule := typeRules[t]
 	var foreign []string
 	for _, a := range queueArguments {
-		if _, given := d.Arguments[a.key]; given && a.types&is == 0 {
+		if _, given := d.Arguments[a.key]; given && a.types&rule.set == 0 {
 			foreign = append(foreign, a.key)
 		}
 	}
 	if len(foreign) == 0 {
 		return nil
 	}
-	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type rabbit_%s_queue",
-		slices.Min(foreign), d.Name, vhost, kind)
+	return foreignArgument(slices.Min(foreign), d.Name, vhost, t)
 }
 
-// WithoutEffect are the arguments of a declaration that RabbitMQ's quorum queues have and a mirrored queue takes, but does not act on.
-func WithoutEffect(d amqp.QueueDeclare) (keys []string) {
-	if typeOf(d) != typeQuorum {
+func foreignArgument(key, queue, vhost string, t state.QueueType) error {
+	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type %s", key, queue, vhost, typeRules[t].module)
+}
+
+// WithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
+func WithoutEffect(q *state.Queue) (notes []Note) {
+	if q.DeclaredType() != state.Quorum {
 		return nil
 	}
-	for _, key := range []string{"x-dead-letter-strategy"} {
-		if _, given := d.Arguments[key]; given {
-			keys = append(keys, key)
+	args, _ := Arguments(q.Arguments) // without them, the policies still count
+	strategy, _ := merged{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
+	if s := SettingsOf(q, args); strategy == atLeastOnce && !s.KeepLetters {
+		need := "overflow reject-publish"
+		if !s.DeadLetter {
+			need = "a dead letter exchange"
+		}
+		notes = append(notes, Note{"dead-letter-strategy", "at-least-once needs " + need})
+	}
+	for _, key := range []string{"x-max-in-memory-bytes", "x-max-in-memory-length"} {
+		if m := (merged{key: key, args: args, policies: q.Effective}); m.limit().Set {
+			notes = append(notes, Note{m.policyKey(), "the node's memory budget decides which messages stay in memory"})
 		}
 	}
-	return keys
+	if _, given := args[targetSize]; given {
+		notes = append(notes, Note{targetSize, "use " + initialSize + ", or the policy key target-group-size"})
+	}
+	return notes
 }

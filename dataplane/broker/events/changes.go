@@ -32,7 +32,7 @@ func describe(c state.Change, publish func(name string, fields ...any)) {
 		publish("node.deleted", "node", c.OldNode.Name)
 	case state.QueueCreated:
 		publish("queue.created", "name", c.Queue.Name, "vhost", c.Queue.Vhost, "durable", c.Queue.Durable,
-			"auto_delete", c.Queue.AutoDelete, "exclusive", c.Queue.Exclusive, "type", "classic", "node", c.Queue.Master)
+			"auto_delete", c.Queue.AutoDelete, "exclusive", c.Queue.Exclusive, "type", c.Queue.DeclaredType().String(), "node", c.Queue.Master)
 	case state.QueueChanged:
 		queueChanged(c.OldQueue, c.Queue, publish)
 	case state.QueueDeleted:

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
 )
 
@@ -14,12 +15,33 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 	forgotten := slices.IndexFunc(changes, func(c state.Change) bool { return c.Kind == state.NodeForgotten })
 	for _, c := range changes {
 		switch {
+		case c.Kind == state.QueueCreated && c.Queue.Master == self:
+			logWithoutEffect(log, nil, c.Queue)
 		case c.Kind == state.QueueChanged && c.OldQueue != nil:
 			logQueue(log, self, leads, c.OldQueue, c.Queue)
 		case c.Kind == state.QueueDeleted && forgotten >= 0 && leads():
 			log.Warn("queue deleted: its only copy was on a node that was forgotten", "queue", c.OldQueue.Name, "vhost", c.OldQueue.Vhost,
 				"peer", changes[forgotten].OldNode.Name)
 		}
+	}
+}
+
+// logWithoutEffect names settings that have no effect on a queue, except those that were named before.
+func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
+	for _, note := range declare.WithoutEffect(q) {
+		if !slices.Contains(before, note) {
+			log.Warn("queue setting has no effect", "queue", q.Name, "vhost", q.Vhost, "setting", note.Argument, "reason", note.Reason)
+		}
+	}
+}
+
+// logMajority says when a queue begins to hold publishers back for lack of copies, and when that ends.
+func logMajority(about func() *slog.Logger, old, now *state.Queue) {
+	switch had, has := old.HasMinCopies(), now.HasMinCopies(); {
+	case had && !has:
+		about().Warn("queue confirms nothing: too few copies are synchronised", "synchronised", now.SynchronisedCopies(), "needed", now.MinCopies())
+	case has && !had && old.Status == state.QueueRunning:
+		about().Info("queue has enough synchronised copies again")
 	}
 }
 
@@ -40,6 +62,13 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 	}
 	if now.Status != state.QueueRunning || now.Master != self {
 		return
+	}
+	logMajority(about, old, now)
+	if !slices.Equal(old.Effective, now.Effective) {
+		logWithoutEffect(log, declare.WithoutEffect(old), now)
+		if old.Mirrored() && !now.Mirrored() {
+			about().Warn("queue is not mirrored any more", "policy", now.Policy, "was", old.Policy)
+		}
 	}
 	for _, m := range now.Members {
 		was, _ := old.Member(m.Node)

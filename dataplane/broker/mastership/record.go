@@ -6,20 +6,8 @@ import (
 	"warren/metadata/state"
 )
 
-// InSync says whether as many members are synchronised as the policy of q asks for (ha-min-in-sync).
-func InSync(q *state.Queue) bool {
-	least := q.Effective.HA().MinInSync
-	if least <= 1 || !q.Mirrored() {
-		return true
-	}
-	synchronised := 0
-	for _, m := range q.Members {
-		if m.State == state.MemberUp && m.Synchronised {
-			synchronised++
-		}
-	}
-	return synchronised >= least
-}
+// InSync says whether as many members are synchronised as a confirm of q needs.
+func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
 
 // RingMember is a member as the ring knows it.
 func RingMember(m state.Member) gm.Member {
@@ -30,7 +18,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.Mirrored(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch,
-		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
+		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion}, StoreReturns: q.Type == state.Quorum,
 	}
 	if q.Status == state.QueueDown {
 		a.Status, a.Recovering = mirror.Down, false

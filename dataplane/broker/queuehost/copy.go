@@ -239,7 +239,7 @@ func (c *queueCopy) EndBatch() {
 	for i := range outs {
 		c.carryOut(&outs[i])
 	}
-	if !c.check(c.letters.dropped()) || !c.check(c.replica.Flush()) {
+	if !c.check(c.letters.report()) || !c.check(c.replica.Flush()) {
 		return
 	}
 	c.stall.endBatch()

@@ -33,6 +33,11 @@ func (e *entry) start() error {
 	}
 	ctx, cancel := context.WithCancel(c.host.ctx)
 	e.cancel = cancel
+	// Once it has joined, nothing on its disk would tell that it came back with less than the record vouches for.
+	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.Intact()) {
+		c.host.tasks.Go(func() { e.proposeRecovery(ctx, 0, damageReport(q, m)) })
+		return nil
+	}
 	c.host.tasks.Go(func() { e.offer(ctx, master.Node) })
 	return nil
 }
@@ -73,6 +78,11 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
+	if c.found && c.q.InReserve(c.host.cfg.Self.Name) {
+		if err := c.replica.AcceptReserve(); err != nil {
+			return err
+		}
+	}
 	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, c.found && c.replica.Synchronised(), c.host.cfg.RecoveryWait)
 	if cmd == nil {
 		return nil
@@ -97,13 +107,24 @@ func recovery(q *state.Queue, self string, whole bool, recoveryWait time.Duratio
 	case !ok || !vouched(self):
 		return nil, 0
 	case !whole:
-		return &state.MirrorUnsynchronised{
-			Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
-		}, 0
+		return damageReport(q, m), 0
+	case q.Type.ByMajority() && q.MembersUp() >= q.MinCopies() && !masterIsUp(q): // they can confirm without it
 	case q.Master != self && vouched(q.Master): // one that came back without what it had does not count
 		wait = recoveryWait
 	}
 	return &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: m.Node, Incarnation: m.Incarnation}, wait
+}
+
+func masterIsUp(q *state.Queue) bool {
+	m, ok := q.Member(q.Master)
+	return ok && m.State != state.MemberAway
+}
+
+// damageReport takes back what the record says of a member's copy.
+func damageReport(q *state.Queue, m state.Member) state.Command {
+	return &state.MirrorUnsynchronised{
+		Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
+	}
 }
 
 func (e *entry) proposeRecovery(ctx context.Context, wait time.Duration, cmd state.Command) {

@@ -95,7 +95,7 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	counters, stats := c.process.Counters(), c.replica.Store().Stats()
 	f = info.Figures{
-		ID: uint64(c.id), Known: true, Messages: uint64(counters.Ready + counters.Unacked), MessagesReady: uint64(counters.Ready),
+		ID: uint64(c.id), Known: true, Messages: uint64(counters.Ready + counters.Unacked + counters.KeptLetters), MessagesReady: uint64(counters.Ready),
 		MessagesUnacknowledged: uint64(counters.Unacked), MessagesPersistent: uint64(stats.Persistent), MessagesRAM: uint64(stats.MessagesRAM),
 		MessageBytes: uint64(stats.Bytes), MessageBytesReady: uint64(max(stats.Bytes-counters.UnackedBytes, 0)),
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
@@ -112,6 +112,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.ExclusiveConsumerTag = e.Tag
 		f.ExclusiveConsumerPID = info.PID{Node: e.Node.Name, Creation: e.Node.Incarnation, ID: e.Connection, Serial: e.Channel}
 	}
+	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
 	f.HeadTimestamp = timestampOf(c.replica.Store().FirstProperties())
 	f.Lost, f.LostMore = c.replica.Losses()
 	f.LostPositions = c.replica.LostPositions()

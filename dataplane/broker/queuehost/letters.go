@@ -13,9 +13,6 @@ import (
 	"warren/metadata/state"
 )
 
-// letterRetry is how long a letter to a queue that is down waits before it is tried again.
-const letterRetry = time.Second
-
 // letters are the dead letters of a copy that is master.
 type letters struct {
 	c       *queueCopy
@@ -26,7 +23,7 @@ type letters struct {
 }
 
 func (l *letters) init(c *queueCopy) {
-	l.c, l.out = c, deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.log)
+	l.c, l.out = c, deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log)
 }
 
 func (l *letters) send(letter *queue.Letter) {
@@ -35,14 +32,27 @@ func (l *letters) send(letter *queue.Letter) {
 	}
 }
 
-// dropped tells the process of letters that no queue takes.
-func (l *letters) dropped() error {
-	positions := l.nowhere
-	if l.nowhere = nil; len(positions) == 0 {
+// report tells the process of letters that are parked, and of those that no queue takes.
+func (l *letters) report() error {
+	done, parked := l.out.Take()
+	done, l.nowhere = append(done, l.nowhere...), nil
+	if l.out.Busy() && l.retry == nil {
+		l.retry = time.AfterFunc(deadletter.RetryInterval, func() {
+			l.c.do(func() error {
+				l.retry = nil
+				l.out.Retry(l.c.q, l.to)
+				return nil
+			})
+		})
+	}
+	if len(done)+len(parked) == 0 {
 		return nil
 	}
 	l.c.flushAgain = true
-	if err := l.c.process.LettersDone(positions); err != nil {
+	if l.c.process.LettersParked(parked); len(done) == 0 {
+		return nil
+	}
+	if err := l.c.process.LettersDone(done); err != nil {
 		return fmt.Errorf("drop dead letters: %w", err)
 	}
 	return nil
@@ -50,18 +60,8 @@ func (l *letters) dropped() error {
 
 // answered takes the answer of a letter's target.
 func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) error {
-	answer, at := l.out.Answered(target, id, code)
-	switch {
-	case answer == deadletter.Delivered:
+	if answer, at := l.out.Answered(target, id, code); answer == deadletter.Delivered {
 		return l.c.process.LettersDone([]protocol.Position{at})
-	case answer == deadletter.Retry && l.retry == nil:
-		l.retry = time.AfterFunc(letterRetry, func() {
-			l.c.do(func() error {
-				l.retry = nil
-				l.out.Retry()
-				return nil
-			})
-		})
 	}
 	return nil
 }

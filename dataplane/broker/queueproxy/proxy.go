@@ -164,6 +164,10 @@ func (p *Proxy) assign(q *state.Queue) {
 			core.SetMaster(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, q.Epoch)
 			return
 		}
+		if q.Type.ByMajority() {
+			core.Pause(q.Epoch)
+			return
+		}
 		core.Down(q.Epoch)
 	})
 }

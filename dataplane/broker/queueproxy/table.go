@@ -24,7 +24,7 @@ type Node interface {
 	// sent because the link has ended is dropped: LinkDown and LinkUp follow, and the proxy begins anew. room is how many bytes more the
 	// way there takes now. If it is not positive, Table.LinkRoom follows, or the link's end.
 	Send(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64)
-	// LetterAnswered says what became of a dead letter given to PublishLetter: code is 0 if the queue has it or has refused it for good.
+	// LetterAnswered says what became of a dead letter given to PublishLetter: code is 0 if the queue has it.
 	LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code)
 }
 

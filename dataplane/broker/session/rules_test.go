@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -141,20 +140,6 @@ func TestListOfConsumers(t *testing.T) {
 		}
 		if tags != "abde" {
 			t.Errorf("consumers %q", tags)
-		}
-	})
-}
-
-// Clients declare their queues at every start; the log gets one line.
-func TestIgnoredArgumentIsLoggedOnce(t *testing.T) {
-	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		var log strings.Builder
-		r.service.cfg.Log, r.service.cfg.Declare.QuorumAsMirrored = slog.New(slog.NewTextHandler(&log, nil)), true
-		for range 2 {
-			c.declare("quorum", amqp.Table{"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once"})
-		}
-		if strings.Count(log.String(), "argument=x-dead-letter-strategy") != 1 {
-			t.Errorf("log: %s", &log)
 		}
 	})
 }

@@ -82,7 +82,17 @@ func (s *Service) UsersChanged() { s.users.Add(1) }
 
 // QueueCommand makes the command that declares a queue through this node. The error is an *amqp.Error.
 func (s *Service) QueueCommand(vhost string, d amqp.QueueDeclare, owner state.Owner) (*state.DeclareQueue, error) {
-	return declare.Queue(vhost, d, owner, s.cfg.Declare, rand.Uint64())
+	d, at, err := s.resolve(vhost, d)
+	if err != nil {
+		return nil, err
+	}
+	return declare.Queue(vhost, d, owner, at, rand.Uint64())
+}
+
+// resolve gives a declaration its type.
+func (s *Service) resolve(vhost string, d amqp.QueueDeclare) (_ amqp.QueueDeclare, at declare.Node, err error) {
+	s.cfg.Node.View(func(st *state.State) { d, at, err = declare.Resolve(st, vhost, d, s.cfg.Declare) })
+	return d, at, refusal(err)
 }
 
 // DeclareNode is what declarations need to know of the node.

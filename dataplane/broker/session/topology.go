@@ -194,6 +194,10 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 // mayDeclare says what is wrong with a declaration, as far as this node knows the queue.
 func (c *topology) mayDeclare(d amqp.QueueDeclare) error {
 	if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok {
+		d, _, err := c.service.resolve(c.vhost, d)
+		if err != nil {
+			return err
+		}
 		return refusal(declare.SameQueue(q, d, c.sess.owner()))
 	}
 	return c.access.targets(state.KindQueue, d.Name, d.Arguments["x-dead-letter-exchange"])
@@ -222,12 +226,6 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 	r, err := c.propose(ctx, cmd)
 	if err != nil {
 		return refusal(err)
-	}
-	if r.Created {
-		for _, key := range declare.WithoutEffect(d) {
-			c.service.cfg.Log.Warn("quorum queue argument ignored: the queue is a mirrored queue", "queue", d.Name, "vhost", c.vhost,
-				"argument", key, "value", d.Arguments[key])
-		}
 	}
 	if r.Created && !d.ServerNamed {
 		for _, note := range declare.Ineffective(d.Arguments) {

@@ -21,6 +21,8 @@ const (
 	ErrFailover
 	// ErrUnknownCall: the master does not know the operation (an older version) [540].
 	ErrUnknownCall
+	// ErrRefused: the queue has nacked a dead letter. It never crosses a link.
+	ErrRefused
 )
 
 // Error implements error.
@@ -42,6 +44,8 @@ func (c Code) Error() string {
 		return "master of the queue changed"
 	case ErrUnknownCall:
 		return "operation not known to the master"
+	case ErrRefused:
+		return "queue refused the message"
 	}
 	return fmt.Sprintf("queue error %d", uint8(c))
 }

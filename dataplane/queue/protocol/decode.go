@@ -113,8 +113,11 @@ func (d *decoder) body(k Kind, h Header) Message {
 
 // later reads the fields that an older node does not send.
 func (d *decoder) later(m Message) {
-	if c, ok := m.(*Call); ok {
-		c.After = Published{Ref: d.Uint(), Number: d.Uint()}
+	switch m := m.(type) {
+	case *Call:
+		m.After = Published{Ref: d.Uint(), Number: d.Uint()}
+	case *Ack:
+		m.Asked = d.Bool()
 	}
 }
 

@@ -58,7 +58,7 @@ var bodyFields = [...]int{
 }
 
 // laterFields is how many elements were added since; an older node neither sends nor reads them.
-var laterFields = [len(bodyFields)]int{KindCall: 2}
+var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1}
 
 // WireSize is at least what Append adds for a Publish or Deliver, for a buffer of the right size; about so for the others.
 func WireSize(m Message) int {
@@ -136,7 +136,7 @@ func appendAck(b []byte, m *Ack) []byte {
 		b = wire.AppendArray(b, namedFields)
 		b = appendNamed(b, &m.Named[i])
 	}
-	return b
+	return wire.AppendBool(b, m.Asked)
 }
 
 func appendAttach(b []byte, m *Attach) []byte {

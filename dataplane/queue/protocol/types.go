@@ -150,6 +150,8 @@ type Ack struct {
 	Outcome Outcome
 	Seqs    []backingqueue.Range
 	Named   []Named
+	// Asked: with Requeued, the client asked for it, and did not merely go away.
+	Asked bool
 }
 
 // CreditGrant returns credit to consumers: the channel has taken that much off the node's hands (node to master).

@@ -64,7 +64,7 @@ func New(t *testing.T, name string) *Broker {
 	})
 	sessions := session.New(session.Config{
 		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegister(),
-		Declare: declare.Node{Name: self.Name, QuorumAsMirrored: true},
+		Declare: declare.Node{Name: self.Name, Types: declare.TypeSettings{QuorumAsMirrored: true}},
 	})
 	b.Server = amqp.NewServer(amqp.Config{Logger: log, RefusalDelay: time.Millisecond, ClusterName: func() string { return name }}, backend{sessions})
 	t.Cleanup(func() {

@@ -1,0 +1,30 @@
+package config
+
+import "strconv"
+
+// QueueTypes are the settings about types of queues.
+type QueueTypes struct {
+	// Default names the type of queues that are declared without one, in virtual hosts that have no default; "" is classic.
+	Default string
+	// Relaxed: a quorum queue may be declared again as a classic queue.
+	Relaxed bool
+	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; with true, they may be declared
+	// before the cluster has the feature flag for them.
+	QuorumAsMirrored string
+}
+
+func queueTypeKeys() []key {
+	names := word("classic", "quorum", "stream")
+	for _, short := range []string{"classic", "quorum", "stream"} {
+		names = synonym(names, "rabbit_"+short+"_queue", short)
+	}
+	return []key{
+		value("default_queue_type", func(c *Config) *string { return &c.QueueTypes.Default }, optional(names)),
+		value("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", func(c *Config) *bool { return &c.QueueTypes.Relaxed }, flag()),
+		value("warren.quorum_queues_as_mirrored", func(c *Config) *string { return &c.QueueTypes.QuorumAsMirrored },
+			form[string]{func(text string) (string, error) {
+				on, err := parseBool(text)
+				return strconv.FormatBool(on), err
+			}, given[string]}),
+	}
+}

@@ -1,0 +1,181 @@
+package deadletter
+
+import (
+	"container/heap"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/declare"
+	"warren/metadata/state"
+)
+
+// Letters for a target that is down, full or silent wait in a line of that target. They are parked: their messages stay in the store of
+// their queue and take no room in its window, so letters for other targets pass them. One letter at a time probes the target; the line's
+// window grows with each letter that the target takes.
+
+// RetryInterval is how often the owner calls Retry while the outbox is Busy.
+const RetryInterval = 200 * time.Millisecond
+
+const (
+	maxPause      = 5       // intervals between two probes
+	silentAfter   = 5       // intervals without an answer after which a target gets a line
+	lineCount     = 256     // letters of one line that may be under way
+	lineBytes     = 4 << 20 // their bodies
+	rerouteCount  = 256     // letters without a target that one round tries to route
+	refusedEnough = 3       // refusals after which a large letter lets smaller ones go first
+)
+
+// unrouted stands for the target of letters that have to be kept and that no queue takes. No queue has this ID.
+const unrouted backingqueue.ID = 0
+
+// line holds the letters that wait for one target.
+type line struct {
+	waiting  letterHeap
+	flying   int   // letters under way
+	bytes    int64 // their bodies
+	window   int   // how many may be under way; 0 until the next probe
+	pause    int   // intervals from one probe to the next
+	probeAt  uint64
+	smallest int64 // body
+}
+
+// flight is a letter on its way to one target.
+type flight struct {
+	letter *letter
+	target backingqueue.ID
+}
+
+type letterHeap []*letter
+
+func (h letterHeap) Len() int           { return len(h) }
+func (h letterHeap) Less(i, j int) bool { return h[i].order < h[j].order }
+func (h letterHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *letterHeap) Push(x any)        { *h = append(*h, x.(*letter)) }
+func (h *letterHeap) Pop() any {
+	old := *h
+	l := old[len(old)-1]
+	old[len(old)-1], *h = nil, old[:len(old)-1]
+	return l
+}
+
+// lineOf finds or opens the line of a target.
+func (o *Outbox) lineOf(target backingqueue.ID) *line {
+	ln := o.lines[target]
+	if ln != nil {
+		return ln
+	}
+	ln = &line{pause: 1, probeAt: o.intervals + 1, smallest: 1 << 62}
+	for f := range o.flights {
+		if f.target == target {
+			ln.flying++
+			ln.bytes += f.letter.size
+		}
+	}
+	o.lines[target] = ln
+	return ln
+}
+
+// wait puts a letter into the line of a target.
+func (o *Outbox) wait(l *letter, target backingqueue.ID) *line {
+	ln := o.lineOf(target)
+	heap.Push(&ln.waiting, l)
+	ln.smallest = min(ln.smallest, l.size)
+	o.park(l)
+	return ln
+}
+
+// again has a letter wait that its target did not take, and the line with it.
+func (o *Outbox) again(l *letter, target backingqueue.ID) {
+	// A letter that is larger than the target's limit of bytes would hold up the line for ever.
+	if l.refusals++; l.refusals >= refusedEnough && len(l.missing) == 1 && l.size/2 > o.lineOf(target).smallest {
+		l.refusals, l.order = 0, o.nextOrder()
+	}
+	if ln := o.wait(l, target); ln.window > 0 {
+		ln.window, ln.probeAt = 0, o.intervals+uint64(ln.pause)
+		ln.pause = min(2*ln.pause, maxPause)
+	}
+}
+
+func (o *Outbox) park(l *letter) {
+	if !l.parked {
+		l.parked = true
+		o.parked = append(o.parked, l.at)
+	}
+}
+
+// Busy reports whether letters wait for an answer or for another attempt.
+func (o *Outbox) Busy() bool { return len(o.flights) > 0 || len(o.lines) > 0 }
+
+// Retry probes the targets for which letters wait, and finds those that do not answer. q and to are as in Send.
+func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
+	o.q, o.to = q, to
+	o.intervals++
+	for f, since := range o.flights {
+		if o.intervals-since > silentAfter {
+			o.lineOf(f.target)
+			o.park(f.letter)
+		}
+	}
+	for _, target := range slices.Sorted(maps.Keys(o.lines)) {
+		switch ln := o.lines[target]; {
+		case o.intervals < ln.probeAt:
+		case target == unrouted:
+			o.reroute(ln)
+		default:
+			ln.window = max(ln.window, 1)
+			o.advance(target, ln)
+		}
+	}
+}
+
+// advance sends what the window of a line allows, and closes a line that is empty.
+func (o *Outbox) advance(target backingqueue.ID, ln *line) {
+	for len(ln.waiting) > 0 && ln.flying < ln.window && ln.bytes < lineBytes {
+		o.resend(heap.Pop(&ln.waiting).(*letter), target)
+	}
+	if len(ln.waiting) == 0 && ln.flying == 0 {
+		delete(o.lines, target)
+	}
+}
+
+// reroute looks for targets of letters that had none; those that still have none go to the end of the line.
+func (o *Outbox) reroute(ln *line) {
+	ln.probeAt = o.intervals + maxPause
+	for range min(len(ln.waiting), rerouteCount) {
+		l := heap.Pop(&ln.waiting).(*letter)
+		l.order = o.nextOrder()
+		if o.resend(l, unrouted); !l.missing[unrouted] {
+			ln.probeAt = o.intervals + 1
+		}
+	}
+	if len(ln.waiting) == 0 {
+		delete(o.lines, unrouted)
+	}
+}
+
+// resend reads a parked letter and publishes it to the target that it has waited for. If the exchange does not lead there any more, the
+// letter goes where it leads now.
+func (o *Outbox) resend(l *letter, target backingqueue.ID) {
+	id := o.id(l.at)
+	if o.underway[id] != l {
+		return
+	}
+	stored, held := o.source.LetterAt(l.at)
+	if !held { // a consumer has acknowledged the message after all
+		o.forget(id, l)
+		return
+	}
+	m, targets := o.address(o.q, o.to, &stored, l.died)
+	if slices.Contains(targets, target) {
+		o.publish(l, target, m, true)
+		return
+	}
+	delete(l.missing, target)
+	l.targets = slices.DeleteFunc(l.targets, func(t backingqueue.ID) bool { return t == target })
+	o.dispatch(l, targets, m, true)
+	if len(l.missing) == 0 {
+		o.done = append(o.done, l.at)
+	}
+}

@@ -1,0 +1,23 @@
+package mirror
+
+import "warren/dataplane/backingqueue"
+
+// Intact reports whether this copy has everything that it ever stored and was not told to remove.
+func (r *Replica) Intact() bool { return !r.damaged && !r.torn && len(r.q.Lost()) == 0 }
+
+// AcceptReserve is for a copy in the reserve of a queue that is down (metadata.md, Quorum queues). Such a copy holds every message that was
+// confirmed, even if its synchronisation was cut short. What it lacks is unconfirmed, so a repeat of it is nacked and no loss is counted.
+func (r *Replica) AcceptReserve() error {
+	if r.role != Idle || !r.meta.unreconciled || !r.Intact() {
+		return nil
+	}
+	r.meta.unreconciled, r.missing, r.unknown = false, 0, false
+	r.markLoss()
+	return r.saveMeta()
+}
+
+// stored is a message as this copy keeps it.
+func (r *Replica) stored(e backingqueue.Entry) backingqueue.Entry {
+	e.Message.Persistent = e.Message.Persistent || r.cfg.StoreAll
+	return e
+}

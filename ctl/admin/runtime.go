@@ -11,6 +11,8 @@ const (
 	// SetMemoryLimit sets the memory above which the node blocks publishers, SetDiskFreeLimit the free disk space below which it does.
 	SetMemoryLimit   Action[Threshold] = "set_memory_limit"
 	SetDiskFreeLimit Action[Threshold] = "set_disk_free_limit"
+	// SetDiskMonitoring says whether the node keeps to its limit of free disk space, until it restarts.
+	SetDiskMonitoring Action[Switch] = "set_disk_monitoring"
 	// SetLogLevel: debug, info, notice, warning, error, critical or none. Error: CodeValidation.
 	SetLogLevel Action[Named] = "set_log_level"
 	// RotateLogs begins a new log file. Error: CodeRefused if there is none.

@@ -36,6 +36,7 @@ func absentCommands() []command {
 	const tracing = "message tracing (the firehose) is not supported by Warren"
 	const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
 	const encryption = "encrypted configuration values are not supported by Warren"
+	cipher := []flag{{"cipher", 0, flagText}, {"hash", 0, flagText}, {"iterations", 0, flagInteger}}
 	return []command{
 		absent("trace_on", "Virtual hosts", "Not supported: message tracing", "[--vhost <vhost>]", 0, 0,
 			line(func(c *call) string { return fmt.Sprintf(`Starting tracing for vhost "%s" ...`, c.vhost) }), tracing),
@@ -44,11 +45,12 @@ func absentCommands() []command {
 			"Tracing is never on: Warren does not support it"),
 		absent("eval", "Operations", "Not supported: Warren does not run on Erlang", "<expression>", 1, anyNumber, nil, erlang),
 		absent("eval_file", "Operations", "Not supported: Warren does not run on Erlang", "<file path>", 1, 1, nil, erlang),
-		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, erlang),
+		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, erlang).
+			with(flag{"offline", 0, flagBool}),
 		absent("encode", "Configuration and Environment", "Not supported: configuration values are not encrypted",
-			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption),
+			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption).with(cipher...),
 		absent("decode", "Configuration and Environment", "Not supported: configuration values are not encrypted",
-			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption),
+			"value passphrase [--cipher <cipher>] [--hash <hash>] [--iterations <iterations>]", 0, 2, nil, encryption).with(cipher...),
 		absent("list_hashes", groupMonitoring, "Not supported: configuration values are not encrypted", "", 0, 0,
 			line(func(*call) string { return "Listing supported hash algorithms ..." }), encryption, readOnly()...),
 		absent("list_ciphers", groupMonitoring, "Not supported: configuration values are not encrypted", "", 0, 0,
@@ -63,7 +65,7 @@ func absentCommands() []command {
 		absent("observer", groupMonitoring, "Not supported: Warren does not run on Erlang", "[--interval <seconds>]", 0, anyNumber,
 			line(func(c *call) string { return fmt.Sprintf("Starting a CLI observer interface on node %s...", c.node) }),
 			"Warren is not written in Erlang. See status, memory_breakdown and runtime_thread_stats, or the profiles at the address of "+
-				"the setting warren.debug.listen", toolDiagnostics),
+				"the setting warren.debug.listen", toolDiagnostics).with(flag{"interval", 0, flagInteger}),
 		needless("hipe_compile", []string{toolCtl}, "Deprecated", "Does nothing; kept for old scripts", "<directory>", 1, 1, nil,
 			"This command is a no-op: there is no Erlang"),
 	}

@@ -91,7 +91,8 @@ func reportCommand() command {
 // unresponsiveColumns are those of list_queues that need no answer of the queue, and RabbitMQ's recoverable_slaves.
 func unresponsiveColumns() []column[info.Queue] {
 	all := slices.DeleteFunc(queueColumns(), func(x column[info.Queue]) bool { return x.figure })
-	return append(all, fixed("recoverable_slaves", func(q info.Queue) any { return mirrorList(q, q.InSync) }))
+	recoverable := func(q info.Queue) any { return mirrorList(q, q.InSync) }
+	return append(all, fixed("recoverable_slaves", recoverable), fixed("recoverable_mirrors", recoverable))
 }
 
 func listUnresponsiveQueuesCommand() command {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -150,4 +151,12 @@ func textList(all []string) format.List {
 		list[i] = s
 	}
 	return list
+}
+
+func discardsValue(d info.Discards) (counts format.Map) {
+	fields := reflect.ValueOf(d)
+	for i := range fields.NumField() {
+		counts = append(counts, format.Pair{Name: fields.Type().Field(i).Tag.Get("json"), Value: fields.Field(i).Uint()})
+	}
+	return counts
 }

@@ -35,6 +35,7 @@ func commands() []command {
 		membershipCommands(), upgradeCommands(),
 		clientCommands(), definitionCommands(), diagnosticCommands(), logCommands(), processCommands(), loginCommands(), runtimeCommands(),
 		quorumCommands(), clusterInfoCommands(), ringCommands(), pluginCommands(), absentCommands(),
+		operationCommands(), mirroringPolicyCommands(), foreignCommands(),
 	} {
 		all = append(all, family...)
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestAutocomplete(t *testing.T) {
 	s := newSession(t)
-	s.run("rabbitmqctl", "autocomplete", "set_per").want(t, exitOK, "set_permissions\n", "")
+	s.run("rabbitmqctl", "autocomplete", "set_per").want(t, exitOK, "set_permissions\nset_permissions_globally\n", "")
 	s.run("rabbitmqctl", "autocomplete", "--", "-q", "list_queues", "--o").want(t, exitOK, "--offline\n--online\n", "")
 	s.run("rabbitmqctl", "autocomplete", "--", "help", "clear_pol").want(t, exitOK, "clear_policy\n", "")
 	s.run("rabbitmqctl", "autocomplete", "--", "list_queues", "na").want(t, exitOK, "", "")

@@ -28,7 +28,7 @@ func diagnosticCommands() []command {
 			"Checking if RabbitMQ is running on node %s ..."),
 		checkVirtualHostsCommand(), isBootingCommand(),
 		runningCommand("is_running", "Fails unless the node has started and serves clients", "Asking node %s for its status ..."),
-		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand(),
+		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand().onlineOnly().with(flag{"details", 0, flagBool}),
 		nodeHealthCheckCommand(),
 	}
 }

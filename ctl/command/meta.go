@@ -35,7 +35,7 @@ func helpCommand() command {
 
 func versionCommand() command {
 	return command{
-		name: "version", tools: []string{toolCtl, toolDiagnostics}, group: "Help",
+		name: "version", tools: []string{toolCtl, toolDiagnostics, toolPlugins}, group: "Help",
 		summary: "Prints the version of this program",
 		run: func(_ context.Context, c *call) error {
 			print(c.env.Stdout, Version+"\n")

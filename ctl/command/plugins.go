@@ -51,6 +51,10 @@ func pluginCommands() []command {
 		},
 		changePlugins("enable", "Succeeds if the function of the plugins is built in", "Enabling"),
 		changePlugins("disable", "Lists plugins as implicitly enabled: what is built in keeps working", "Disabling"),
+		changePlugins("set", "Enables plugins, and lists all others as implicitly enabled", "Enabling"),
+		absent("directories", group, "Not supported: Warren has no plugin files", "", 0, 0, nil,
+			"Warren has no plugin files; 'rabbitmq-plugins list' shows what is built in", toolPlugins).
+			with(flag{"offline", 0, flagBool}, flag{"online", 0, flagBool}),
 	}
 }
 
@@ -142,18 +146,18 @@ func changePlugins(name, summary, doing string) command {
 		flags: []flag{{"all", 0, flagBool}, {"offline", 0, flagBool}, {"online", 0, flagBool}}, most: anyNumber,
 		banner: func(c *call) []string { return append([]string{doing + " plugins on node " + c.node + ":"}, c.args...) },
 		run: func(ctx context.Context, c *call) error {
-			if len(c.args) == 0 && !c.set["all"] {
+			if len(c.args) == 0 && !c.set["all"] && name != "set" {
 				return errorf(exitUsage, "name a plugin")
 			}
-			if missing := missingPlugins(c.args); name == "enable" && len(missing) > 0 {
+			if missing := missingPlugins(c.args); name != "disable" && len(missing) > 0 {
 				return errorf(exitSoftware, "Warren has no plugins, and the function of %s is not built in", strings.Join(missing, ", "))
 			}
-			if c.set["all"] || slices.Contains(c.args, eventPlugin) {
-				if err := c.switchEventExchange(ctx, name == "enable"); err != nil {
+			if named := c.set["all"] || slices.Contains(c.args, eventPlugin); named || name == "set" {
+				if err := c.switchEventExchange(ctx, named && name != "disable"); err != nil {
 					return err
 				}
 			}
-			return c.notePlugins(name == "enable")
+			return c.notePlugins(name != "disable")
 		},
 	}
 }
@@ -187,7 +191,7 @@ func (c *call) notePlugins(enabled bool) error {
 		if c.set["all"] || slices.Contains(c.args, name) {
 			return !enabled
 		}
-		return !slices.Contains(before, name)
+		return c.command.name == "set" || !slices.Contains(before, name)
 	})
 	if slices.Equal(now, before) {
 		return c.message("Plugin configuration unchanged.")

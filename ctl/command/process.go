@@ -19,7 +19,8 @@ import (
 
 func processCommands() []command {
 	return []command{
-		osEnvCommand(), commandLineCommand(), networkInterfacesCommand(), resolverInfoCommand(), resolveHostnameCommand(),
+		osEnvCommand(), commandLineCommand(), networkInterfacesCommand().onlineOnly(),
+		resolverInfoCommand().onlineOnly(), resolveHostnameCommand().onlineOnly(),
 		cookieHashCommand(), cookieSourcesCommand(), threadStatsCommand(), maybeStuckCommand(), discoverPeersCommand(),
 		tlsVersionsCommand(), cipherSuitesCommand(), certificatesCommand(), certificateExpirationCommand(),
 	}

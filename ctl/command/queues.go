@@ -101,6 +101,8 @@ func queueColumns() []column[info.Queue] {
 		fixed("exclusive", func(q q) any { return q.Exclusive }),
 		fixed("arguments", func(q q) any { return argumentTable(q.Arguments) }),
 		fixed("policy", func(q q) any { return q.Policy }),
+		fixed("operator_policy", func(q q) any { return q.OperatorPolicy }),
+		fixed("effective_policy_definition", func(q q) any { return definitionValue(q.EffectivePolicy) }),
 		fixed("pid", func(q q) any { return pidValue(q.PID) }),
 		fixed("owner_pid", func(q q) any { return pidValue(q.OwnerPID) }),
 		fixed("slave_pids", slaves),
@@ -142,6 +144,7 @@ func queueColumns() []column[info.Queue] {
 		figure("messages_lost", func(q q) any { return q.Lost }),
 		figure("messages_lost_unknown", func(q q) any { return q.LostMore }),
 		figure("messages_lost_positions", func(q q) any { return q.LostPositions }),
+		figure("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),
 		// And how far a synchronisation is. What is to go is estimated; the time in seconds.
 		figure("sync_messages_to_go", syncing(func(q q) any { return q.SyncToGo })),
 		figure("sync_bytes", syncing(func(q q) any { return q.SyncBytes })),

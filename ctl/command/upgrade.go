@@ -235,6 +235,7 @@ func enableFeatureCommand() command {
 		name: "enable_feature_flag", tools: []string{toolCtl}, group: "Feature flags",
 		summary: "Enables a feature that all members of the cluster support",
 		usage:   "<all | feature_flag>",
+		flags:   []flag{{"experimental", 0, flagBool}}, // it consents to such flags, and there are none
 		details: []string{"<feature_flag>", "a flag that list_feature_flags shows, or \"all\""},
 		least:   1,
 		most:    1,

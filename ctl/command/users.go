@@ -46,7 +46,9 @@ func addUserCommand() command {
 		name: "add_user", tools: []string{toolCtl}, group: "Users",
 		summary: "Creates a user without permissions",
 		usage:   "<username> <password>",
+		flags:   []flag{{"pre-hashed-password", 0, flagBool}},
 		details: []string{
+			"--pre-hashed-password", "the password is a hash, as hash_password prints it",
 			"<username>", "name of the user",
 			"<password>", "the password; an empty one disables login by password; " +
 				"read from standard input if it is left out",
@@ -64,7 +66,13 @@ func addUserCommand() command {
 			if err != nil {
 				return err
 			}
-			err = admin.AddUser.Do(ctx, node, admin.Credentials{Name: c.args[0], Password: password})
+			if !c.set["pre-hashed-password"] {
+				err = admin.AddUser.Do(ctx, node, admin.Credentials{Name: c.args[0], Password: password})
+			} else if _, err = base64.StdEncoding.DecodeString(password); err != nil {
+				return errorf(exitDataErr, "Could not Base64 decode provided password hash value")
+			} else {
+				err = addHashedUser(ctx, node, c.args[0], password)
+			}
 			if admin.CodeOf(err) == admin.CodeAlreadyExists {
 				return errorf(exitSoftware, "User \"%s\" already exists", c.args[0])
 			} else if err != nil {

@@ -65,6 +65,12 @@ func termOf(v any) term {
 			parts[i] = termOf(e)
 		}
 		return tupleTerm(parts...)
+	case Definition:
+		parts := make([]term, len(v))
+		for i, p := range v {
+			parts[i] = tupleTerm(binaryTerm(p.Name), termOf(p.Value))
+		}
+		return listTerm(parts)
 	case Map:
 		parts := make([]term, len(v))
 		for i, p := range v {

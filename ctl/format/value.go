@@ -60,6 +60,9 @@ func (p PID) text() string {
 
 func (p PID) short() string { return fmt.Sprintf("<%d.%d.%d>", p.Creation, p.ID, p.Serial) }
 
+// Definition is a Map whose names Erlang keeps as binaries, such as the keys of a policy.
+type Definition Map
+
 // Text is the form of a value in a table and in csv.
 func Text(v any) string {
 	switch v := v.(type) {
@@ -87,6 +90,12 @@ func Text(v any) string {
 			parts[i] = "{" + p.Name + ", " + Text(p.Value) + "}"
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
+	case Definition:
+		binaries := make(Map, len(v))
+		for i, p := range v {
+			binaries[i] = Pair{"<<" + strconv.Quote(p.Name) + ">>", p.Value}
+		}
+		return Text(binaries)
 	case Table:
 		return tableText(v)
 	}
@@ -177,6 +186,11 @@ func plain(v any) any {
 	case Tuple:
 		return plainList(v)
 	case Map:
+		return orderedObject(v)
+	case Definition:
+		if len(v) == 0 {
+			return []any{} // Erlang cannot tell an empty list of pairs from another
+		}
 		return orderedObject(v)
 	case Table:
 		list := make([]any, len(v))

@@ -5,6 +5,7 @@ func (a *API) endpoints() []endpoint {
 	all := clusterEndpoints()
 	for _, some := range [][]endpoint{
 		healthEndpoints(), vhostEndpoints(), userEndpoints(), queueEndpoints(), exchangeEndpoints(), clientEndpoints(), policyEndpoints(),
+		nodeEndpoints(),
 	} {
 		all = append(all, some...)
 	}

@@ -74,6 +74,7 @@ func (c *collector) collect() error {
 	}
 	c.clients(f.clients)
 	c.traffic(f.Traffic)
+	c.exchanges(f.Traffic)
 	if err := c.logins(); err != nil {
 		return err
 	}
@@ -184,6 +185,7 @@ func (c *collector) queues() error {
 	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
 	objects(c, c.prefix(), ofQueue, all, of)
 	objects(c, "warren_", ofMirrors, all, of)
+	objects(c, "warren_", ofDiscards, all, of)
 	c.worst(all, of)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)

@@ -32,6 +32,10 @@ func (p process) handlers() []admin.Handler {
 func (a *adapter) runtimeHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SetMemoryLimit.By(a.setMemoryLimit), admin.SetDiskFreeLimit.By(a.setDiskFreeLimit), admin.Events.By(a.events), admin.Environment.From(a.environment),
+		admin.SetDiskMonitoring.By(func(_ context.Context, s admin.Switch) error {
+			a.n.Alarms.SetDiskMonitoring(s.On)
+			return nil
+		}),
 		admin.Logins.From(a.logins), admin.ResetLogins.By(a.resetLogins), admin.TrackLoginSources.By(a.trackLoginSources),
 		admin.Activity.By(a.activity), admin.Series.From(a.series), admin.SuspendListeners.By(a.suspendListeners), admin.ResumeListeners.By(a.resumeListeners),
 	}

@@ -129,10 +129,18 @@ func (t *tool) show(words []string) (string, error) {
 	if what != "overview" {
 		return "", usagef("Don't know how to show %s", what)
 	}
-	if len(columns) == 0 {
+	if len(columns) == 0 && !strings.Contains(t.format, "json") {
 		columns = []string{"rabbitmq_version", "cluster_name", "queue_totals.messages", "object_totals.queues"}
 	}
-	return t.ask("overview?columns="+strings.Join(columns, ","), columns)
+	path := "overview"
+	if len(columns) > 0 {
+		path += "?columns=" + strings.Join(columns, ",")
+	}
+	answer, err := t.api.call("GET", path, "")
+	if err != nil {
+		return "", err
+	}
+	return t.render("["+strings.TrimSpace(answer)+"]", columns)
 }
 
 func (t *tool) declare(words []string) (string, error) {

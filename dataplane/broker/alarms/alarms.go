@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/backingqueue/store"
@@ -69,6 +70,8 @@ type Alarms struct {
 	byNode           map[string]Set
 	memory, diskFree config.Limit
 
+	diskUnwatched atomic.Bool
+
 	measuring sync.Mutex // one at a time; before mu
 	telling   sync.Mutex // so that the newest Set is sent last; before mu
 }
@@ -128,6 +131,13 @@ func (a *Alarms) SetDiskFreeLimit(l config.Limit) {
 	a.cfg.Log.Info("free disk space limit set by an operator", "bytes", Bytes(l))
 }
 
+// SetDiskMonitoring says whether the limit of free disk space counts, until the node restarts. The room that the store needs to go on
+// counts in any case.
+func (a *Alarms) SetDiskMonitoring(on bool) {
+	a.diskUnwatched.Store(!on)
+	a.measure()
+}
+
 func (a *Alarms) set(limit *config.Limit, l config.Limit) {
 	a.mu.Lock()
 	*limit = l
@@ -141,6 +151,9 @@ func (a *Alarms) measure() (hurry bool) {
 	a.measuring.Lock()
 	defer a.measuring.Unlock()
 	memory, diskFree := a.Limits()
+	if a.diskUnwatched.Load() {
+		diskFree = config.Limit{Absolute: 1}
+	}
 	a.cfg.Store.SetLow(Bytes(diskFree))
 	now, hurry := a.usage(Bytes(memory)).judge(Bytes(memory), Bytes(diskFree))
 	a.take(a.cfg.Self, now)

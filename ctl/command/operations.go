@@ -1,0 +1,197 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/dataplane/info"
+)
+
+// Commands that reach over all virtual hosts, or concern the node's own workings.
+
+func operationCommands() []command {
+	return []command{
+		setPermissionsGloballyCommand(), updateVHostMetadataCommand(), metadataStoreStatusCommand(), listDeprecatedFeaturesCommand(),
+		diskMonitoringCommand("activate", "[Re-]activating", "Lets the node block publishers again when its disk is nearly full", true),
+		diskMonitoringCommand("deactivate", "Deactivating", "Ignores disk_free_limit on the node until it restarts", false),
+		{
+			name: "check_if_any_deprecated_features_are_used", tools: readOnly(), group: groupMonitoring,
+			summary: "Succeeds: Warren deprecates nothing", running: true,
+			banner: line(func(*call) string { return "Checking if any deprecated features are used ..." }),
+			run: func(_ context.Context, c *call) error {
+				return c.passed("Cluster reported no deprecated features in use")
+			},
+		},
+		needless("reconcile_vhosts", []string{toolCtl}, "Virtual hosts", "Does nothing: virtual hosts are on all nodes", "", 0, 0, nil,
+			"All virtual hosts are on all nodes: there is nothing to reconcile"),
+		needless("reset_stats_db", []string{toolCtl}, "Operations", "Does nothing: there is no statistics database", "[--all]", 0, 0, nil,
+			"Warren has no statistics database: there is nothing to reset").with(flag{"all", 0, flagBool}),
+	}
+}
+
+// with adds options to a command.
+func (cmd command) with(flags ...flag) command {
+	cmd.flags = slices.Concat(cmd.flags, flags)
+	return cmd
+}
+
+// onlineOnly refuses --offline, with which RabbitMQ's tool answers for its own machine.
+func (cmd command) onlineOnly() command {
+	check := cmd.check
+	cmd.check = func(c *call) error {
+		if c.set["offline"] {
+			return errorf(exitUsage, "--offline is not supported: %s asks a node that runs; leave the option out", cmd.name)
+		}
+		if check == nil {
+			return nil
+		}
+		return check(c)
+	}
+	return cmd.with(flag{"offline", 0, flagBool})
+}
+
+func setPermissionsGloballyCommand() command {
+	cmd := setPermissionsCommand()
+	cmd.name, cmd.summary = "set_permissions_globally", "Sets a user's permissions in all virtual hosts that exist"
+	cmd.usage = "<username> <conf> <write> <read>"
+	cmd.banner = named(`Setting permissions for user "%s" in all virtual hosts ...`)
+	cmd.run = change(func(ctx context.Context, c *call, node Client) error {
+		vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+		for _, v := range vhosts {
+			if err == nil {
+				err = admin.SetPermissions.Do(ctx, node, info.Permission{
+					User: c.args[0], VHost: v.Name, Configure: c.args[1], Write: c.args[2], Read: c.args[3],
+				})
+			}
+		}
+		return badPattern(plainNoSuch(err), "'")
+	})
+	return cmd
+}
+
+func updateVHostMetadataCommand() command {
+	cmd := addVHostCommand()
+	cmd.name, cmd.summary = "update_vhost_metadata", "Changes the description, the tags or the default queue type of a virtual host"
+	cmd.banner = named(`Updating metadata of vhost "%s" ...`)
+	cmd.run = change(func(ctx context.Context, c *call, node Client) error {
+		vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(vhosts, func(v info.VHost) bool { return v.Name == c.args[0] }) {
+			return &admin.Error{Code: admin.CodeNoSuchVHost, Text: c.args[0]}
+		}
+		metadata := map[string]string{}
+		for _, option := range []string{"description", "tags", "default-queue-type"} {
+			if value, given := c.text[option]; given {
+				metadata[strings.ReplaceAll(option, "-", "_")] = value
+			}
+		}
+		if kind, given := metadata["default_queue_type"]; given && !slices.Contains([]string{"classic", "quorum", "stream"}, kind) {
+			return errorf(exitUsage, "Unsupported default queue type")
+		}
+		return define(ctx, node, admin.SectionVHosts, map[string]any{"name": c.args[0], "metadata": metadata})
+	})
+	return cmd
+}
+
+// define creates or changes one object, given as in a file of definitions.
+func define(ctx context.Context, node Client, section string, object map[string]any) error {
+	text, err := json.Marshal(object)
+	if err != nil {
+		return fmt.Errorf("encode the definition: %w", err)
+	}
+	return admin.ImportDefinitions.Do(ctx, node, []admin.Definition{{Section: section, JSON: string(text)}})
+}
+
+// addHashedUser is admin.AddUser for a password hash in Base64.
+func addHashedUser(ctx context.Context, node Client, name, hash string) error {
+	users, err := admin.ListUsers.All(ctx, node, admin.None{})
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(users, func(u info.User) bool { return u.Name == name }) {
+		return &admin.Error{Code: admin.CodeAlreadyExists}
+	}
+	return define(ctx, node, admin.SectionUsers, map[string]any{"name": name, "password_hash": hash, "tags": ""})
+}
+
+func diskMonitoringCommand(verb, doing, summary string, on bool) command {
+	return command{
+		name: verb + "_free_disk_space_monitoring", tools: readOnly(), group: groupMonitoring, summary: summary, running: true,
+		banner: line(func(c *call) string { return fmt.Sprintf("%s free disk space monitoring on node %s...", doing, c.node) }),
+		run: change(func(ctx context.Context, _ *call, node Client) error {
+			return admin.SetDiskMonitoring.Do(ctx, node, admin.Switch{On: on})
+		}),
+	}
+}
+
+func listDeprecatedFeaturesCommand() command {
+	var columns []column[struct{}]
+	for _, name := range []string{"name", "deprecation_phase", "provided_by", "desc", "doc_url"} {
+		columns = append(columns, fixed(name, func(struct{}) any { return nil }))
+	}
+	return command{
+		name: "list_deprecated_features", tools: readOnly(), group: "Feature flags", summary: "Shows an empty list: Warren deprecates nothing",
+		usage: "[--used] [<column> ...]", flags: []flag{{"used", 0, flagBool}}, most: anyNumber, running: true, check: checkColumns(columns),
+		banner: line(func(c *call) string {
+			if c.set["used"] {
+				return "Listing deprecated features in use ..."
+			}
+			return "Listing deprecated features ..."
+		}),
+		run: func(_ context.Context, c *call) error { return table(c, nil, columns[:2]...) },
+	}
+}
+
+func metadataStoreStatusCommand() command {
+	return command{
+		name: "metadata_store_status", tools: []string{toolDiagnostics}, group: groupMonitoring,
+		summary: "Shows the members of the Raft group that holds the metadata", running: true,
+		banner: line(func(c *call) string { return fmt.Sprintf("Status of metadata store on node %s ...", c.node) }),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+			if err != nil {
+				return err
+			}
+			return table(c, cluster.Nodes,
+				fixed("Node Name", func(n info.Node) any { return n.Name }),
+				fixed("Raft State", func(n info.Node) any { return raftState(n) }),
+				fixed("Membership", func(n info.Node) any { return map[bool]string{true: "voter", false: "non_voter"}[n.Voter] }))
+		}),
+	}
+}
+
+func raftState(n info.Node) format.Atom {
+	switch {
+	case n.Leader:
+		return "leader"
+	case n.Running():
+		return "follower"
+	}
+	return "noproc"
+}
+
+// foreignCommands belong to parts of RabbitMQ that Warren does not have.
+func foreignCommands() (all []command) {
+	for _, family := range []struct {
+		tool, names, why string
+	}{
+		{toolCtl, "list_mqtt_connections list_web_mqtt_connections decommission_mqtt_node list_stomp_connections list_amqp10_connections",
+			"Warren speaks AMQP 0-9-1 only; list_connections shows its clients"},
+		{toolCtl, "add_signing_key add_uaa_key", "signing keys are configured by auth_oauth2.signing_keys.NAME"},
+		{toolCtl, "force_standalone_khepri_boot", "Warren has no Khepri; 'warren recover' starts a node without its lost peers"},
+		{toolDiagnostics, "coordinator_status", "Warren has no stream coordinator; see metadata_store_status"},
+		{toolDiagnostics, "consistent_hash_exchange_ring_state", "Warren keeps no hash ring; list_bindings shows the weights"},
+	} {
+		for name := range strings.FieldsSeq(family.names) {
+			all = append(all, absent(name, "Operations", "Not supported: "+family.why, "", 0, anyNumber, nil, family.why, family.tool))
+		}
+	}
+	return all
+}

@@ -1,0 +1,210 @@
+// Package archive reads and writes a directory of backups. The format is specified in docs/design/backup.md.
+//
+// A [Backup] is a manifest: definitions, and for each queue the blocks that hold its messages. The blocks are in data files, which
+// backups share. A file gets its name when it is complete and on disk, and never changes afterwards.
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/vfs"
+)
+
+// Format is the version of the format that this release writes. It reads all versions up to it.
+const Format = 1
+
+const (
+	formatFile  = "FORMAT"
+	formatLine  = "warren backup %d\n"
+	lockFile    = "LOCK"
+	manifestDir = "backups"
+	dataDir     = "data"
+	tempDir     = "tmp"
+)
+
+// ErrFormat means that a newer release wrote the directory or a file in it.
+var ErrFormat = errors.New("written in a newer format; use a newer release of warren")
+
+// ErrNoBackups means that a directory holds something else than backups.
+var ErrNoBackups = errors.New("not a directory of backups")
+
+// Dir is an open directory of backups. Its methods may be called from any goroutine.
+type Dir struct {
+	path  string
+	locks []*os.File
+}
+
+// Path is where the directory is.
+func (d *Dir) Path() string { return d.path }
+
+// Open opens a directory for reading, which may be read-only. It keeps Prune away until Close.
+func Open(path string) (*Dir, error) {
+	d := &Dir{path: path}
+	if err := d.checkFormat(); err != nil {
+		return nil, err
+	}
+	// A reader does without the lock where the file is lost or the file system has no locks.
+	if err := d.lock(formatFile, os.O_RDONLY, unix.LOCK_SH); errors.Is(err, vfs.ErrLocked) {
+		return nil, err
+	}
+	return d, nil
+}
+
+// OpenForWriting opens a directory for one writer. With create it makes the directory if that is missing or empty.
+func OpenForWriting(path string, create bool) (_ *Dir, err error) {
+	d := &Dir{path: path}
+	if create {
+		if err := os.MkdirAll(path, 0o700); err != nil {
+			return nil, fmt.Errorf("create the backup directory: %w", err)
+		}
+	}
+	if !create || !d.unused() {
+		if err := d.checkFormat(); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.lock(lockFile, os.O_RDWR|os.O_CREATE, unix.LOCK_EX); err != nil {
+		return nil, err
+	}
+	if err := d.prepare(); err != nil {
+		return nil, errors.Join(fmt.Errorf("prepare %s: %w", path, err), d.Close())
+	}
+	return d, nil
+}
+
+// unused reports whether the directory holds no more than a new volume does, or than a first start left.
+func (d *Dir) unused() bool {
+	entries, err := os.ReadDir(d.path)
+	for _, e := range entries {
+		if name := e.Name(); name != lockFile && name != "lost+found" && !strings.HasPrefix(name, ".") {
+			return false
+		}
+	}
+	return err == nil
+}
+
+func (d *Dir) prepare() error {
+	for _, sub := range []string{manifestDir, dataDir} {
+		if err := os.MkdirAll(d.join(sub), 0o700); err != nil {
+			return err
+		}
+	}
+	if err := os.RemoveAll(d.join(tempDir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(d.join(tempDir), 0o700); err != nil {
+		return err
+	}
+	if _, ok := d.format(); ok {
+		return nil
+	}
+	return errors.Join(d.writeFile(formatFile, fmt.Appendf(nil, formatLine, Format)), vfs.OS{}.SyncDir(d.path))
+}
+
+// format reads the file FORMAT; ok is false if it is missing or damaged.
+func (d *Dir) format() (version int, ok bool) {
+	text, _ := os.ReadFile(d.join(formatFile))
+	_, err := fmt.Sscanf(string(text), formatLine, &version)
+	return version, err == nil && version > 0 && string(text) == fmt.Sprintf(formatLine, version)
+}
+
+// checkFormat accepts a directory whose FORMAT is damaged: each file says its version, too.
+func (d *Dir) checkFormat() error {
+	if _, err := os.ReadDir(d.path); err != nil {
+		return fmt.Errorf("open the backup directory: %w", err)
+	}
+	version, ok := d.format()
+	if ok && version > Format {
+		return fmt.Errorf("%s: %w", d.path, ErrFormat)
+	}
+	if _, err := os.Stat(d.join(manifestDir)); !ok && err != nil {
+		return fmt.Errorf("%s is %w; a new one must be empty", d.path, ErrNoBackups)
+	}
+	return nil
+}
+
+func (d *Dir) lock(name string, flag, how int) error {
+	f, err := os.OpenFile(d.join(name), flag, 0o600)
+	if err != nil {
+		return fmt.Errorf("lock the backup directory: %w", err)
+	}
+	if err = unix.Flock(int(f.Fd()), how|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+		err = fmt.Errorf("%w; wait until the other warren backup command has finished", vfs.ErrLocked)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("%s: %w", d.path, err), f.Close())
+	}
+	d.locks = append(d.locks, f)
+	return nil
+}
+
+// Close releases the directory.
+func (d *Dir) Close() (err error) {
+	for _, f := range d.locks {
+		err = errors.Join(err, f.Close())
+	}
+	d.locks = nil
+	return err
+}
+
+func (d *Dir) join(elem ...string) string {
+	return filepath.Join(append([]string{d.path}, elem...)...)
+}
+
+// Scratch makes a directory for temporary files. The caller removes it, or else the next writer does.
+func (d *Dir) Scratch() (string, error) { return os.MkdirTemp(d.join(tempDir), "scratch") }
+
+// writeFile gives a file its name when all of it is on disk.
+func (d *Dir) writeFile(name string, content []byte) error {
+	f, err := os.CreateTemp(d.join(tempDir), "file")
+	if err != nil {
+		return err
+	}
+	if _, err := f.Write(content); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return d.publish(f, name)
+}
+
+// publish syncs and closes a temporary file, and names it.
+func (d *Dir) publish(f *os.File, name string) error {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), d.join(name))
+}
+
+// names lists a subdirectory, ascending. Tools that copy files leave out empty directories.
+func (d *Dir) names(sub string) ([]string, error) {
+	names, err := vfs.OS{}.ReadDir(d.join(sub))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return names, err
+}
+
+// DamageError is a file that is missing, or is not what was written.
+type DamageError struct {
+	File string // relative to the directory
+	Err  error
+}
+
+// Error implements error.
+func (e *DamageError) Error() string {
+	if errors.Is(e.Err, fs.ErrNotExist) {
+		return e.File + " is missing"
+	}
+	return fmt.Sprintf("%s is damaged: %v", e.File, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *DamageError) Unwrap() error { return e.Err }
+
+var errChecksum = errors.New("the checksum does not match")

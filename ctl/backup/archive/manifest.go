@@ -1,0 +1,232 @@
+package archive
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/snapshot"
+	"warren/dataplane/vfs"
+)
+
+// Backup is a manifest. It exists only for a backup that has finished.
+type Backup struct {
+	ID          string    `json:"id"`
+	Version     string    `json:"warren_version"`
+	Cluster     string    `json:"cluster_id"`
+	ClusterName string    `json:"cluster_name"`
+	FromData    bool      `json:"from_data,omitempty"`
+	Finished    time.Time `json:"finished"`
+	VHosts      []string  `json:"vhosts,omitempty"` // sorted; empty: all
+	// Missing are the queues whose messages are not in the backup, or not all of them.
+	Missing     []Missing       `json:"missing,omitempty"`
+	Queues      []Queue         `json:"queues"`
+	Definitions json.RawMessage `json:"definitions"`
+}
+
+// Complete reports whether the backup has all that it was to have.
+func (b *Backup) Complete() bool { return len(b.Missing) == 0 }
+
+// Covers reports whether a virtual host was backed up, if it existed.
+func (b *Backup) Covers(vhost string) bool {
+	return len(b.VHosts) == 0 || slices.Contains(b.VHosts, vhost)
+}
+
+// Messages is how many messages the backup has.
+func (b *Backup) Messages() (n uint64) {
+	for i := range b.Queues {
+		n += b.Queues[i].Messages()
+	}
+	return n
+}
+
+// Name names a queue.
+type Name struct {
+	VHost string `json:"vhost"`
+	Name  string `json:"name"`
+}
+
+// String is the name as errors have it, with control characters escaped.
+func (n Name) String() string { return fmt.Sprintf("queue %q in vhost %q", n.Name, n.VHost) }
+
+// Missing is a queue that could not be read.
+type Missing struct {
+	Name
+	Reason string `json:"reason"`
+}
+
+// Queue is the messages of a queue.
+type Queue struct {
+	Name
+	Type  string `json:"type"`
+	ID    uint64 `json:"id"`
+	Term  string `json:"term,omitempty"` // see admin.BackupQueue
+	Moves bool   `json:"moves,omitempty"`
+	// Next is the position that the queue's next message was to get.
+	Next   uint64  `json:"next"`
+	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue
+}
+
+// Messages is how many messages the queue has.
+func (q *Queue) Messages() (n uint64) {
+	for i := range q.Blocks {
+		n += q.Blocks[i].Positions.Count()
+	}
+	return n
+}
+
+// Block says where a snapshot.Block is stored. In a manifest, Positions are those of its messages that belong to the backup.
+type Block struct {
+	File        string          `json:"file,omitempty"`
+	Offset      int64           `json:"offset"`
+	Size        int             `json:"size"`
+	CRC         uint32          `json:"crc32c"`
+	Epoch       uint64          `json:"epoch"`
+	Positions   snapshot.Set    `json:"positions"`
+	Redelivered snapshot.Set    `json:"redelivered,omitempty"`
+	Counts      snapshot.Counts `json:"delivery_counts,omitempty"`
+}
+
+// envelope is a manifest's file.
+type envelope struct {
+	Format int             `json:"format"`
+	SHA256 string          `json:"sha256"`
+	Backup json.RawMessage `json:"backup"`
+}
+
+const idLayout = "20060102T150405Z"
+
+// manifestFiles are the two equal files of a backup, so that no single damaged file costs all its messages.
+func manifestFiles(id string) []string {
+	return []string{path.Join(manifestDir, id+".json"), path.Join(manifestDir, id+".copy.json")}
+}
+
+// idOf is the ID with which the name of a manifest or a data file begins.
+func idOf(name string) (id string, ok bool) {
+	id = name[:min(len(name), len(idLayout))]
+	_, err := time.Parse(idLayout, id)
+	return id, err == nil
+}
+
+// IDs lists the finished backups, oldest first.
+func (d *Dir) IDs() (ids []string, _ error) {
+	names, err := d.names(manifestDir)
+	for _, name := range names {
+		if id, ok := idOf(name); ok && slices.Contains(manifestFiles(id), path.Join(manifestDir, name)) {
+			ids = append(ids, id)
+		}
+	}
+	return slices.Compact(ids), err
+}
+
+// NewID returns the ID of a backup that begins now. It sorts after all IDs in the directory, whatever the clock says.
+func (d *Dir) NewID(now time.Time) (string, error) {
+	now = now.UTC().Truncate(time.Second)
+	for _, sub := range []string{manifestDir, dataDir} {
+		names, err := d.names(sub)
+		if err != nil {
+			return "", err
+		}
+		for _, name := range names {
+			id, _ := idOf(name)
+			if used, err := time.Parse(idLayout, id); err == nil && !used.Before(now) {
+				now = used.Add(time.Second)
+			}
+		}
+	}
+	return now.Format(idLayout), nil
+}
+
+// Load reads a backup from the first of its files that is whole, and names a damaged one that it passed over. Errors: *DamageError,
+// ErrFormat.
+func (d *Dir) Load(id string) (b *Backup, damaged []error, err error) {
+	for _, file := range manifestFiles(id) {
+		if b, err = d.loadFile(id, file); err == nil {
+			return b, damaged, nil
+		}
+		damaged = append(damaged, err)
+	}
+	return nil, nil, fmt.Errorf("backup %s cannot be read: %w; %w", id, damaged[0], damaged[1])
+}
+
+func (d *Dir) loadFile(id, file string) (*Backup, error) {
+	var e envelope
+	var b Backup
+	text, err := os.ReadFile(d.join(file))
+	if err == nil {
+		err = json.Unmarshal(text, &e)
+	}
+	switch {
+	case err != nil:
+	case e.Format > Format:
+		return nil, fmt.Errorf("%s: %w", file, ErrFormat)
+	case e.Format < 1 || e.SHA256 != checksum(e.Backup):
+		err = errChecksum
+	default:
+		if err = json.Unmarshal(e.Backup, &b); err == nil {
+			err = b.check(id)
+		}
+	}
+	if err != nil {
+		return nil, &DamageError{file, err}
+	}
+	return &b, nil
+}
+
+func (b *Backup) check(id string) error {
+	if b.ID != id {
+		return fmt.Errorf("it holds backup %q", b.ID)
+	}
+	for _, q := range b.Queues {
+		for _, block := range q.Blocks {
+			if !isDataFile(block.File) || !block.plausible() {
+				return fmt.Errorf("%s has a block of %d bytes at %d in %q", q.Name, block.Size, block.Offset, block.File)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *Block) plausible() bool {
+	return b.Offset > 0 && b.Size > 0 && b.Size <= snapshot.MaxBlock && len(b.Positions) > 0
+}
+
+func isDataFile(name string) bool {
+	_, ok := idOf(name)
+	return ok && strings.HasSuffix(name, dataSuffix) && !strings.ContainsAny(name, `/\`)
+}
+
+func checksum(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}
+
+// Commit finishes a backup. The Writer of its blocks must be closed.
+func (d *Dir) Commit(b *Backup) error {
+	var body bytes.Buffer
+	enc := json.NewEncoder(&body)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(b); err != nil {
+		return fmt.Errorf("encode backup %s: %w", b.ID, err)
+	}
+	raw := bytes.TrimSpace(body.Bytes())
+	text := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":%q,\"backup\":%s}\n", Format, checksum(raw), raw)
+	err := vfs.OS{}.SyncDir(d.join(dataDir))
+	for _, file := range manifestFiles(b.ID) {
+		if err == nil {
+			err = d.writeFile(file, text)
+		}
+	}
+	if err = errors.Join(err, vfs.OS{}.SyncDir(d.join(manifestDir))); err != nil {
+		return fmt.Errorf("write backup %s: %w", b.ID, err)
+	}
+	return nil
+}

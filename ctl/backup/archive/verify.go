@@ -1,0 +1,142 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Findings is the result of Verify.
+type Findings struct {
+	Backups, Files int
+	Bytes          int64
+	// Damaged has an error for each file that is damaged or missing.
+	Damaged []error
+	// Losses are the messages that cannot be restored because of them.
+	Losses []Loss
+}
+
+// Loss is a number of messages that a backup lacks of a queue.
+type Loss struct {
+	Backup   string
+	Queue    Name
+	Messages uint64
+}
+
+// String implements fmt.Stringer.
+func (l Loss) String() string {
+	return fmt.Sprintf("backup %s has lost %d messages of %s", l.Backup, l.Messages, l.Queue)
+}
+
+// blockKey tells blocks apart.
+type blockKey struct {
+	file   string
+	offset int64
+	size   int
+	crc    uint32
+}
+
+type verifier struct {
+	dir     *Dir
+	whole   map[blockKey]bool
+	damaged map[string]error // by file
+	buffer  []byte
+}
+
+// Verify reads every byte of every backup. progress is told how many bytes of how many are done.
+func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (found Findings, _ error) {
+	ids, err := d.IDs() // first: a backup that finishes meanwhile has files that are not listed
+	if err != nil {
+		return found, err
+	}
+	sizes, err := d.DataFiles()
+	if err != nil {
+		return found, err
+	}
+	found.Backups, found.Files = len(ids), len(sizes)
+	for _, size := range sizes {
+		found.Bytes += size
+	}
+	v := &verifier{dir: d, whole: map[blockKey]bool{}, damaged: map[string]error{}}
+	if _, ok := d.format(); !ok {
+		v.note(&DamageError{formatFile, errors.New("it does not name a format")})
+	}
+	done := int64(0)
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		if err := ctx.Err(); err != nil {
+			return found, err
+		}
+		index, err := d.ReadIndex(name)
+		v.note(err)
+		for _, s := range index.Blocks {
+			v.check(s.Block)
+		}
+		done += sizes[name]
+		progress(done, found.Bytes)
+	}
+	for _, id := range ids {
+		losses, err := v.backup(id)
+		if err != nil {
+			return found, err
+		}
+		found.Losses = append(found.Losses, losses...)
+	}
+	for _, file := range slices.Sorted(maps.Keys(v.damaged)) {
+		found.Damaged = append(found.Damaged, v.damaged[file])
+	}
+	return found, nil
+}
+
+func (v *verifier) backup(id string) (losses []Loss, _ error) {
+	var b *Backup
+	var newer error
+	for _, file := range manifestFiles(id) {
+		read, err := v.dir.loadFile(id, file)
+		switch {
+		case err == nil:
+			b = read
+		case errors.Is(err, ErrFormat):
+			newer, v.damaged[file] = err, &DamageError{file, errors.New("it names an unknown format")}
+		default:
+			v.note(err)
+		}
+	}
+	if b == nil {
+		return nil, newer
+	}
+	for _, q := range b.Queues {
+		loss := Loss{Backup: id, Queue: q.Name}
+		for _, block := range q.Blocks {
+			if !v.check(block) {
+				loss.Messages += block.Positions.Count()
+			}
+		}
+		if loss.Messages > 0 {
+			losses = append(losses, loss)
+		}
+	}
+	return losses, nil
+}
+
+// check reads a block once, and reports whether it is whole.
+func (v *verifier) check(b Block) bool {
+	key := blockKey{b.File, b.Offset, b.Size, b.CRC}
+	whole, seen := v.whole[key]
+	if !seen {
+		data, err := v.dir.Read(b, v.buffer)
+		if whole = err == nil; whole {
+			v.buffer = data
+		}
+		v.whole[key] = whole
+		v.note(err)
+	}
+	return whole
+}
+
+func (v *verifier) note(err error) {
+	if damage := (*DamageError)(nil); errors.As(err, &damage) && v.damaged[damage.File] == nil {
+		v.damaged[damage.File] = damage
+	}
+}

@@ -1,0 +1,272 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/ctl/admin"
+)
+
+const (
+	dialTimeout = 3 * time.Second
+	callTimeout = 15 * time.Second
+	// slowTimeout is for requests about all queues or definitions.
+	slowTimeout = 5 * time.Minute
+	// patience is how long a queue or a cluster may fail to answer before it is given up. A failover takes far less.
+	patience   = time.Minute
+	retryPause = 250 * time.Millisecond
+	// redialAfter is how long a node that could not be dialled is asked through another.
+	redialAfter = 30 * time.Second
+)
+
+// Connection is a connection to a node; *admin.Client is one.
+type Connection interface {
+	admin.Node
+	Close() error
+}
+
+// Dial connects to a node at its inter-node address. If node is empty, it connects to the one that the operator named.
+type Dial func(ctx context.Context, node, address string) (Connection, error)
+
+// cluster asks the nodes of one cluster. Its methods may be called from any goroutine.
+type cluster struct {
+	dial Dial
+	info admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+
+	mu         sync.Mutex
+	idle       map[string][]Connection
+	unreached  map[string]time.Time // when a node could not be dialled
+	lastAnswer string               // the node that is asked first when any will do
+}
+
+func connect(ctx context.Context, dial Dial) (*cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	conn, err := dial(ctx, "", "")
+	if err != nil {
+		return nil, err
+	}
+	info, err := admin.BackupCluster.Ask(ctx, conn, admin.None{})
+	if err != nil {
+		_ = conn.Close() // the first error says more
+		return nil, err
+	}
+	return &cluster{
+		dial: dial, info: info, idle: map[string][]Connection{info.Node: {conn}}, unreached: map[string]time.Time{}, lastAnswer: info.Node,
+	}, nil
+}
+
+func (c *cluster) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conns := range c.idle {
+		for _, conn := range conns {
+			_ = conn.Close() // every answer has been read
+		}
+	}
+	clear(c.idle)
+}
+
+// request asks a node something. It may be run more than once.
+type request func(context.Context, admin.Node) error
+
+var errUnreached = errors.New("cannot be reached")
+
+// connection returns an idle connection to a node, or a new one.
+func (c *cluster) connection(ctx context.Context, node string) (conn Connection, fresh bool, err error) {
+	c.mu.Lock()
+	if n := len(c.idle[node]); n > 0 {
+		conn, c.idle[node] = c.idle[node][n-1], c.idle[node][:n-1]
+	}
+	failed, known := c.unreached[node]
+	c.mu.Unlock()
+	switch {
+	case conn != nil:
+		return conn, false, nil
+	case known && time.Since(failed) < redialAfter:
+		return nil, false, fmt.Errorf("%s %w", node, errUnreached)
+	}
+	if conn, err = c.dialMember(ctx, node); err != nil {
+		c.mu.Lock()
+		c.unreached[node] = time.Now()
+		c.mu.Unlock()
+		return nil, false, fmt.Errorf("%s %w: %w", node, errUnreached, err)
+	}
+	return conn, true, nil
+}
+
+// dialMember connects to a node. The one that the operator named is first tried as it was named.
+func (c *cluster) dialMember(ctx context.Context, node string) (Connection, error) {
+	if node == c.info.Node {
+		if conn, err := c.dialAs(ctx, node, "", ""); err == nil {
+			return conn, nil
+		}
+	}
+	if c.info.Addresses[node] == "" {
+		return nil, errors.New("its address is not known")
+	}
+	return c.dialAs(ctx, node, node, c.info.Addresses[node])
+}
+
+// dialAs makes sure who answers: from this machine, an address may lead to another node or another cluster.
+func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := c.dial(ctx, name, address)
+	if err != nil {
+		return nil, err
+	}
+	info, err := admin.BackupCluster.Ask(ctx, conn, admin.None{})
+	if err == nil && (info.ID != c.info.ID || info.Node != node) {
+		err = fmt.Errorf("%s of cluster %s answers in its place", info.Node, info.Name)
+	}
+	if err != nil {
+		_ = conn.Close() // it is of no use
+		return nil, err
+	}
+	return conn, nil
+}
+
+// direct runs a request on a connection to a node.
+func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration, r request) error {
+	for {
+		conn, fresh, err := c.connection(ctx, node)
+		if err != nil {
+			return err
+		}
+		call, cancel := context.WithTimeout(ctx, timeout)
+		err = r(call, conn)
+		late := call.Err() != nil
+		cancel()
+		if refused := (*admin.Error)(nil); !late && (err == nil || errors.As(err, &refused)) {
+			c.mu.Lock()
+			c.idle[node] = append(c.idle[node], conn)
+			c.mu.Unlock()
+			return err
+		}
+		_ = conn.Close()   // it has failed
+		if fresh || late { // else the node may have closed a connection that was idle
+			return err
+		}
+	}
+}
+
+// through runs a request on the first node that can be reached, and asks another first next time if it fails.
+func (c *cluster) through(ctx context.Context, timeout time.Duration, r request) (err error) {
+	nodes := slices.Sorted(maps.Keys(c.info.Addresses))
+	c.mu.Lock()
+	first := max(slices.Index(nodes, c.lastAnswer), 0)
+	c.mu.Unlock()
+	for i := range nodes {
+		at := (first + i) % len(nodes)
+		if err = c.direct(ctx, nodes[at], timeout, r); errors.Is(err, errUnreached) {
+			continue
+		}
+		if err != nil {
+			at = (at + 1) % len(nodes)
+		}
+		c.mu.Lock()
+		c.lastAnswer = nodes[at]
+		c.mu.Unlock()
+		return err
+	}
+	c.mu.Lock()
+	clear(c.unreached) // any of them may be back by the next attempt
+	c.mu.Unlock()
+	return err
+}
+
+// at runs a request that is addressed to a node: there, or through another node if this machine cannot reach it.
+func (c *cluster) at(ctx context.Context, node string, r request) error {
+	err := c.direct(ctx, node, callTimeout, r)
+	if errors.Is(err, errUnreached) {
+		err = c.through(ctx, callTimeout, r)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", node, err)
+	}
+	return nil
+}
+
+// anywhere runs a request that every node can answer, until one does.
+func (c *cluster) anywhere(ctx context.Context, r request) error {
+	return retry(ctx, func() error {
+		// A node that has fallen silent is found out by a short request.
+		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
+			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return c.through(ctx, slowTimeout, r)
+	})
+}
+
+// queues lists the durable queues, with every change that was made before the call.
+func (c *cluster) queues(ctx context.Context) (all []admin.BackupQueue, err error) {
+	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.BackupQueues.All(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the queues: %w", err)
+	}
+	return all, nil
+}
+
+// final reports whether the same request would be refused again.
+func final(err error) bool {
+	var refused *admin.Error
+	return errors.As(err, &refused) &&
+		!slices.Contains([]admin.Code{admin.CodeUnavailable, admin.CodeUnreachable, admin.CodeTimeout, admin.CodeInternal}, refused.Code)
+}
+
+// retry calls try until it succeeds, fails for good, or has failed for longer than patience.
+func retry(ctx context.Context, try func() error) error {
+	var failing time.Time
+	for {
+		err := try()
+		if failing.IsZero() {
+			failing = time.Now()
+		}
+		if err == nil || final(err) || time.Since(failing) > patience {
+			return err
+		}
+		if err := pause(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// each calls f for all items, so many at a time. It stops at the first error.
+func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Context, T) error) error {
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for _, item := range items {
+		if running.Err() != nil {
+			break
+		}
+		g.Go(func() error { return f(running, item) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,88 @@
+package cold
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/snapshot"
+)
+
+// queueCopy is a data directory's copy of a queue.
+type queueCopy struct {
+	snapshot.Survey
+	store backingqueue.Queue
+	// gaps are the positions at which the copy may lack messages that the queue had.
+	gaps snapshot.Set
+	// wanted and lossEpoch are the losses of the whole queue; see mirror.Replica.Recoverable.
+	wanted    snapshot.Set
+	lossEpoch uint64
+}
+
+// piece is messages that are taken from one copy.
+type piece struct {
+	from      *queueCopy
+	epoch     uint64
+	positions snapshot.Set
+}
+
+// choose sorts the copies, newest first, and says which messages are taken from which, in the order of the queue. The newest copy decides
+// wherever it knows. Older ones fill its gaps, and bring what the queue has lost since their time; they may also bring back messages
+// that were consumed. doubt are the positions about which no copy knows.
+func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
+	slices.SortStableFunc(copies, func(a, b *queueCopy) int {
+		return cmp.Or(cmp.Compare(b.Epochs.Newest(), a.Epochs.Newest()), cmp.Compare(b.Next, a.Next), cmp.Compare(len(a.gaps), len(b.gaps)),
+			cmp.Compare(a.Held.Count(), b.Held.Count())) // of two that have taken the same, the later one has had more removed
+	})
+	newest := copies[0]
+	doubt = snapshot.Between(1, newest.Next)
+	taken := map[uint64]snapshot.Set{} // by epoch
+	var runs []piece
+	lossEpoch := newest.lossEpoch
+	for _, c := range copies {
+		open, shared := snapshot.Union(doubt, newest.wanted), snapshot.Set(nil)
+		beforeLoss := c.Epochs.Newest() < lossEpoch
+		if beforeLoss { // from here on this copy is the newest of the queue as it was
+			lossEpoch = c.lossEpoch
+		}
+		for _, epoch := range epochsOf(c) {
+			span := c.Epochs.Span(epoch).And(snapshot.Between(1, c.Next))
+			common := span.And(newest.Epochs.Span(epoch))
+			shared = snapshot.Union(shared, common)
+			if !beforeLoss {
+				span = common.And(open)
+			}
+			fresh := span.And(c.Held).Without(taken[epoch])
+			taken[epoch] = snapshot.Union(taken[epoch], fresh)
+			for _, r := range fresh {
+				runs = append(runs, piece{c, epoch, snapshot.Set{r}})
+			}
+		}
+		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.And(c.Held)))
+	}
+	return inOrder(runs), doubt
+}
+
+// epochsOf lists the epochs of a copy, with 0 for the positions before its table.
+func epochsOf(c *queueCopy) []uint64 {
+	epochs := []uint64{0}
+	for _, line := range c.Epochs {
+		epochs = append(epochs, line[0])
+	}
+	return epochs
+}
+
+// inOrder sorts pieces of one run each, and joins neighbours that come from the same copy.
+func inOrder(runs []piece) (pieces []piece) {
+	slices.SortFunc(runs, func(a, b piece) int {
+		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.positions.First(), b.positions.First()))
+	})
+	for _, r := range runs {
+		if n := len(pieces); n > 0 && pieces[n-1].from == r.from && pieces[n-1].epoch == r.epoch {
+			pieces[n-1].positions = append(pieces[n-1].positions, r.positions...)
+		} else {
+			pieces = append(pieces, r)
+		}
+	}
+	return pieces
+}

@@ -1,0 +1,169 @@
+// Package cold makes a backup out of the data directories of nodes that do not run. The directories may be read-only and from
+// different times; they are not changed (docs/design/backup.md, From data directories).
+package cold
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/ctl/node"
+	"warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// Options of Create.
+type Options struct {
+	DataDirs []string
+	VHosts   []string // empty: all
+	Version  string   // of the tool
+	// Progress, if not nil, is told how many queues of how many are done.
+	Progress func(done, total uint64)
+}
+
+// Create adds a backup to a directory that is open for writing. It has the definitions of the newest data directory.
+func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created, err error) {
+	scratch, err := dir.Scratch()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	var nodes []*dataDir
+	defer func() {
+		for _, n := range nodes {
+			err = errors.Join(err, n.close())
+		}
+	}()
+	out := &backup.Created{}
+	for i, path := range o.DataDirs {
+		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)))
+		if err != nil {
+			return nil, fmt.Errorf("data directory %s: %w", path, err)
+		}
+		if nodes = append(nodes, n); n.identity.Cluster != nodes[0].identity.Cluster {
+			return nil, fmt.Errorf("%s and %s belong to different clusters; make a backup of each", nodes[0].path, path)
+		}
+		if n.metadata == nil {
+			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", path, n.metadataFault))
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b *dataDir) int { return cmp.Compare(b.index(), a.index()) })
+	if len(nodes) == 0 || nodes[0].metadata == nil {
+		return nil, fmt.Errorf("no data directory has metadata that can be read: %q", out.Notes)
+	}
+	if out.Backup, err = describe(nodes[0].metadata, o); err != nil {
+		return nil, err
+	}
+	if out.ID, err = dir.NewID(time.Now()); err != nil {
+		return nil, err
+	}
+	w := dir.NewWriter(out.ID, out.Cluster)
+	err = copyQueues(ctx, w, nodes, out, o.Progress)
+	written, closing := w.Close()
+	if err = cmp.Or(err, closing); err != nil {
+		return nil, err
+	}
+	out.Written, out.Copied, out.Finished = written, out.Messages(), time.Now().UTC().Truncate(time.Second)
+	return out, dir.Commit(out.Backup)
+}
+
+// describe makes a manifest without queues.
+func describe(s *state.State, o Options) (b *archive.Backup, err error) {
+	b = &archive.Backup{
+		Version: o.Version, Cluster: s.ClusterID(), ClusterName: s.ClusterName(), FromData: true, Queues: []archive.Queue{},
+		VHosts: slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
+	}
+	for _, vhost := range b.VHosts {
+		if _, ok := s.Vhost(vhost); !ok {
+			return nil, &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
+		}
+	}
+	var all []admin.Definition
+	err = node.ExportDefinitions(func(look func(*state.State)) { look(s) }, func(d admin.Definition) error {
+		all = append(all, d)
+		return nil
+	})
+	if err == nil {
+		b.Definitions, err = backup.EncodeDefinitions(all, b.VHosts, o.Version)
+	}
+	return b, err
+}
+
+func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.Created, progress func(done, total uint64)) error {
+	s := nodes[0].metadata
+	queues := slices.DeleteFunc(node.BackupQueues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool { return !out.Covers(q.VHost) })
+	slices.SortFunc(queues, func(a, b admin.BackupQueue) int {
+		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
+	})
+	for i, record := range queues {
+		q := archive.Queue{Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves}
+		lacks, err := copyQueue(ctx, w, nodes, &q)
+		if err != nil {
+			return fmt.Errorf("%s: %w", q.Name, err)
+		}
+		if out.Queues = append(out.Queues, q); lacks != "" {
+			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
+		}
+		if progress != nil {
+			progress(uint64(i+1), uint64(len(queues)))
+		}
+	}
+	return nil
+}
+
+// copyQueue stores the messages of a queue from its best copies, and says why it may lack some.
+func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *archive.Queue) (lacks string, err error) {
+	var copies []*queueCopy
+	defer func() {
+		for _, c := range copies {
+			err = errors.Join(err, c.store.Close())
+		}
+	}()
+	for _, n := range nodes {
+		c, err := n.openCopy(q.ID)
+		if err != nil {
+			return "", fmt.Errorf("open its copy in %s: %w", n.path, err)
+		}
+		if c != nil {
+			copies = append(copies, c)
+		}
+	}
+	if len(copies) == 0 {
+		return "none of the data directories has a copy", nil
+	}
+	pieces, doubt := choose(copies)
+	if q.Next = copies[0].Next; len(doubt) > 0 {
+		lacks = "no copy in the data directories is both synchronised and undamaged"
+	}
+	for _, p := range pieces {
+		for left := p.positions; len(left) > 0; {
+			if err := ctx.Err(); err != nil {
+				return "", err
+			}
+			block, err := snapshot.Collect(p.from.store.Get, p.from.Epochs, left)
+			if err != nil {
+				return "", err
+			}
+			if left = left.Without(snapshot.Between(0, block.Next)); len(block.Positions) == 0 {
+				continue
+			}
+			block.Encode()
+			stored, err := w.Add(q.ID, "", block)
+			if err != nil {
+				return "", err
+			}
+			stored.Redelivered, stored.Counts = stored.Positions.And(p.from.Redelivered), p.from.Counts.In(stored.Positions)
+			q.Blocks = append(q.Blocks, stored)
+		}
+	}
+	return lacks, nil
+}

@@ -1,0 +1,105 @@
+package cold
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/store"
+	"warren/dataplane/broker/datadir"
+	"warren/dataplane/mirror"
+	"warren/dataplane/snapshot"
+	"warren/dataplane/vfs"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// dataDir is a node's data directory, opened as the node would open it, but through an overlay.
+type dataDir struct {
+	path     string
+	identity datadir.Identity
+	// metadata is nil if they cannot be read, and metadataFault says why.
+	metadata      *state.State
+	metadataFault error
+	store         *store.Store
+	queues        map[backingqueue.ID]bool
+}
+
+// IsDataDir reports whether a path looks like the data directory of a node.
+func IsDataDir(path string) bool {
+	info, err := os.Stat(filepath.Join(path, "node"))
+	return err == nil && info.Mode().IsRegular()
+}
+
+func openDataDir(path, scratch string) (d *dataDir, err error) {
+	d = &dataDir{path: path, queues: map[backingqueue.ID]bool{}}
+	if d.identity, err = datadir.ReadIdentity(path); err != nil {
+		return nil, err
+	}
+	if running(path) {
+		return nil, errors.New("its node is running; stop it, use a snapshot of its volume, or back up without --from-data")
+	}
+	raft := filepath.Join(scratch, "raft")
+	if d.metadataFault = os.CopyFS(raft, os.DirFS(filepath.Join(path, "raft"))); d.metadataFault == nil {
+		d.metadata, d.metadataFault = raftstore.Recover(raft, d.identity.Node, "localhost:0", d.identity.Cluster)
+	}
+	messages := filepath.Join(scratch, "queues")
+	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
+		return nil, err
+	}
+	// No journal file is too old: nothing is gained by moving messages that are read once.
+	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {
+		return nil, err
+	}
+	for _, id := range d.store.IDs() {
+		d.queues[id] = true
+	}
+	return d, nil
+}
+
+// running reports whether a process holds the lock of a data directory.
+func running(path string) bool {
+	f, err := os.Open(filepath.Join(path, "lock"))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
+// index says how new the metadata are.
+func (d *dataDir) index() uint64 {
+	if d.metadata == nil {
+		return 0
+	}
+	return d.metadata.Index()
+}
+
+func (d *dataDir) close() error { return d.store.Close() }
+
+// openCopy returns the directory's copy of a queue; nil if it has none.
+func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
+	if !d.queues[backingqueue.ID(id)] {
+		return nil, nil
+	}
+	q, recovery, err := d.store.Open(backingqueue.ID(id), backingqueue.Options{Durable: true})
+	if err != nil {
+		return nil, err
+	}
+	c := &queueCopy{store: q}
+	replica, err := mirror.New(mirror.Config{Queue: backingqueue.ID(id), Durable: true, Store: q, Recovery: recovery})
+	if err == nil {
+		c.Survey, err = snapshot.Look(replica)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%w; leave this directory out", err), q.Close())
+	}
+	wanted, lossEpoch := replica.Recoverable()
+	c.gaps, c.wanted, c.lossEpoch = snapshot.Union(replica.Gaps()), snapshot.Union(wanted), lossEpoch
+	return c, nil
+}

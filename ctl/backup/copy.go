@@ -1,0 +1,281 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/snapshot"
+)
+
+const (
+	nodesAtOnce = 8
+	// readers is how many blocks are under way at a time.
+	readers = 4
+	// partBytes is about how much one reader takes of a queue before it looks for other work.
+	partBytes = 16 << 20
+)
+
+var errAnswer = errors.New("the node's answer does not fit the request")
+
+// source is a queue while it is backed up.
+type source struct {
+	admin.BackupQueue
+	reader  admin.BackupCopy
+	earlier earlier
+	// survey.Held is what the backup wants of the queue. It has read all below from.
+	survey snapshot.Survey
+	from   uint64
+	idle   bool // the queue has passed nothing on during the cut
+
+	faults  int       // in all; each has another copy read
+	spoiled int       // cuts
+	failing time.Time // since when every pass has failed
+	givenUp error
+
+	mu     sync.Mutex      // guards the rest while readers run
+	blocks []archive.Block // ascending between passes; their spans do not overlap
+	gone   bool            // a wanted message was removed before it was read
+	fault  error
+}
+
+// assign takes the queue's record and chooses the copy to read: a mirror if there is one, on the node near if possible.
+func (q *source) assign(record admin.BackupQueue, near string) {
+	q.BackupQueue = record
+	copies := slices.Clone(record.Mirrors)
+	if i := slices.IndexFunc(copies, func(c admin.BackupCopy) bool { return c.Node == near }); i > 0 {
+		copies[0], copies[i] = copies[i], copies[0]
+	}
+	if q.faults >= 2*len(copies) { // a failover is no reason to turn to the master
+		copies = append(copies, record.Master)
+	}
+	q.reader = copies[q.faults%len(copies)]
+}
+
+// missing says why the queue is not in the backup; empty: it is.
+func (q *source) missing() string {
+	switch {
+	case q.Down:
+		return "the queue is down"
+	case q.givenUp != nil:
+		return q.givenUp.Error()
+	}
+	return ""
+}
+
+func (q *source) fail(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.fault = cmp.Or(q.fault, err)
+}
+
+func (q *source) failed() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.fault != nil
+}
+
+func (q *source) target() snapshot.Target {
+	return snapshot.Target{Queue: q.ID, JoinIndex: q.reader.JoinIndex, From: q.from, Moves: q.Moves}
+}
+
+func targets(queues []*source) (all []snapshot.Target) {
+	for _, q := range queues {
+		all = append(all, q.target())
+	}
+	return all
+}
+
+// byNode asks the node of each queue's reader about its queues, in batches. A request that fails is a fault of all that are left there.
+func (c *creation) byNode(ctx context.Context, queues []*source, ask func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
+	on := map[string][]*source{}
+	for _, q := range queues {
+		on[q.reader.Node], c.watched[q.reader.Node] = append(on[q.reader.Node], q), true
+	}
+	return each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(on)), func(ctx context.Context, node string) error {
+		var err error
+		for batch := range slices.Chunk(on[node], snapshot.MaxTargets) {
+			if err == nil {
+				err = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) error {
+					return ask(ctx, n, snapshot.Address{Node: node, Session: c.session}, batch)
+				})
+			}
+			for _, q := range batch {
+				q.fail(err)
+			}
+		}
+		return nil
+	})
+}
+
+// survey asks what the queues hold.
+func (c *creation) survey(ctx context.Context, queues []*source, watch bool) error {
+	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
+		all, err := admin.BackupSurvey.All(ctx, n, snapshot.SurveyRequest{Address: at, Targets: targets(batch), Watch: watch})
+		if err == nil && len(all) != len(batch) {
+			err = errAnswer
+		}
+		if err != nil {
+			return err
+		}
+		for i, q := range batch {
+			if q.survey, q.gone, q.idle = all[i], false, false; all[i].Fault != "" {
+				q.fail(fmt.Errorf("%s: %s", at.Node, all[i].Fault))
+				continue
+			}
+			q.blocks = current(q.blocks, &q.survey)
+		}
+		return nil
+	})
+}
+
+// current reduces blocks to the messages that a queue holds, and sorts them. Of two whose spans overlap it drops the later one.
+func current(blocks []archive.Block, s *snapshot.Survey) (kept []archive.Block) {
+	for _, b := range blocks {
+		if b.Positions = b.Positions.And(s.Epochs.Span(b.Epoch)).And(s.Held); len(b.Positions) > 0 {
+			kept = append(kept, b)
+		}
+	}
+	sortBlocks(kept)
+	disjoint := kept[:0]
+	for _, b := range kept {
+		if n := len(disjoint); n == 0 || disjoint[n-1].Positions.Last() < b.Positions.First() {
+			disjoint = append(disjoint, b)
+		}
+	}
+	return disjoint
+}
+
+func sortBlocks(blocks []archive.Block) {
+	slices.SortStableFunc(blocks, func(a, b archive.Block) int { return cmp.Compare(a.Positions.First(), b.Positions.First()) })
+}
+
+// lacking returns what is to be read of the queue: a set for each gap between its blocks, so that blocks never interleave. A block
+// that lacks a message within its span is read anew.
+func (q *source) lacking() (gaps []snapshot.Set) {
+	q.blocks = slices.DeleteFunc(q.blocks, func(b archive.Block) bool {
+		return snapshot.Between(b.Positions.First(), b.Positions.Last()+1).And(q.survey.Held).Count() > b.Positions.Count()
+	})
+	from := uint64(0)
+	gap := func(end uint64) {
+		if s := snapshot.Between(from, end).And(q.survey.Held); len(s) > 0 {
+			gaps = append(gaps, s)
+		}
+	}
+	for _, b := range q.blocks {
+		gap(b.Positions.First())
+		from = b.Positions.Last() + 1
+	}
+	gap(q.survey.Next)
+	return gaps
+}
+
+// part is work for one reader.
+type part struct {
+	of        *source
+	positions snapshot.Set
+}
+
+// copy reads what the directory lacks of the queues that were surveyed, and returns about how many bytes that were.
+func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
+	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
+	if err := each(ctx, readers, queues, c.reuse); err != nil {
+		return 0, err
+	}
+	var parts []part
+	var messages uint64
+	perPart := uint64(partBytes)
+	if throttled && c.BytesPerSecond > 0 { // small steps, so that a low limit holds for each second
+		perPart = min(perPart, c.BytesPerSecond/(2*readers))
+	}
+	for _, q := range queues {
+		size := uint64(q.survey.Bytes)/max(q.survey.Held.Count(), 1) + 64
+		for _, gap := range q.lacking() {
+			messages, bytes = messages+gap.Count(), bytes+int64(gap.Count()*size)
+			for _, positions := range gap.Split(perPart/size + 1) {
+				parts = append(parts, part{q, positions})
+			}
+		}
+	}
+	c.meter.expect(messages)
+	var silent sync.Map // nodes that did not answer in time: their other queues would each wait as long
+	err := each(ctx, readers, parts, func(ctx context.Context, p part) error {
+		if err, ok := silent.Load(p.of.reader.Node); ok {
+			p.of.fail(err.(error))
+		}
+		fault, err := c.copyPart(ctx, p, throttled)
+		if p.of.fail(fault); errors.Is(fault, context.DeadlineExceeded) || admin.CodeOf(fault) == admin.CodeTimeout {
+			silent.Store(p.of.reader.Node, fault)
+		}
+		return err
+	})
+	for _, q := range queues {
+		if sortBlocks(q.blocks); q.fault == nil {
+			q.from = q.survey.Next
+		}
+	}
+	return bytes, err
+}
+
+// copyPart returns a fault of the queue, which another pass may overcome, or an error that ends the backup.
+func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
+	q := p.of
+	for left := p.positions; len(left) > 0 && !q.failed(); {
+		block, fault := c.read(ctx, q, left)
+		if fault != nil {
+			return fault, ctx.Err()
+		}
+		var stored []archive.Block
+		if len(block.Positions) > 0 {
+			b, err := c.writer.Add(q.ID, q.Term, block)
+			if err != nil {
+				return nil, err
+			}
+			stored = append(stored, b)
+		}
+		covered := snapshot.Between(0, block.Next)
+		gone := covered.And(left).Count() > block.Positions.Count()
+		left = left.Without(covered)
+		q.mu.Lock()
+		q.blocks, q.gone = append(q.blocks, stored...), q.gone || gone
+		q.mu.Unlock()
+		if c.meter.advance(block.Positions.Count()); throttled {
+			if err := c.meter.throttle(ctx, len(block.Data)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// read fetches the block that begins with the first of the positions, in as many pieces as it has.
+func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) (block snapshot.Block, _ error) {
+	r := snapshot.ReadRequest{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}, Target: q.target(), Positions: positions}
+	for {
+		var piece snapshot.Block
+		err := c.cluster.at(ctx, r.Node, func(ctx context.Context, n admin.Node) (err error) {
+			piece, err = admin.BackupRead.Ask(ctx, n, r)
+			return err
+		})
+		switch {
+		case err != nil:
+			return block, err
+		case r.Offset == 0 && (piece.Next <= positions.First() || piece.Size > snapshot.MaxBlock), r.Offset > 0 && len(piece.Data) == 0:
+			return block, errAnswer
+		case r.Offset == 0:
+			block = piece
+		default:
+			block.Data = append(slices.Grow(block.Data, block.Size-r.Offset), piece.Data...)
+		}
+		if r.Offset = len(block.Data); r.Offset >= block.Size {
+			return block, nil
+		}
+	}
+}

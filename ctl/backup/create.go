@@ -1,0 +1,227 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/info"
+)
+
+const (
+	// smallTail is how few bytes a pass must have copied for the cut to follow it.
+	smallTail = 8 << 20
+	// maxCuts is how many cuts a queue may spoil before it is given up.
+	maxCuts = 20
+)
+
+// CreateOptions say what Create backs up.
+type CreateOptions struct {
+	Dial    Dial
+	VHosts  []string // empty: all
+	Version string   // of the tool
+	Meter
+}
+
+// Created is the result of a backup.
+type Created struct {
+	*archive.Backup
+	// Copied is how many messages were read, Written how many bytes they added to the directory.
+	Copied  uint64
+	Written int64
+	// Notes are for the operator.
+	Notes []string
+}
+
+// creation is one run of Create.
+type creation struct {
+	CreateOptions
+	cluster *cluster
+	dir     *archive.Dir
+	writer  *archive.Writer
+	meter   *meter
+	session uint64
+	earlier map[uint64]earlier
+	queues  map[uint64]*source
+	watched map[string]bool // nodes
+	notes   []string
+}
+
+// Create adds a backup of a running cluster to a directory that is open for writing. Queues that cannot be read are no error: the
+// backup names them. After an error the blocks that were copied stay for the next call.
+func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, error) {
+	cluster, err := connect(ctx, o.Dial)
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.close()
+	o.VHosts = slices.Compact(slices.Sorted(slices.Values(o.VHosts)))
+	for _, vhost := range o.VHosts {
+		if !slices.Contains(cluster.info.VHosts, vhost) {
+			return nil, &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
+		}
+	}
+	b := &archive.Backup{Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts}
+	if b.ID, err = dir.NewID(time.Now()); err != nil {
+		return nil, err
+	}
+	c := &creation{
+		CreateOptions: o, cluster: cluster, dir: dir, writer: dir.NewWriter(b.ID, b.Cluster), meter: o.start(), session: rand.Uint64(),
+		queues: map[uint64]*source{}, watched: map[string]bool{},
+	}
+	if err = c.loadEarlier(b); err == nil {
+		err = c.run(ctx, b)
+	}
+	written, closing := c.writer.Close()
+	if err = cmp.Or(err, closing); err != nil {
+		return nil, err
+	}
+	c.describe(b)
+	if err := dir.Commit(b); err != nil {
+		return nil, err
+	}
+	if b.Complete() {
+		if err := c.record(ctx, b); err != nil {
+			c.notes = append(c.notes, fmt.Sprintf("the cluster could not record the time of this backup for its metrics: %v", err))
+		}
+	}
+	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+}
+
+// run copies until little is left, and then takes the cut. After a fault it does so again, with the blocks that it has.
+func (c *creation) run(ctx context.Context, b *archive.Backup) error {
+	for before := int64(math.MaxInt64); ; {
+		bytes, err := c.pass(ctx, b)
+		if err != nil {
+			return err
+		}
+		if !c.judge(false) {
+			if bytes > smallTail && bytes < before/2 { // else more passes would not catch up with the publishers
+				before = bytes
+				continue
+			}
+			if err := c.cut(ctx, b); err != nil || !c.judge(true) {
+				return err
+			}
+		}
+		if err := pause(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+// pass copies what the queues hold and the directory lacks, and returns about how many bytes that were.
+func (c *creation) pass(ctx context.Context, b *archive.Backup) (bytes int64, _ error) {
+	if _, err := c.refresh(ctx, b); err != nil {
+		return 0, err
+	}
+	queues := c.readable()
+	if err := c.survey(ctx, queues, false); err != nil {
+		return 0, err
+	}
+	return c.copy(ctx, queues, true)
+}
+
+// refresh brings the list of queues up to date, chooses the copies to read, and returns the queues that are new.
+func (c *creation) refresh(ctx context.Context, b *archive.Backup) (added []*source, _ error) {
+	now, err := c.listQueues(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(c.queues, func(id uint64, _ *source) bool { _, exists := now[id]; return !exists })
+	for id, record := range now {
+		if c.queues[id] == nil {
+			added = append(added, c.add(record))
+		}
+		c.queues[id].assign(record, c.cluster.info.Node)
+	}
+	return added, nil
+}
+
+func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint64]admin.BackupQueue, error) {
+	all, err := c.cluster.queues(ctx)
+	byID := map[uint64]admin.BackupQueue{}
+	for _, q := range all {
+		if b.Covers(q.VHost) {
+			byID[q.ID] = q
+		}
+	}
+	return byID, err
+}
+
+func (c *creation) add(record admin.BackupQueue) *source {
+	q := &source{earlier: c.earlier[record.ID]}
+	q.assign(record, c.cluster.info.Node)
+	c.queues[record.ID] = q
+	return q
+}
+
+// readable are the queues that are neither down nor given up, oldest first.
+func (c *creation) readable() (queues []*source) {
+	for _, id := range slices.Sorted(maps.Keys(c.queues)) {
+		if q := c.queues[id]; q.missing() == "" {
+			queues = append(queues, q)
+		}
+	}
+	return queues
+}
+
+// judge takes the faults of a pass or a cut, gives up queues that have had too many, and reports whether there was any.
+func (c *creation) judge(cut bool) (faults bool) {
+	for _, q := range c.queues {
+		fault := q.fault
+		if q.fault = nil; fault == nil {
+			q.failing = time.Time{}
+			continue
+		}
+		if faults, q.faults = true, q.faults+1; cut {
+			q.spoiled++
+		} else if q.failing.IsZero() {
+			q.failing = time.Now()
+		}
+		if q.spoiled >= maxCuts || !cut && (time.Since(q.failing) > patience || final(fault)) {
+			q.givenUp = fault
+		}
+	}
+	return faults
+}
+
+// describe completes the manifest after the cut.
+func (c *creation) describe(b *archive.Backup) {
+	b.Finished = time.Now().UTC().Truncate(time.Second)
+	byName := func(a, b *source) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
+	b.Queues = []archive.Queue{}
+	for _, q := range slices.SortedFunc(maps.Values(c.queues), byName) {
+		name := archive.Name{VHost: q.VHost, Name: q.Name}
+		if reason := q.missing(); reason != "" {
+			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: reason})
+			continue
+		}
+		for i := range q.blocks {
+			block := &q.blocks[i]
+			block.Redelivered, block.Counts = block.Positions.And(q.survey.Redelivered), q.survey.Counts.In(block.Positions)
+		}
+		b.Queues = append(b.Queues, archive.Queue{
+			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
+		})
+	}
+}
+
+// record tells the cluster of a complete backup.
+func (c *creation) record(ctx context.Context, b *archive.Backup) error {
+	value, err := json.Marshal(admin.LastBackup{
+		ID: b.ID, Time: b.Finished.Unix(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,
+	})
+	return errors.Join(err, c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: admin.LastBackupParameter, Value: info.JSON(value)})
+	}))
+}

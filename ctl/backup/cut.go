@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/snapshot"
+)
+
+// The cut (docs/design/backup.md, The cut). All queues are watched, and only then is any of them marked. So there is a moment that lies
+// between watch and mark for every queue. A moving message is in some queue at that moment, because it reaches its target before it
+// leaves its source. The backup takes all that each queue held between its watch and its mark.
+
+// maxListings is how often the cut looks for new queues that pass messages on.
+const maxListings = 5
+
+var (
+	errMoved      = errors.New("messages left the queue for others faster than they could be read")
+	errCopyLeft   = errors.New("the copy that was read has left the queue's ring")
+	errDeleted    = errors.New("the queue was deleted while it passed messages on")
+	errKeepComing = errors.New("queues that pass messages on are declared faster than they can be watched")
+)
+
+// cut leaves each queue with the blocks of the backup, or at least one queue with a fault.
+func (c *creation) cut(ctx context.Context, b *archive.Backup) error {
+	defer c.unwatch(ctx)
+	if err := c.watch(ctx, b); err != nil || c.faulty() {
+		return err
+	}
+	queues := c.readable()
+	if err := c.mark(ctx, queues); err != nil {
+		return err
+	}
+	// Queues that pass messages on come first and are not throttled: the nodes keep their removed messages only up to a limit.
+	for _, moves := range []bool{true, false} {
+		some := slices.DeleteFunc(slices.Clone(queues), func(q *source) bool { return q.Moves != moves })
+		if _, err := c.copy(ctx, some, !moves); err != nil {
+			return err
+		}
+	}
+	all, err := exportDefinitions(ctx, c.cluster)
+	if err == nil {
+		b.Definitions, err = EncodeDefinitions(all, b.VHosts, c.Version)
+	}
+	if err != nil {
+		return err
+	}
+	return c.confirm(ctx, b, queues)
+}
+
+func (c *creation) faulty() bool {
+	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
+}
+
+// watch has all queues watched. Its last listing is the moment of the cut: the queues that it finds new pass nothing on.
+func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
+	added := c.readable()
+	for listings := 0; ; listings++ {
+		if err := c.survey(ctx, added, true); err != nil {
+			return err
+		}
+		if listings > 0 && !slices.ContainsFunc(added, func(q *source) bool { return q.Moves }) {
+			return nil
+		}
+		if listings == maxListings {
+			added[0].fail(errKeepComing)
+			return nil
+		}
+		now, err := c.listQueues(ctx, b)
+		if err != nil {
+			return err
+		}
+		maps.DeleteFunc(c.queues, func(id uint64, _ *source) bool { _, exists := now[id]; return !exists })
+		added = nil
+		for id, record := range now {
+			if c.queues[id] == nil && c.add(record).missing() == "" {
+				added = append(added, c.queues[id])
+			}
+		}
+	}
+}
+
+// mark extends what is wanted of each queue by all that it has taken since it was watched.
+func (c *creation) mark(ctx context.Context, queues []*source) error {
+	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
+		marks, err := admin.BackupMark.All(ctx, n, snapshot.MarkRequest{Address: at, Targets: targets(batch)})
+		if err == nil && len(marks) != len(batch) {
+			err = errAnswer
+		}
+		if err != nil {
+			return err
+		}
+		for i, q := range batch {
+			if q.idle = marks[i].DeletedIdle; marks[i].Fault != "" {
+				q.fail(errors.New(marks[i].Fault))
+				continue
+			}
+			q.survey.Held = snapshot.Union(q.survey.Held, snapshot.Between(q.survey.Next, marks[i].Next))
+			q.survey.Next, q.idle = marks[i].Next, len(q.survey.Held) == 0
+		}
+		return nil
+	})
+}
+
+// confirm checks with the metadata that the cut holds: a copy that has left its ring may not know it yet.
+func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*source) error {
+	now, err := c.listQueues(ctx, b)
+	if err != nil {
+		return err
+	}
+	for _, q := range queues {
+		record, exists := now[q.ID]
+		switch {
+		case !exists && q.Moves && !q.idle:
+			q.fail(errDeleted)
+		case !exists:
+			delete(c.queues, q.ID)
+		case record.Master != q.reader && !slices.Contains(record.Mirrors, q.reader):
+			q.fail(errCopyLeft)
+		case q.gone && (q.Moves || record.Moves):
+			q.fail(errMoved)
+		}
+	}
+	return nil
+}
+
+// unwatch ends the session on the nodes. It is a courtesy: sessions expire.
+func (c *creation) unwatch(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_ = each(ctx, nodesAtOnce, slices.Sorted(maps.Keys(c.watched)), func(ctx context.Context, node string) error {
+		_ = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) error {
+			_, err := admin.BackupEnd.Ask(ctx, n, snapshot.Address{Node: node, Session: c.session})
+			return err
+		})
+		return nil
+	})
+	clear(c.watched)
+}

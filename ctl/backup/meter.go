@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Meter limits and reports the progress of a backup or a restore.
+type Meter struct {
+	// BytesPerSecond is the limit; 0: none.
+	BytesPerSecond uint64
+	// Progress, if not nil, is told how many messages of how many are done. Calls do not overlap.
+	Progress func(done, total uint64)
+}
+
+// meter is a Meter at work.
+type meter struct {
+	Meter
+
+	mu          sync.Mutex
+	done, total uint64
+	paidAt      time.Time // when the limit has made up for all bytes so far
+}
+
+// catchUp is for how long the limit may be exceeded after the work was slower than it.
+const catchUp = 100 * time.Millisecond
+
+func (m Meter) start() *meter { return &meter{Meter: m, paidAt: time.Now()} }
+
+// throttle waits until the limit has made up for so many bytes.
+func (m *meter) throttle(ctx context.Context, bytes int) error {
+	if m.BytesPerSecond == 0 {
+		return nil
+	}
+	m.mu.Lock()
+	wait := max(time.Until(m.paidAt), -catchUp) + time.Duration(float64(bytes)/float64(m.BytesPerSecond)*float64(time.Second))
+	m.paidAt = time.Now().Add(wait)
+	m.mu.Unlock()
+	return pause(ctx, wait)
+}
+
+// expect says how many messages are left.
+func (m *meter) expect(messages uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.total = m.done + messages
+}
+
+func (m *meter) advance(messages uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.done += messages; m.Progress != nil {
+		m.Progress(m.done, max(m.done, m.total))
+	}
+}

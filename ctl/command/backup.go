@@ -1,0 +1,305 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/cold"
+	"warren/ctl/format"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/vfs"
+)
+
+// "warren backup": its command lines. What it prints is in backup_output.go.
+
+// repeated is a flag that may be given several times. Unlike the library's, it does not split at commas, which names may have.
+type repeated []string
+
+func (r *repeated) Set(value string) error { *r = append(*r, value); return nil }
+func (r *repeated) String() string         { return strings.Join(*r, " ") }
+
+// backupCall is one run of a subcommand.
+type backupCall struct {
+	*call
+	cc     *cli.Context
+	vhosts []string
+}
+
+func backupCommand(env Env) *cli.Command {
+	var vhosts repeated
+	text := func(name, usage string, aliases ...string) cli.Flag {
+		return &cli.StringFlag{Name: name, Usage: usage, Aliases: aliases}
+	}
+	ofCluster := []cli.Flag{
+		text("node", "the `NODE` to ask first", "n"),
+		&cli.GenericFlag{Name: "vhost", Aliases: []string{"p"}, Usage: "only this `VHOST`; may be repeated", Value: &vhosts},
+		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
+		text("address", "`HOST:PORT` of the node's inter-node listener"), text("cookie-file", "`FILE` with the cookie of the cluster"),
+		text("tls-cacertfile", "PEM `FILE`, if the inter-node listener has TLS"), text("tls-certfile", "PEM `FILE`, likewise"),
+		text("tls-keyfile", "PEM `FILE`, likewise"),
+	}
+	sub := func(name, usage string, run func(*backupCall, context.Context) error, flags ...cli.Flag) *cli.Command {
+		return &cli.Command{
+			Name: name, Usage: usage, ArgsUsage: "DIR", HideHelpCommand: true,
+			Flags: append(flags, &cli.BoolFlag{Name: "quiet", Usage: "show no progress"}, &cli.BoolFlag{Name: "q", Hidden: true}),
+			Action: func(cc *cli.Context) error {
+				c := &backupCall{call: &call{command: &command{name: "backup " + name}, env: env}, cc: cc, vhosts: vhosts}
+				if cc.NArg() != 1 && !cc.Bool("from-data") {
+					return &cliUsageError{fmt.Sprintf("backup %s takes one directory; see warren backup %[1]s --help", name)}
+				}
+				return c.failure(run(c, cc.Context))
+			},
+		}
+	}
+	return &cli.Command{
+		Name: "backup", Usage: "back up definitions and messages while the cluster runs, and restore them",
+		Subcommands: []*cli.Command{
+			sub("create", "add a backup to DIR; only messages that DIR lacks are copied", (*backupCall).create, slices.Concat(ofCluster, []cli.Flag{
+				&cli.BoolFlag{Name: "from-data", Usage: "read the data directories of stopped nodes, named after DIR, instead of a cluster"},
+			})...),
+			sub("list", "list the backups in DIR", (*backupCall).list,
+				text("id", "list the queues of the backup with this `ID`"), text("formatter", "table, pretty_table, json or csv")),
+			sub("verify", "read all files in DIR and check their checksums", (*backupCall).verify),
+			sub("prune", "remove old backups from DIR", (*backupCall).prune, &cli.IntFlag{Name: "keep", Usage: "keep the newest `N` backups"}),
+			sub("restore", "restore a backup into a running cluster", (*backupCall).restore, slices.Concat(ofCluster, []cli.Flag{
+				text("id", "the `ID` of the backup (default: the newest)"), text("queue", "only this `QUEUE`"),
+				text("to-queue", "restore the queue under this `NAME`"),
+				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
+				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
+				&cli.BoolFlag{Name: "dry-run", Usage: "say what would be restored, and change nothing"},
+			})...),
+		},
+	}
+}
+
+// failure gives an error its exit status.
+func (c *backupCall) failure(err error) error {
+	var usage *cliUsageError
+	var selection *backup.SelectionError
+	var notEmpty *backup.NotEmptyError
+	var damage *archive.DamageError
+	switch {
+	case err == nil || errors.As(err, &usage):
+		return err
+	case c.cc.Context.Err() != nil:
+		return errorf(exitTempFail, "%s was interrupted; the same command goes on where this one was", c.command.name)
+	case errors.Is(err, vfs.ErrLocked), errors.Is(err, context.DeadlineExceeded), admin.CodeOf(err) == admin.CodeTimeout:
+		return errorf(exitTempFail, "%v", err)
+	case errors.As(err, &selection), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups):
+		return errorf(exitDataErr, "%v", err)
+	case errors.As(err, &notEmpty):
+		return errorf(exitUnavailable, "%v", err)
+	case errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*unreachableError)):
+		return errorf(exitDataErr, "%v", err)
+	}
+	return c.describe(err)
+}
+
+// dial connects to the node that the command line names, and to the others of its cluster with the same cookie.
+func (c *backupCall) dial() (backup.Dial, error) {
+	c.text = map[string]string{}
+	for _, name := range []string{"node", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
+		if c.cc.IsSet(name) {
+			c.text[name] = c.cc.String(name)
+		}
+	}
+	if err := c.resolve(); err != nil {
+		return nil, err
+	}
+	named := c.target()
+	other := named
+	if c.env.CookieFile != nil && c.env.Getenv(cookieVariable) == "" {
+		other.CookieFile, _ = c.env.CookieFile(named) // without it, the other nodes are asked through the named one
+	}
+	return func(ctx context.Context, node, address string) (backup.Connection, error) {
+		t := named
+		if node != "" {
+			t = other
+			t.Node, t.Address = node, address
+		}
+		return c.env.Dial(ctx, t)
+	}, nil
+}
+
+func (c *backupCall) meter(p *backupProgress) (m backup.Meter, err error) {
+	if m.Progress = p.show; c.cc.IsSet("max-rate") {
+		if m.BytesPerSecond, err = config.ParseBytes(c.cc.String("max-rate")); err != nil {
+			return m, &cliUsageError{fmt.Sprintf("--max-rate: %v", err)}
+		}
+	}
+	return m, nil
+}
+
+// refuseEmpty refuses flags with an empty value, such as a script's unset variable gives: they would mean "all" or "the newest".
+func (c *backupCall) refuseEmpty(names ...string) error {
+	for _, name := range names {
+		if c.cc.IsSet(name) && c.cc.String(name) == "" {
+			return &cliUsageError{fmt.Sprintf("--%s has an empty value", name)}
+		}
+	}
+	return nil
+}
+
+func (c *backupCall) create(ctx context.Context) error {
+	if c.cc.Bool("from-data") {
+		return c.createFromData(ctx)
+	}
+	progress := c.showProgress("messages")
+	o := backup.CreateOptions{VHosts: c.vhosts, Version: Version}
+	var err error
+	if o.Meter, err = c.meter(progress); err != nil {
+		return err
+	}
+	if o.Dial, err = c.dial(); err != nil {
+		return err
+	}
+	dir, err := archive.OpenForWriting(c.cc.Args().First(), true)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	created, err := backup.Create(ctx, dir, o)
+	if progress.end(); err != nil {
+		return err
+	}
+	return c.sayCreated(created)
+}
+
+func (c *backupCall) createFromData(ctx context.Context) error {
+	for _, name := range []string{"node", "max-rate", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
+		if c.cc.IsSet(name) {
+			return &cliUsageError{fmt.Sprintf("--%s is for a running cluster, and does not go with --from-data", name)}
+		}
+	}
+	progress := c.showProgress("queues")
+	o := cold.Options{VHosts: c.vhosts, Version: Version, Progress: progress.show}
+	var others []string
+	for _, path := range c.cc.Args().Slice() {
+		if cold.IsDataDir(path) {
+			o.DataDirs = append(o.DataDirs, path)
+		} else {
+			others = append(others, path)
+		}
+	}
+	if len(others) != 1 || len(o.DataDirs) == 0 {
+		return &cliUsageError{fmt.Sprintf("backup create DIR --from-data DATA_DIR... takes one directory for the backup, and data directories, "+
+			"which have a file called node; data directories: %q, others: %q", o.DataDirs, others)}
+	}
+	dir, err := archive.OpenForWriting(others[0], true)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	created, err := cold.Create(ctx, dir, o)
+	if progress.end(); err != nil {
+		return err
+	}
+	return c.sayCreated(created)
+}
+
+func (c *backupCall) list(context.Context) error {
+	c.format = format.FormatTable
+	if name := c.cc.String("formatter"); name != "" {
+		var known bool
+		if c.format, known = format.Lookup(name); !known {
+			return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table, pretty_table, json or csv", name)}
+		}
+	}
+	dir, err := archive.Open(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	ids, err := dir.IDs()
+	if err != nil {
+		return err
+	}
+	if !c.cc.IsSet("id") {
+		return c.listBackups(dir, ids)
+	}
+	if !slices.Contains(ids, c.cc.String("id")) {
+		return errorf(exitDataErr, "%s has no backup %q", dir.Path(), c.cc.String("id"))
+	}
+	b, _, err := dir.Load(c.cc.String("id"))
+	if err != nil {
+		return err
+	}
+	return c.listQueues(b)
+}
+
+func (c *backupCall) verify(ctx context.Context) error {
+	dir, err := archive.Open(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	progress := c.showProgress("MiB")
+	found, err := dir.Verify(ctx, func(done, total int64) { progress.show(uint64(done>>20), uint64(total>>20)) })
+	if progress.end(); err != nil {
+		return err
+	}
+	return c.sayVerified(dir, found)
+}
+
+func (c *backupCall) prune(context.Context) error {
+	if c.cc.Int("keep") < 1 {
+		return &cliUsageError{"backup prune needs --keep N, with N of 1 or more"}
+	}
+	dir, err := archive.OpenForWriting(c.cc.Args().First(), false)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	p, err := dir.Prune(c.cc.Int("keep"))
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Backward(p.Removed) {
+		c.say("Removed backup %s", id)
+	}
+	c.say("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
+	return nil
+}
+
+func (c *backupCall) restore(ctx context.Context) error {
+	progress := c.showProgress("messages")
+	o := backup.RestoreOptions{
+		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
+		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
+	}
+	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
+		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}
+	}
+	err := c.refuseEmpty("id", "queue", "to-queue")
+	if err != nil {
+		return err
+	}
+	if o.MapNodes, err = config.ParseNodeMap(c.cc.String("map-node")); err != nil {
+		return &cliUsageError{fmt.Sprintf("--map-node: %v", err)}
+	}
+	if o.Meter, err = c.meter(progress); err != nil {
+		return err
+	}
+	if o.Dial, err = c.dial(); err != nil {
+		return err
+	}
+	dir, err := archive.Open(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	restored, err := backup.Restore(ctx, dir, o)
+	if progress.end(); err != nil {
+		return err
+	}
+	return c.sayRestored(restored, o.DryRun)
+}

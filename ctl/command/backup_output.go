@@ -1,0 +1,190 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+)
+
+// backupProgress shows on standard error how far a command is: as a bar on a terminal, and as a line now and then in a log.
+type backupProgress struct {
+	env   Env
+	unit  string
+	quiet bool
+
+	mu           sync.Mutex
+	line         progress
+	began, shown time.Time
+}
+
+func (c *backupCall) showProgress(unit string) *backupProgress {
+	p := &backupProgress{env: c.env, unit: unit, quiet: c.cc.Bool("quiet") || c.cc.Bool("q"), began: time.Now(), shown: time.Now()}
+	if isTerminal(c.env.Stderr) {
+		p.line.w = c.env.Stderr
+	}
+	return p
+}
+
+func (p *backupProgress) show(done, total uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	every := 5 * time.Second
+	if p.line.w != nil {
+		every = 200 * time.Millisecond
+	}
+	if p.quiet || done == 0 || time.Since(p.shown) < every {
+		return
+	}
+	p.shown = time.Now()
+	rate := float64(done) / time.Since(p.began).Seconds()
+	text := bar(p.unit, done, total, rate, time.Duration(float64(total-done)/rate*float64(time.Second)))
+	if p.line.draw(text); p.line.w == nil {
+		print(p.env.Stderr, text+"\n")
+	}
+}
+
+func (p *backupProgress) waiting(q archive.Name, reason string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.line.end()
+	print(p.env.Stderr, fmt.Sprintf("Waiting for %s: %s\n", q, reason))
+}
+
+func (p *backupProgress) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.line.end()
+}
+
+func sizeText(bytes int64) string {
+	switch {
+	case bytes >= 1e9:
+		return fmt.Sprintf("%.1f GB", float64(bytes)/1e9)
+	case bytes >= 1e6:
+		return fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
+	}
+	return fmt.Sprintf("%.1f kB", float64(bytes)/1e3)
+}
+
+func (c *backupCall) sayNotes(notes []string) {
+	for _, note := range notes {
+		c.say("Note: %s", note)
+	}
+}
+
+func (c *backupCall) sayCreated(b *backup.Created) error {
+	c.sayNotes(b.Notes)
+	c.say("Backup %s is %s: %d messages in %d queues; copied %d messages, %s", b.ID, backupStatus(b.Backup), b.Messages(), len(b.Queues),
+		b.Copied, sizeText(b.Written))
+	if b.Complete() {
+		return nil
+	}
+	lines := []string{fmt.Sprintf("backup %s lacks messages of these queues:", b.ID)}
+	for _, m := range b.Missing {
+		lines = append(lines, fmt.Sprintf("%s: %s", m.Name, m.Reason))
+	}
+	return errorf(exitUnavailable, "%s", strings.Join(lines, "\n"))
+}
+
+func backupStatus(b *archive.Backup) string {
+	if b.Complete() {
+		return "complete"
+	}
+	return "partial"
+}
+
+func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
+	rows := c.rows([]string{"id", "finished", "status", "cluster", "vhosts", "queues", "messages"}, true)
+	var unreadable error
+	for _, id := range ids {
+		b, _, err := dir.Load(id)
+		if err != nil {
+			unreadable = errors.Join(unreadable, err)
+			continue
+		}
+		vhosts := "all"
+		if len(b.VHosts) > 0 {
+			vhosts = strings.Join(b.VHosts, ",")
+		}
+		row := []any{b.ID, b.Finished.Format(time.RFC3339), backupStatus(b), b.ClusterName, vhosts, len(b.Queues), b.Messages()}
+		if err := rows.Row(row); err != nil {
+			return err
+		}
+	}
+	if err := rows.Close(); err != nil {
+		return err
+	}
+	unfinished, err := dir.Unfinished()
+	if len(unfinished) > 0 {
+		print(c.env.Stderr, "A further backup is running or was interrupted; it cannot be restored, and the next create goes on with it\n")
+	}
+	return errors.Join(unreadable, err)
+}
+
+func (c *backupCall) listQueues(b *archive.Backup) error {
+	rows := c.rows([]string{"vhost", "name", "type", "messages", "fault"}, true)
+	faults := map[archive.Name]string{}
+	for _, m := range b.Missing {
+		faults[m.Name] = m.Reason
+	}
+	var err error
+	for _, q := range b.Queues {
+		err = errors.Join(err, rows.Row([]any{q.VHost, q.Name.Name, q.Type, q.Messages(), faults[q.Name]}))
+		delete(faults, q.Name)
+	}
+	for _, m := range b.Missing {
+		if _, left := faults[m.Name]; left {
+			err = errors.Join(err, rows.Row([]any{m.VHost, m.Name.Name, "", 0, m.Reason}))
+		}
+	}
+	return errors.Join(err, rows.Close())
+}
+
+func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error {
+	var lines []string
+	for _, err := range found.Damaged {
+		lines = append(lines, err.Error())
+	}
+	for _, loss := range found.Losses {
+		lines = append(lines, loss.String())
+	}
+	switch {
+	case len(lines) > 0:
+		return errorf(exitDataErr, "%s\nBring the files back from another copy of %s. Or move them away: the next backup then copies their "+
+			"messages again, if the cluster still has them", strings.Join(lines, "\n"), dir.Path())
+	case found.Backups == 0:
+		return errorf(exitDataErr, "%s has no finished backup", dir.Path())
+	}
+	c.say("No damage in %d backups and %d data files of %s", found.Backups, found.Files, sizeText(found.Bytes))
+	return nil
+}
+
+func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
+	verb := "Restored"
+	if dryRun {
+		verb = "Would restore"
+	}
+	if c.sayNotes(r.Notes); r.Resumed {
+		c.say("Note: this goes on with an unfinished restore")
+	}
+	messages := uint64(0)
+	for _, q := range r.Queues {
+		messages += q.Messages
+		c.say("%s: %d messages", q.Name, q.Messages)
+	}
+	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, messages, len(r.Queues), r.Definitions, r.Backup.ID)
+	switch {
+	case len(r.Failures) > 0:
+		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
+			strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))
+	case len(r.Losses) > 0:
+		return errorf(exitDataErr, "%s", strings.Join(r.Losses, "\n"))
+	}
+	return nil
+}

@@ -16,7 +16,7 @@ func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, err
 		}
 	}
 	a.n.View(func(s *state.State) {
-		out.ClusterID, out.ClusterName = s.ClusterID(), s.ClusterName()
+		out.ClusterID, out.ClusterName, out.LastBackup = s.ClusterID(), s.ClusterName(), lastBackup(s)
 		for _, q := range s.Queues() {
 			if q.Master == a.cfg.Node {
 				out.Masters++

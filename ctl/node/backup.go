@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -119,11 +120,8 @@ func BackupQueues(queues []*state.Queue, parameters []*state.Parameter) (all []a
 }
 
 func backupQueue(q *state.Queue) admin.BackupQueue {
-	b := admin.BackupQueue{ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: "classic", Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch}
-	for _, arg := range q.Compared {
-		if arg.Key == "x-queue-type" {
-			b.Type = arg.Text
-		}
+	b := admin.BackupQueue{
+		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(), Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
 	}
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
 	b.Moves = declare.SettingsOf(q, args).DeadLetter
@@ -140,4 +138,15 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		}
 	}
 	return b
+}
+
+// lastBackup is when the last complete backup was finished, in Unix seconds; 0: never.
+func lastBackup(s *state.State) int64 {
+	var last admin.LastBackup
+	for _, g := range s.Globals() {
+		if g.Name == admin.LastBackupParameter && json.Unmarshal([]byte(g.Value), &last) == nil {
+			return last.Time
+		}
+	}
+	return 0
 }

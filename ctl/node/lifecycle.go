@@ -112,6 +112,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureProtection:   "Queues and virtual hosts can be protected from deletion",
 		state.FeatureTransient:    "A transient queue without a mirror that may be promoted is deleted with its master",
 		state.FeatureIncarnations: "A node can take the name of a forgotten one, whatever its clock shows",
+		state.FeatureBackup:       "Backups can be restored",
 		state.FeatureImport:       "Definitions are imported as a whole or not at all",
 		state.FeatureOperators:    "Limits, topic permissions, global parameters, promotion by hand",
 	}

@@ -48,6 +48,23 @@ serviceMonitor:
   interval: 15s
   labels: {}
 
+backup:
+  # A CronJob that runs "warren backup create" and "prune" on a volume. Copy that elsewhere, or use a claim that is kept elsewhere.
+  enabled: false
+  schedule: "30 2 * * *"
+  keep: 7
+  maxRate: "" # bytes per second, such as 100MB
+  size: 20Gi
+  storageClass: "" # the cluster's default
+  # A claim of your own, instead of a new one. A new one stays when the release is removed.
+  existingClaim: ""
+  resources:
+    requests:
+      cpu: 250m
+      memory: 256Mi
+    limits:
+      memory: 1Gi
+
 clusterDomain: cluster.local
 
 podAnnotations: {}

@@ -47,7 +47,7 @@ func TestOperationsAreCovered(t *testing.T) {
 		headings = append(headings, b.heading)
 	}
 	want := []string{"Operations", "TLS for clients", "Forming a cluster", "Forming a cluster", "A witness", "Taking a node out", "Taking a node out",
-		"Maintenance and upgrades", "When the majority is lost", "Salvaging messages", "Backup", "Backup", "Backup"}
+		"Maintenance and upgrades", "When the majority is lost", "Salvaging messages", "Definitions"}
 	if !slices.Equal(headings, want) {
 		t.Errorf("docs/operations.md has blocks below\n%q\nTestOperationsAsWritten runs\n%q", headings, want)
 	}

@@ -14,6 +14,9 @@ import (
 // gave, metadata that it confirmed and messages that it vouched for. So the node asks the others before it takes part, and looks
 // into the metadata again once it has caught up; in both cases it ends rather than bring back what is no longer true.
 
+// RescueCommand saves the messages of data directories. Whatever advises a step that loses messages names it first.
+const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/backup.md)"
+
 // newestTimeout bounds how long a start waits for the other members' answers.
 const newestTimeout = time.Second
 
@@ -64,8 +67,9 @@ func (m *Members) checkDisk(known uint64) error {
 		return nil
 	}
 	return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen incarnation %d, "+
-		"the disk only %d): restored from a backup? Move it away and start the node empty: it gets everything from the others",
-		m.cfg.DataDir, m.cfg.Self, known, up)}
+		"the disk only %d): restored from a backup? If the other nodes have lost their disks or are old copies too, first save the messages "+
+		"of all copies with %s. Then move it away and start the node empty: it gets what the others have",
+		m.cfg.DataDir, m.cfg.Self, known, up, RescueCommand)}
 }
 
 // CheckDisk looks into the metadata, once all of them are here, whether the disk is as new as the node, and incarnation is new.

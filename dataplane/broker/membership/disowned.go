@@ -68,5 +68,6 @@ func (m *Members) shuns(name string) bool {
 // shunnedBy ends a node that was given up.
 func (m *Members) shunnedBy(other string) error {
 	return &UnwelcomeError{fmt.Sprintf("the cluster of %s was recovered without %s (warren recover), which was declared lost: its data "+
-		"can no longer be used. Move its data directory %s away and start it empty to let it join", other, m.cfg.Self, m.cfg.DataDir)}
+		"can no longer be used. Save messages that only this node has with %s. Then move its data directory %s away and start it empty "+
+		"to let it join", other, m.cfg.Self, RescueCommand, m.cfg.DataDir)}
 }

@@ -58,8 +58,9 @@ func (m *Members) LostMajority(ctx context.Context) {
 	what := ""
 	if voters-len(lost) <= voters/2 {
 		what = fmt.Sprintf("%d of %d voters have lost their data (%s), so no majority can form. If their disks still exist, start them on "+
-			"these. If not, stop this node and make it a cluster of its own: %s --lost %s",
-			len(lost), voters, strings.Join(lost, ", "), m.cfg.RecoverCommand, strings.Join(lost, " --lost "))
+			"these. If there are only older copies of them, save their messages with %s. "+
+			"Otherwise stop this node and make it a cluster of its own: %s --lost %s",
+			len(lost), voters, strings.Join(lost, ", "), RescueCommand, m.cfg.RecoverCommand, strings.Join(lost, " --lost "))
 	}
 	if m.waiting.Swap(what) != what && what != "" {
 		m.cfg.Log.Error("this node cannot start: the majority of its cluster is lost", "reason", what)

@@ -143,14 +143,21 @@ func binding(conn net.Conn) ([]byte, error) {
 	return b, nil
 }
 
-// sealed says whether a protocol gets TLS of its own where none is configured. Peer links do without: they carry the messages,
-// and who has to protect these configures TLS.
+// sealed says whether a protocol gets TLS of its own where none is configured: all do but the peer link in clear text.
 func sealed(proto Proto, conn net.Conn) bool {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
 	}
 	_, secure := conn.(*tls.Conn)
 	return proto != ProtoPeer && !secure
+}
+
+// belowTLS returns what the handshake's own TLS runs on.
+func belowTLS(proto Proto, conn net.Conn) net.Conn {
+	if proto == protoEncryptedPeer {
+		return newRecordConn(conn)
+	}
+	return conn
 }
 
 // errOldServer: the server speaks version 1 of the handshake only.
@@ -182,7 +189,8 @@ func clientAuth(conn net.Conn, proto Proto, cookie []byte, own Identity) (net.Co
 	}
 	if sealed(proto, conn) {
 		// The certificate is not verified: the proofs below name this TLS session, and only who knows the cookie can make them.
-		conn = tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves, InsecureSkipVerify: true})
+		conn = tls.Client(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves,
+			InsecureSkipVerify: true})
 	}
 	t := transcript{cookie: cookie, proto: proto, nonces: [2][]byte{hello[2:], answer[2:]}}
 	var err error
@@ -257,9 +265,9 @@ func readIdentity(r io.Reader) (id Identity, raw, mac []byte, err error) {
 
 // acceptor is the server's half of the handshake.
 type acceptor struct {
-	cookie   []byte
+	cookies  func() [][]byte
 	identity func() Identity
-	served   func(Proto) bool // whether a protocol has a handler
+	served   func(net.Conn, Proto) bool // whether a protocol is served on a connection
 	// older says whether version 1 of the handshake is still accepted, which proves neither cluster nor node and can be relayed.
 	older func(Proto) bool
 	cert  tls.Certificate // of the connections that are sealed
@@ -288,7 +296,7 @@ func (a *acceptor) accept(conn net.Conn) (net.Conn, Proto, error) {
 	switch {
 	case version != authVersion:
 		answer[1] = statusVersion
-	case !a.served(proto):
+	case !a.served(conn, proto):
 		answer[1] = statusProto
 	}
 	if _, err := rand.Read(answer[2:]); err != nil {
@@ -301,10 +309,10 @@ func (a *acceptor) accept(conn net.Conn) (net.Conn, Proto, error) {
 		return nil, proto, err
 	}
 	if sealed(proto, conn) {
-		conn = tls.Server(conn, &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves,
+		conn = tls.Server(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves,
 			Certificates: []tls.Certificate{a.cert}, SessionTicketsDisabled: true})
 	}
-	t := transcript{cookie: a.cookie, proto: proto, nonces: [2][]byte{nonceC, answer[2:]}}
+	t := transcript{proto: proto, nonces: [2][]byte{nonceC, answer[2:]}}
 	var err error
 	if t.binding, err = binding(conn); err != nil {
 		return nil, proto, err
@@ -318,7 +326,13 @@ func (a *acceptor) answer(conn net.Conn, t transcript) error {
 	if err != nil {
 		return err
 	}
-	if !hmac.Equal(mac, t.proof("client", raw)) {
+	proved := false
+	for _, t.cookie = range a.cookies() {
+		if proved = hmac.Equal(mac, t.proof("client", raw)); proved {
+			break
+		}
+	}
+	if !proved {
 		_, err := conn.Write([]byte{statusCookie})
 		return errors.Join(ErrCookie, err)
 	}

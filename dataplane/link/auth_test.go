@@ -239,7 +239,7 @@ func TestOlderHandshake(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { // a server of that version
-		a := acceptor{cookie: []byte(testCookie), served: func(Proto) bool { return true }}
+		a := acceptor{cookies: testCookies, served: func(net.Conn, Proto) bool { return true }}
 		for {
 			c, err := ln.Accept()
 			if err != nil {
@@ -280,9 +280,11 @@ func TestSilentConnectionIsClosed(t *testing.T) {
 	})
 }
 
+func testCookies() [][]byte { return [][]byte{[]byte(testCookie)} }
+
 func testAcceptor() *acceptor {
-	return &acceptor{cookie: []byte(testCookie), identity: func() Identity { return Identity{"c1", "a@h", ""} },
-		served: func(p Proto) bool { return p == ProtoPeer }, older: func(Proto) bool { return true }}
+	return &acceptor{cookies: testCookies, identity: func() Identity { return Identity{"c1", "a@h", ""} },
+		served: func(_ net.Conn, p Proto) bool { return p == ProtoPeer }, older: func(Proto) bool { return true }}
 }
 
 func TestDialContextEnds(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 )
 
 // Version 1 of the handshake, which proves the cookie only. It is spoken with nodes and tools of the version before (doc.go).
@@ -65,10 +66,10 @@ func clientAuthV1(rw io.ReadWriter, proto Proto, cookie []byte) error {
 }
 
 // acceptV1 is the server's half, after the client's nonce.
-func (a *acceptor) acceptV1(rw io.ReadWriter, proto Proto, nonceC []byte) error {
+func (a *acceptor) acceptV1(rw net.Conn, proto Proto, nonceC []byte) error {
 	answer := make([]byte, 2+nonceSize)
 	answer[0] = authVersion1
-	if !a.served(proto) {
+	if !a.served(rw, proto) {
 		answer[1] = statusProto
 	}
 	nonceS := answer[2:]
@@ -85,13 +86,14 @@ func (a *acceptor) acceptV1(rw io.ReadWriter, proto Proto, nonceC []byte) error 
 	if _, err := io.ReadFull(rw, got); err != nil {
 		return fmt.Errorf("link: read the proof: %w", err)
 	}
+	cookie := a.cookies()[0]
 	verdict := make([]byte, 1+macSize)
-	if !hmac.Equal(got, proofV1(a.cookie, "client", proto, nonceC, nonceS)) {
+	if !hmac.Equal(got, proofV1(cookie, "client", proto, nonceC, nonceS)) {
 		verdict[0] = statusCookie
 		_, err := rw.Write(verdict)
 		return errors.Join(ErrCookie, err)
 	}
-	copy(verdict[1:], proofV1(a.cookie, "server", proto, nonceC, nonceS))
+	copy(verdict[1:], proofV1(cookie, "server", proto, nonceC, nonceS))
 	if _, err := rw.Write(verdict); err != nil {
 		return fmt.Errorf("link: send the proof: %w", err)
 	}

@@ -16,11 +16,12 @@ type CallHandler func(ctx context.Context, from PeerID, body []byte) ([]byte, er
 
 // PeerInfo describes an established link.
 type PeerInfo struct {
-	ID       PeerID
-	Hello    Hello
-	Protocol int // the version that the pair speaks
-	MaxFrame int // the largest body that the peer takes
-	Remote   net.Addr
+	ID        PeerID
+	Hello     Hello
+	Protocol  int // the version that the pair speaks
+	MaxFrame  int // the largest body that the peer takes
+	Remote    net.Addr
+	Encrypted bool
 }
 
 // messageRest is what a frame with one large message holds besides it, at most.

@@ -23,6 +23,8 @@ const (
 	ProtoLife Proto = 'V'
 	// ProtoMembers is for nodes that are not linked: one question about membership, one answer.
 	ProtoMembers Proto = 'M'
+	// protoEncryptedPeer is ProtoPeer inside the TLS that the handshake adds.
+	protoEncryptedPeer Proto = 'E'
 )
 
 // FrameKind names what a frame on a peer link carries. Kinds below FirstUserKind belong to this package.
@@ -105,6 +107,10 @@ type Config struct {
 	Node string
 	// Cookie is the cluster's secret, at least MinCookie bytes.
 	Cookie []byte
+	// Cookies is asked in every handshake for the secrets that count now: at least one, the preferred one first. Default: Cookie.
+	Cookies func() [][]byte
+	// Encryption says which peer links are encrypted where no TLS is configured; see also Transport.RequireEncryption.
+	Encryption Encryption
 	// Hello is asked in every handshake; its Node is overwritten with Node. When the answer changes, call Rehello.
 	Hello func() Hello
 	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.
@@ -148,6 +154,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Dial == nil {
 		c.Dial = tcp
+	}
+	if c.Cookies == nil {
+		c.Cookies = func() [][]byte { return [][]byte{c.Cookie} }
 	}
 	if c.AcceptV1 == nil {
 		c.AcceptV1 = func(Proto) bool { return false }

@@ -9,7 +9,7 @@
 // # Connections
 //
 // The first byte of a connection (inside TLS, where TLS is configured) names its protocol: 'R' Raft, 'L' peer link,
-// 'A' admin, or whatever else was registered. Then both sides prove that they know the cookie, which itself never
+// 'E' encrypted peer link, 'A' admin, or whatever else was registered. Then both sides prove that they know the cookie, which itself never
 // crosses the wire, and who they are:
 //
 //	client → server   protocol:1  version:1 (=2)  nonceC:32
@@ -26,8 +26,9 @@
 //
 // label is "warren-auth-2\x00"; session is the TLS session's tls-exporter (RFC 9266), zeroes without TLS. The TLS that the handshake
 // adds has a certificate that nobody verifies: the proofs name the session, so somebody in between who relays the handshake
-// can neither read nor go on in the place of an end. On a peer link that was not given TLS by configuration, the proofs keep
-// a relay from passing one node off as another, but do not protect the frames.
+// can neither read nor go on in the place of an end. On an 'L' connection without configured TLS, the proofs keep
+// a relay from passing one node off as another, but do not protect the frames. A server tries the proof with each of [Config.Cookies]; a
+// client connects again with the next one.
 //
 // A status other than 0 says why the server refuses: 1 wrong cookie (nothing follows), 2 protocol not served, 3 version not known,
 // 4 too many connections in handshake, 5 another cluster, 6 another node than the one expected. All sizes are limited; the whole
@@ -38,7 +39,10 @@
 //
 // # Peer links
 //
-// On an 'L' connection three messages follow, each a uint32 length (big endian, at most 16 KiB) and a msgpack map whose
+// A node asks for 'E' or 'L' as [Config.Encryption] says, and for the other one if it gets status 2. After [Transport.RequireEncryption] it
+// neither serves nor asks for 'L' where it wants encryption, so nobody in between can force clear text.
+//
+// On an 'L' or 'E' connection three messages follow, each a uint32 length (big endian, at most 16 KiB) and a msgpack map whose
 // unknown fields are skipped (design/upgrades.md):
 //
 //	dialer → acceptor   hello {cluster, node, incarnation, lo, hi, features, ask, addr}

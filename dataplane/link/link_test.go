@@ -358,7 +358,7 @@ func TestIdleLinkLivesSilentOneDies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ends = append(ends, n.newSession(&peer{t: n}, tc, wireHello{Node: fmt.Sprint(1 - i)}, 1, 0))
+			ends = append(ends, n.newSession(&peer{t: n}, tc, tc, wireHello{Node: fmt.Sprint(1 - i)}, 1, 0))
 			recs = append(recs, rec)
 		}
 		began := time.Now()

@@ -228,7 +228,8 @@ func (p *peer) note(err error, addr string) {
 	}
 	level := slog.LevelInfo
 	var refused *RefusedError
-	if errors.Is(err, ErrCookie) || errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale {
+	if errors.Is(err, ErrCookie) || errors.Is(err, ErrUnencrypted) ||
+		errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale {
 		level = slog.LevelWarn
 	}
 	p.t.log.Log(p.t.ctx, level, "cannot link", "peer", p.node, "addr", addr, "error", err)
@@ -238,19 +239,18 @@ func (p *peer) note(err error, addr string) {
 func (p *peer) dial(addr string) error {
 	ctx, cancel := context.WithTimeout(p.t.ctx, HandshakeTimeout)
 	defer cancel()
-	conn, err := p.t.DialNode(ctx, p.node, addr, ProtoPeer)
+	tc, conn, err := p.t.dialPeer(ctx, p.node, addr)
 	if err != nil {
 		return err
 	}
-	tc := conn.(*trackedConn)
 	gen := p.t.gen.Load()
 	own := p.t.hello()
-	other, protocol, err := p.greet(ctx, tc, own)
+	other, protocol, err := p.greet(ctx, conn, own)
 	if err != nil {
 		_ = tc.Close()
 		return err
 	}
-	p.serve(p.t.newSession(p, tc, other, protocol, gen))
+	p.serve(p.t.newSession(p, tc, conn, other, protocol, gen))
 	return nil
 }
 
@@ -258,11 +258,11 @@ func (p *peer) dial(addr string) error {
 func (p *peer) ask(addr string) error {
 	ctx, cancel := context.WithTimeout(p.t.ctx, HandshakeTimeout)
 	defer cancel()
-	conn, err := p.t.DialNode(ctx, p.node, addr, ProtoPeer)
+	tc, conn, err := p.t.dialPeer(ctx, p.node, addr)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }()
+	defer func() { _ = tc.Close() }()
 	own := p.t.hello()
 	own.Ask = true
 	_, _, err = p.greet(ctx, conn, own)
@@ -307,10 +307,10 @@ func (p *peer) greet(ctx context.Context, conn net.Conn, own wireHello) (wireHel
 
 // acceptPeer is the acceptor's side, on an authenticated connection whose deadline is set; it serves the link until it
 // ends. release gives the place among the connections in handshake back.
-func (t *Transport) acceptPeer(tc *trackedConn, release func()) {
+func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	gen := t.gen.Load()
 	own := t.hello()
-	s, err := t.welcome(tc, own, gen)
+	s, err := t.welcome(tc, conn, own, gen)
 	release()
 	if err != nil && t.ctx.Err() == nil {
 		t.logRefusal(tc.RemoteAddr(), err)
@@ -324,13 +324,13 @@ func (t *Transport) acceptPeer(tc *trackedConn, release func()) {
 }
 
 // welcome does the handshake; both results nil: the peer asked, and was heard.
-func (t *Transport) welcome(tc *trackedConn, own wireHello, gen uint64) (*session, error) {
+func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen uint64) (*session, error) {
 	var h wireHello
-	if err := readMessage(tc, &h); err != nil {
+	if err := readMessage(conn, &h); err != nil {
 		return nil, err
 	}
 	if err := h.validate(); err != nil {
-		return nil, errors.Join(err, writeMessage(tc, wireReply{Hello: own, Code: codeMalformed, Text: err.Error()}))
+		return nil, errors.Join(err, writeMessage(conn, wireReply{Hello: own, Code: codeMalformed, Text: err.Error()}))
 	}
 	protocol, refusal := judge(own, h)
 	var p *peer
@@ -338,17 +338,17 @@ func (t *Transport) welcome(tc *trackedConn, own wireHello, gen uint64) (*sessio
 		p, refusal = t.admitPeer(own, h)
 	}
 	if refusal != nil {
-		err := writeMessage(tc, wireReply{Hello: own, Code: refusal.code, Text: refusal.Text})
+		err := writeMessage(conn, wireReply{Hello: own, Code: refusal.code, Text: refusal.Text})
 		if refusal.code == codeUnknownPeer || refusal.code == codeStale {
 			return nil, nil // passes by itself: the other side logs it
 		}
 		return nil, errors.Join(refusal, err)
 	}
-	if err := writeMessage(tc, wireReply{Hello: own, Protocol: protocol}); err != nil {
+	if err := writeMessage(conn, wireReply{Hello: own, Protocol: protocol}); err != nil {
 		return nil, err
 	}
 	var ack wireAck
-	if err := readMessage(tc, &ack); err != nil {
+	if err := readMessage(conn, &ack); err != nil {
 		return nil, err
 	}
 	if ack.Code != codeOK {
@@ -358,7 +358,7 @@ func (t *Transport) welcome(tc *trackedConn, own wireHello, gen uint64) (*sessio
 		p.asked(h)
 		return nil, nil
 	}
-	return t.newSession(p, tc, h, protocol, gen), nil
+	return t.newSession(p, tc, conn, h, protocol, gen), nil
 }
 
 // admitPeer says whether a link that fits otherwise is wanted now.
@@ -414,7 +414,7 @@ func (p *peer) serve(s *session) {
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()
 	p.mu.Lock()
-	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || p.t.ctx.Err() != nil {
+	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || p.t.ctx.Err() != nil || s.mustBeEncrypted() {
 		p.mu.Unlock()
 		s.cancel()
 		_ = s.conn.Close()

@@ -17,19 +17,20 @@ import (
 
 // session is one established peer link: a reader (the goroutine that calls run) and a writer.
 type session struct {
-	t      *Transport
-	p      *peer
-	conn   *trackedConn
-	data   net.Conn // conn, for reading and writing
-	id     PeerID
-	info   PeerInfo
-	gen    uint64
-	ctx    context.Context // of the handlers of its calls
-	cancel context.CancelFunc
-	frames *[256]func(PeerID, []byte)
-	wake   chan struct{}
-	done   chan struct{} // closed after LinkDown
-	silent atomic.Bool   // frames are not delivered any more
+	t       *Transport
+	p       *peer
+	conn    *trackedConn
+	data    net.Conn    // conn, for reading and writing
+	records *recordConn // below data, if the handshake has added TLS
+	id      PeerID
+	info    PeerInfo
+	gen     uint64
+	ctx     context.Context // of the handlers of its calls
+	cancel  context.CancelFunc
+	frames  *[256]func(PeerID, []byte)
+	wake    chan struct{}
+	done    chan struct{} // closed after LinkDown
+	silent  atomic.Bool   // frames are not delivered any more
 
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
@@ -47,7 +48,7 @@ type session struct {
 	calls   map[uint64]chan answer
 }
 
-func (t *Transport) newSession(p *peer, conn *trackedConn, other wireHello, protocol int, gen uint64) *session {
+func (t *Transport) newSession(p *peer, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
 	s := &session{
 		t: t, p: p, conn: conn, data: socket.Wrap(conn.Conn), gen: gen,
 		id:     PeerID{Node: other.Node, Incarnation: other.Incarnation, Session: t.session.Add(1)},
@@ -57,11 +58,16 @@ func (t *Transport) newSession(p *peer, conn *trackedConn, other wireHello, prot
 		urgent: outgoing{pool: &t.chunks}, next: outgoing{pool: &t.chunks},
 		maxFrame: t.cfg.MaxFrame,
 	}
+	if s.records = recordsOf(data); s.records != nil {
+		s.data = data
+		s.records.hold()
+	}
 	if protocol < protocolPieces {
 		s.maxFrame = min(s.maxFrame, wholeFrame)
 	}
 	s.waiting = fair.New(s.pace.Write()/2, protocol < protocolPieces)
 	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), MaxFrame: s.maxFrame}
+	s.info.Encrypted = s.records != nil || t.cfg.ClientTLS != nil
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	t.mu.RLock()
 	frames := t.frames
@@ -73,7 +79,8 @@ func (t *Transport) newSession(p *peer, conn *trackedConn, other wireHello, prot
 // run serves the link until it ends and has been told down.
 func (s *session) run() {
 	watchers := s.t.watcherList()
-	s.t.log.Info("link up", "peer", s.id.Node, "incarnation", s.id.Incarnation, "remote", s.conn.RemoteAddr().String())
+	s.t.log.Info("link up", "peer", s.id.Node, "incarnation", s.id.Incarnation, "remote", s.conn.RemoteAddr().String(),
+		"encrypted", s.info.Encrypted)
 	for _, w := range watchers {
 		w.LinkUp(s.id)
 	}

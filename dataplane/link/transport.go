@@ -39,6 +39,8 @@ type Transport struct {
 	sent     atomic.Uint64
 	received atomic.Uint64
 
+	encryptionRequired atomic.Bool
+
 	mu       sync.RWMutex
 	closed   bool
 	started  bool
@@ -77,7 +79,7 @@ func New(cfg Config) (*Transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
-	t.auth = acceptor{cookie: cfg.Cookie, identity: t.identity, served: t.serves, older: cfg.AcceptV1, cert: cert}
+	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, older: cfg.AcceptV1, cert: cert}
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -148,7 +150,9 @@ func (t *Transport) Dial(ctx context.Context, addr string, proto Proto) (net.Con
 func (t *Transport) DialNode(ctx context.Context, node, addr string, proto Proto) (net.Conn, error) {
 	own := t.identity()
 	own.To = node
-	conn, err := t.cfg.Dial.open(ctx, addr, proto, t.cfg.Cookie, own, t.cfg.ClientTLS)
+	conn, err := t.withCookies(func(cookie []byte) (net.Conn, error) {
+		return t.cfg.Dial.open(ctx, addr, proto, cookie, own, t.cfg.ClientTLS)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -244,8 +248,8 @@ func (t *Transport) serve(tc *trackedConn, place *places.Place) {
 		return
 	}
 	place.Keep() // it knows the cookie
-	if proto == ProtoPeer {
-		t.acceptPeer(tc, place.Leave)
+	if proto == ProtoPeer || proto == protoEncryptedPeer {
+		t.acceptPeer(tc, conn, place.Leave)
 		return
 	}
 	_ = tc.SetDeadline(time.Time{})
@@ -260,10 +264,10 @@ func (t *Transport) serve(tc *trackedConn, place *places.Place) {
 	h(conn)
 }
 
-func (t *Transport) serves(p Proto) bool {
+func (t *Transport) serves(conn net.Conn, p Proto) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return p == ProtoPeer || t.handlers[p] != nil
+	return p == protoEncryptedPeer || p == ProtoPeer && t.allowsClearText(conn) || t.handlers[p] != nil
 }
 
 func (t *Transport) logRefusal(remote net.Addr, err error) {

@@ -143,11 +143,27 @@ func (s *session) writeLoop() error {
 
 // write writes all of bufs. It fails if not a byte leaves within Config.Timeout, however long the whole takes.
 func (s *session) write(bufs net.Buffers) error {
+	if s.records == nil {
+		return s.writeTo(s.data, bufs)
+	}
+	for len(bufs) > 0 {
+		records, err := s.records.encrypt(s.data, &bufs, fair.MostWrite)
+		if err != nil {
+			return fmt.Errorf("link: encrypt for %s: %w", s.id.Node, err)
+		}
+		if err := s.writeTo(s.records.fast, net.Buffers{records}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {
 	for len(bufs) > 0 {
 		s.extend()
 		var n int64
 		var err error
-		switch c := s.data.(type) {
+		switch c := conn.(type) {
 		case interface {
 			WriteBuffers(*net.Buffers) (int64, error)
 		}:

@@ -1,0 +1,209 @@
+package link
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+
+	"warren/dataplane/socket"
+)
+
+// Encryption says which peer links get TLS from the handshake. It has no effect where TLS is configured.
+type Encryption uint8
+
+const (
+	// EncryptBetweenHosts encrypts a link unless both of its ends are on one host.
+	EncryptBetweenHosts Encryption = iota
+	// EncryptAlways encrypts every link.
+	EncryptAlways
+	// EncryptNever encrypts a link only if the peer insists.
+	EncryptNever
+)
+
+// ErrUnencrypted means that the peer cannot encrypt the link, and RequireEncryption was called.
+var ErrUnencrypted = errors.New("link: the other side does not encrypt, and this node requires it")
+
+// RequireEncryption ends the tolerance for older peers: from now on a link that Config.Encryption wants encrypted is encrypted or not made.
+// Links that were made without are made again. It does not wait, and may be called many times.
+func (t *Transport) RequireEncryption() {
+	if t.encryptionRequired.Swap(true) {
+		return
+	}
+	for _, p := range t.peerList() {
+		if s, err := t.live(p.node); err == nil && s.mustBeEncrypted() {
+			s.close(Cause{Kind: CauseReset, Err: ErrUnencrypted}, true)
+		}
+	}
+}
+
+// mustBeEncrypted reports whether the link is in clear text, and may not stay so.
+func (s *session) mustBeEncrypted() bool {
+	return !s.info.Encrypted && !s.t.allowsClearText(s.conn)
+}
+
+func (t *Transport) wantsEncryption(conn net.Conn) bool {
+	if t.cfg.ClientTLS != nil {
+		return false // it is encrypted already
+	}
+	return t.cfg.Encryption == EncryptAlways || t.cfg.Encryption == EncryptBetweenHosts && !sameHost(conn)
+}
+
+func (t *Transport) allowsClearText(conn net.Conn) bool {
+	return !t.encryptionRequired.Load() || !t.wantsEncryption(conn)
+}
+
+// sameHost reports whether a connection's packets stay on this host. When in doubt, they do not.
+func sameHost(conn net.Conn) bool {
+	local, ok1 := conn.LocalAddr().(*net.TCPAddr)
+	remote, ok2 := conn.RemoteAddr().(*net.TCPAddr)
+	return ok1 && ok2 && (remote.IP.IsLoopback() || remote.IP.Equal(local.IP))
+}
+
+// dialPeer makes the connection of a peer link. It asks for the protocol that this node prefers, and for the other one if the peer does
+// not serve that. conn is for reading and writing; tc closes it.
+func (t *Transport) dialPeer(ctx context.Context, node, addr string) (tc *trackedConn, conn net.Conn, err error) {
+	own := t.identity()
+	own.To = node
+	attempt := func(preferred bool) (net.Conn, error) {
+		return t.withCookies(func(cookie []byte) (net.Conn, error) {
+			return t.cfg.Dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
+				switch {
+				case t.wantsEncryption(c) == preferred:
+					return clientAuth(c, protoEncryptedPeer, cookie, own)
+				case t.allowsClearText(c):
+					return clientAuth(c, ProtoPeer, cookie, own)
+				}
+				return nil, ErrUnencrypted
+			})
+		})
+	}
+	if conn, err = attempt(true); errors.Is(err, ErrProtoUnknown) {
+		conn, err = attempt(false)
+	}
+	if errors.Is(err, errOldServer) {
+		conn, err = t.cfg.Dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
+			if !t.allowsClearText(c) {
+				return nil, ErrUnencrypted
+			}
+			return c, clientAuthV1(c, ProtoPeer, t.cfg.Cookies()[0])
+		})
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("link: protocol %q at %s: %w", byte(ProtoPeer), addr, err)
+	}
+	raw := conn
+	if records := recordsOf(conn); records != nil {
+		raw = records.Conn // closing TLS would wait for a peer that does not read
+	}
+	tc, err = t.track(raw)
+	return tc, conn, err
+}
+
+// withCookies dials with each cookie until the other side takes one.
+func (t *Transport) withCookies(dial func(cookie []byte) (net.Conn, error)) (conn net.Conn, err error) {
+	for _, cookie := range t.cfg.Cookies() {
+		if conn, err = dial(cookie); !errors.Is(err, ErrCookie) {
+			break
+		}
+	}
+	return conn, err
+}
+
+// recordConn lies between TLS and the socket of an encrypted peer link. TLS reads and writes one record of at most 16 KiB at a time, and
+// cannot resume a write that timed out. recordConn reads ahead, and after hold it collects what TLS writes, so that the link's writer sends
+// a whole batch with one system call, under its own deadlines.
+type recordConn struct {
+	net.Conn
+	fast net.Conn // Conn, for reading and writing
+	in   *bufio.Reader
+
+	mu      sync.Mutex // TLS may also write an alert from the reader's goroutine
+	holding bool
+	held    []byte
+
+	spare []byte // what the writer has sent last
+	plain []byte // small buffers on their way into one record
+}
+
+// readAhead is how many bytes of records one system call reads at most.
+const readAhead = 64 << 10
+
+func newRecordConn(conn net.Conn) *recordConn {
+	fast := conn
+	if tracked, ok := conn.(*trackedConn); ok {
+		fast = tracked.Conn
+	}
+	fast = socket.Wrap(fast)
+	return &recordConn{Conn: conn, fast: fast, in: bufio.NewReaderSize(fast, readAhead)}
+}
+
+// recordsOf returns the recordConn below a connection, or nil.
+func recordsOf(conn net.Conn) *recordConn {
+	secure, ok := conn.(*tls.Conn)
+	if !ok {
+		return nil
+	}
+	records, _ := secure.NetConn().(*recordConn)
+	return records
+}
+
+// Read implements net.Conn.
+func (c *recordConn) Read(b []byte) (int, error) { return c.in.Read(b) }
+
+// Write implements net.Conn.
+func (c *recordConn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	holding := c.holding
+	if holding {
+		c.held = append(c.held, b...)
+	}
+	c.mu.Unlock()
+	if holding {
+		return len(b), nil
+	}
+	return c.fast.Write(b)
+}
+
+// hold ends the handshakes: from now on only what encrypt returns is sent.
+func (c *recordConn) hold() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.holding = true
+}
+
+// encrypt passes the beginning of bufs, about most bytes, through secure and returns the records. They are valid until the next call.
+func (c *recordConn) encrypt(secure net.Conn, bufs *net.Buffers, most int) ([]byte, error) {
+	for done := 0; done < most && len(*bufs) > 0; {
+		record := c.nextRecord(bufs)
+		if _, err := secure.Write(record); err != nil {
+			return nil, err
+		}
+		done += len(record)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held, c.spare = c.spare[:0], c.held
+	return c.spare, nil
+}
+
+// nextRecord takes the content of one record out of bufs. It copies only what is too small to fill a record by itself.
+func (c *recordConn) nextRecord(bufs *net.Buffers) []byte {
+	if first := (*bufs)[0]; len(first) > tlsRecord {
+		(*bufs)[0] = first[tlsRecord:]
+		return first[:tlsRecord]
+	}
+	c.plain = c.plain[:0]
+	for len(*bufs) > 0 && len(c.plain) < tlsRecord {
+		first := (*bufs)[0]
+		n := min(len(first), tlsRecord-len(c.plain))
+		c.plain = append(c.plain, first[:n]...)
+		if (*bufs)[0] = first[n:]; n == len(first) {
+			*bufs = (*bufs)[1:]
+		}
+	}
+	return c.plain
+}

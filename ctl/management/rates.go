@@ -123,7 +123,7 @@ type process struct {
 	ReductionsDetails details   `json:"reductions_details"`
 }
 
-// changes are how fast the messages of a queue or of several change in number. Messages that expire or are purged are not in them.
+// changes are how fast the messages of a queue or of several change in number.
 type changes struct {
 	MessagesDetails               details `json:"messages_details"`
 	MessagesReadyDetails          details `json:"messages_ready_details"`
@@ -131,8 +131,12 @@ type changes struct {
 }
 
 func (c *changes) add(m info.Messages) {
+	// An older master does not measure its lengths. This estimate misses the messages that expire, or are rejected or purged.
 	all := m.Rate(info.Published) - m.Rate(info.Acked, info.DeliveredNoAck, info.GotNoAck)
 	unacked := m.Rate(info.Delivered, info.Got) - m.Rate(info.Acked)
+	if g := m.Growth; g != nil {
+		all, unacked = g.Ready+g.Unacknowledged, g.Unacknowledged
+	}
 	c.MessagesDetails.Rate += all
 	c.MessagesReadyDetails.Rate += all - unacked
 	c.MessagesUnacknowledgedDetails.Rate += unacked

@@ -58,6 +58,14 @@ type Messages struct {
 	Rates  []float64 `json:"rates"`
 	// Since is when anything was done last, or when counting began: Unix milliseconds, to some seconds.
 	Since int64 `json:"since"`
+	// Growth is set for a queue, unless its master runs an older version.
+	Growth *Growth `json:"growth,omitempty"`
+}
+
+// Growth is by how many messages a second a queue's lengths have changed of late.
+type Growth struct {
+	Ready          float64 `json:"ready"`
+	Unacknowledged float64 `json:"unacknowledged"`
 }
 
 // Count returns how often any of the deeds was done.

@@ -141,6 +141,7 @@ type Process struct {
 
 	tally  traffic.Tally
 	window traffic.Window
+	growth traffic.Growth
 
 	discards info.Discards
 

@@ -54,6 +54,8 @@ func (p *Process) Counters() Counters {
 	}
 	if p.active() {
 		c.Ready = p.readyCount()
+		c.Messages.Growth = new(p.growth.Rates())
+		c.Steady = c.Steady && p.growth.Still(c.Ready, c.Unacked)
 	}
 	return c
 }

@@ -28,7 +28,7 @@ var consoleScreens = []string{
 	"", "copies", "copies?without=rabbit2%40localhost", "copies?without=rabbit2%40localhost&planned=true", "synchronisations", "history", "history?span=600&kind=policy",
 	"nodes", "nodes/rabbit2%40localhost", "queues", "queues?sort=messages&down=true", "queues?name=mail", "queues?name=none", "queues?vhost=empty", "queues/%2F/orders", "queues/%2F/audit.log",
 	"queues/%2F/refunds.dead?tab=messages", "queues/%2F/orders?tab=history", "queues/%2F/orders?tab=consumers", "queues/%2F/orders?tab=bindings", "queues/%2F/invoices?tab=messages", "queues/%2F/orders?tab=about", "exchanges", "exchanges/%2F/shop.events",
-	"exchanges/%2F/amq.default", "connections", "channels", "policies", "vhosts", "users", "users/guest", "feature-flags", "definitions", "adoption",
+	"exchanges/%2F/amq.default", "connections", "channels", "policies", "vhosts", "vhosts/%2F", "shovels", "federation", "users", "users/guest", "feature-flags", "definitions", "adoption",
 }
 
 // fillShop makes the queues of a web shop: mirrored ones, one whose mirrors on other nodes than the second lack all its messages, and one
@@ -211,7 +211,7 @@ func consoleShowsAll(t *testing.T, c *cluster.Cluster, b *browser) {
 		}
 		defer httpAPI(t, c, 1, "DELETE", thing, "")
 	}
-	screens := append(consoleScreens[:len(consoleScreens):len(consoleScreens)], "queues/%2F/"+long, "exchanges/%2F/"+long, "users/"+long)
+	screens := append(consoleScreens[:len(consoleScreens):len(consoleScreens)], "queues/%2F/"+long, "exchanges/%2F/"+long, "users/"+long, "vhosts/"+long)
 	var all []struct{ Name string }
 	if !getJSON(t, c.HTTPAddress(1)+"/api/connections?sort=recv_oct_details.rate&sort_reverse=true", &all) || len(all) == 0 {
 		t.Fatal("there are no connections")
@@ -403,6 +403,7 @@ func consoleTakesNodeOut(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.open("nodes/rabbit2%40localhost")
 	b.sees("1 queue would stop.", "no spare until it is back", "sessions has no mirror")
 	b.click("Put it into maintenance")
+	b.submit("Put it into maintenance")
 	b.sees("Do not stop it yet: 1 master could not move away.", "1 queue would stop.", "sessions has no mirror")
 	b.wait("the command that stops the node is held back", fmt.Sprintf(`!document.querySelector('main').innerText.includes(%q)`, stop))
 	b.open("copies")

@@ -73,9 +73,17 @@ func (r *request) connections(keep func(info.Connection) bool) (all []connection
 }
 
 func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, error) {
+	provided, err := flagOf(r.URL.Query(), "match_provided_name")
+	if err != nil {
+		return nil, err
+	}
+	var alias func(*connection) string
+	if provided {
+		alias = func(c *connection) string { return c.ProvidedName }
+	}
 	all, err := r.connections(keep)
 	return list[connection]{
-		all: all, name: func(c *connection) string { return c.Name }, sample: sampleRows(r, (*connection).subject),
+		all: all, name: func(c *connection) string { return c.Name }, alias: alias, sample: sampleRows(r, (*connection).subject),
 		complete: r.recentRates, known: []string{"name", "user", "vhost", "node", "state", "channels", "user_provided_name", "connected_at"},
 	}, err
 }

@@ -23,8 +23,9 @@ const (
 
 // list is the answer of an endpoint that lists: it is ordered, and cut into pages if the request asks for one.
 type list[T any] struct {
-	all  []T             // in their usual order
-	name func(*T) string // what a page may be chosen by; nil: the endpoint has no pages
+	all   []T             // in their usual order
+	name  func(*T) string // what a page may be chosen by; nil: the endpoint has no pages
+	alias func(*T) string // a second name that a page may be chosen by; may be nil
 	// complete, if not nil, fills in what is costly. It is called for the rows of the answer only, unless the order depends on a field
 	// that it fills in. known are the fields that it does not fill in.
 	complete func([]T) error
@@ -174,6 +175,9 @@ func (l *list[T]) filter(ctx context.Context, name string, expression bool) erro
 			return badRequest("matching all names takes more than %v; simplify the regular expression", filterTimeout)
 		}
 		ok, err := keep(l.name(&l.all[i]))
+		if !ok && err == nil && l.alias != nil && l.alias(&l.all[i]) != "" {
+			ok, err = keep(l.alias(&l.all[i]))
+		}
 		if err != nil { // it would be as slow for every other name
 			return badRequest("%v", err)
 		}

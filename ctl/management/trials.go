@@ -27,8 +27,7 @@ func (k policyKind) try(r *request) (any, error) {
 	return admin.TryPolicy.Ask(r.Context(), r.node(), admin.PolicyTrial{Policy: p, Operator: k.operator})
 }
 
-// policyOfBody reads the policy of a PUT. It takes the names that later versions of RabbitMQ have for what a policy is for: there are classic
-// queues only.
+// policyOfBody reads the policy of a PUT.
 func (r *request) policyOfBody() (info.Policy, error) {
 	b, err := r.body()
 	if err == nil {
@@ -43,9 +42,6 @@ func (r *request) policyOfBody() (info.Policy, error) {
 	}
 	if err == nil && b.has("apply-to") {
 		p.ApplyTo, err = b.text("apply-to")
-	}
-	if p.ApplyTo == "classic_queues" {
-		p.ApplyTo = "queues"
 	}
 	return p, err
 }

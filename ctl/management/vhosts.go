@@ -103,7 +103,10 @@ func (r *request) getVHost() (any, error) {
 		return nil, notFound()
 	}
 	all := []vhost{describeVHost(v)}
-	return &all[0], r.totals(all)
+	if err := r.totals(all); err != nil {
+		return nil, err
+	}
+	return r.sampled(&all[0], subject{kind: admin.SeriesVHost, names: []string{v.Name}})
 }
 
 // putVHost creates a virtual host, in which its creator may do everything, or changes what the request names.

@@ -8,9 +8,13 @@ import './views/events.js';
 import './views/queues.js';
 import './views/queue.js';
 import './views/clients.js';
+import './views/channel.js';
 import './views/exchanges.js';
+import './views/shovels.js';
+import './views/federation.js';
 import './views/policies.js';
 import './views/users.js';
+import './views/vhosts.js';
 import './views/definitions.js';
 import './views/nodes.js';
 import './views/flags.js';
@@ -20,7 +24,7 @@ import './views/flags.js';
 function screen(address, element, title, { menu, under } = {}) {
   const parts = address.split('/').filter(Boolean);
   return {
-    element, menu: menu && { to: parts, ...menu }, under: menu?.name ?? under,
+    address, element, menu: menu && { to: parts, ...menu }, under: menu?.name ?? under,
     title: typeof title === 'function' ? title : () => title,
     matches: (path) => path.length === parts.length && parts.every((p, i) => p.startsWith(':') || p === path[i]),
   };
@@ -42,8 +46,14 @@ export const screens = [
   screen('connections', 'view-connections', 'Connections', { menu: { group: 'Messages', name: 'Connections', total: 'connections' } }),
   screen('connections/:name', 'view-connection', last, { under: 'Connections' }),
   screen('channels', 'view-channels', 'Channels', { menu: { group: 'Messages', name: 'Channels', total: 'channels' } }),
+  screen('channels/:name', 'view-channel', last, { under: 'Channels' }),
+  screen('shovels', 'view-shovels', 'Shovels', { menu: { group: 'Messages', name: 'Shovels', tag: ['policymaker', 'monitoring'] } }),
+  screen('dynamic-shovels', 'view-shovels', 'Shovels', { under: 'Shovels' }),
+  screen('federation', 'view-federation', 'Federation', { menu: { group: 'Messages', name: 'Federation', tag: ['policymaker', 'monitoring'] } }),
+  screen('federation-upstreams', 'view-federation', 'Federation', { under: 'Federation' }),
   screen('policies', 'view-policies', 'Policies', { menu: { group: 'Administration', name: 'Policies', tag: 'policymaker' } }),
   screen('vhosts', 'view-vhosts', 'Virtual hosts', { menu: { group: 'Administration', name: 'Virtual hosts', tag: 'administrator' } }),
+  screen('vhosts/:name', 'view-vhost', last, { under: 'Virtual hosts' }),
   screen('users', 'view-users', 'Users', { menu: { group: 'Administration', name: 'Users', tag: 'administrator' } }),
   screen('users/:name', 'view-user', last, { under: 'Users' }),
   screen('feature-flags', 'view-flags', 'Feature flags', { menu: { group: 'Administration', name: 'Feature flags', tag: 'administrator' } }),

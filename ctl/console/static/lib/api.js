@@ -1,5 +1,7 @@
 // The HTTP API of the node that served the page.
 
+import { parse } from './json.js';
+
 const STORE = 'warren.login';
 const ENDS = 'warren.login.ends';
 const base = new URL('api/', document.baseURI.split('#')[0]);
@@ -16,7 +18,16 @@ class Refusal extends Error {
 }
 
 // path`queues/${vhost}/${name}` escapes what is put into a path.
-export const path = (strings, ...values) => String.raw({ raw: strings }, ...values.map(encodeURIComponent));
+export const path = (strings, ...values) => String.raw({ raw: strings }, ...values.map(segment));
+
+// Browsers resolve . and .. in a path however they are escaped, so a request about such a name would go to something else.
+function segment(name) {
+  if (name === '.' || name === '..') throw new Refusal(400, `A browser cannot reach something that is called “${name}”. Use rabbitmqctl.`);
+  return encodeURIComponent(name);
+}
+
+// headerText is a text as a header carries it: its bytes in UTF-8.
+export const headerText = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 
 export const query = (values) => {
   const given = Object.entries(values).filter(([, v]) => v !== undefined && v !== null && v !== '' && v !== false);
@@ -28,7 +39,7 @@ export const onSignedOut = (f) => signedOut.addEventListener('out', f);
 
 // signIn tries a name and password, and returns who that is.
 export async function signIn(name, password) {
-  login = btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${password}`)));
+  login = btoa(headerText(`${name}:${password}`));
   const user = await get('whoami');
   sessionStorage.setItem(STORE, login);
   sessionStorage.setItem(ENDS, Date.now() + user.login_session_timeout * 60_000);
@@ -51,7 +62,7 @@ export const refusal = (status, reason) => new Refusal(status, reason);
 // password itself.
 async function ask(method, where, options) {
   const text = await (await send(method, where, options)).text();
-  return text === '' ? null : JSON.parse(text);
+  return text === '' ? null : parse(text);
 }
 
 async function send(method, where, { body, signal, headers } = {}) {
@@ -60,7 +71,7 @@ async function send(method, where, { body, signal, headers } = {}) {
     answer = await fetch(new URL(where, base), {
       method, signal, credentials: 'omit', cache: 'no-store',
       headers: { Authorization: `Basic ${login}`, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
-      body: body === undefined ? undefined : JSON.stringify(body),
+      body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch (error) {
     if (error.name === 'AbortError') throw error;
@@ -89,5 +100,5 @@ export const put = (where, body, options) => ask('PUT', where, { body, ...option
 export const post = (where, body, options) => ask('POST', where, { body, ...options });
 export const remove = (where, options) => ask('DELETE', where, options);
 
-// may says whether a user's tags include what another tag allows.
-export const may = (user, tag) => user.tags.some((t) => t === tag || t === 'administrator');
+// may says whether a user's tags include what another tag, or one of a list of tags, allows.
+export const may = (user, tag) => user.tags.some((t) => [tag].flat().includes(t) || t === 'administrator');

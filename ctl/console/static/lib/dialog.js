@@ -5,6 +5,10 @@ import { button, command } from './parts.js';
 
 // dialog asks before something is done, and does it: run gets the values of the form. It stays open, with the reason, if that fails.
 // preview, given the values, returns a promise of what is shown below the form as it changes. fields draws the form's inner part; action, the word on its button, may depend on the values, and warns(values) says whether it destroys something; commandOf, given the values, is the line for the shell that does the same.
+/**
+ * @param {{title: string, action: any, run: (values: any) => unknown, text?: any, danger?: boolean, warns?: (values: any) => unknown,
+ *   fields?: (values: any) => unknown, commandOf?: (values: any) => string, preview?: (values: any) => Promise<any>, done?: any}} options
+ */
 export function dialog({ title, text, action, danger = false, warns, fields, commandOf, preview, run, done }) {
   const box = document.createElement('dialog');
   let failure = '';
@@ -82,8 +86,11 @@ export const field = (label, name, props = {}, hint) =>
   h('label', { class: `field ${props.whole ? 'whole' : ''}` }, label, control(name, props), hint && h('small', {}, hint));
 
 function control(name, { whole, options, text, ...props }) {
+  // A control must be able to hold the present value, or saving the form would change it: a selection gets it as an option, and only a
+  // textarea keeps line breaks.
+  if (options && props.value !== undefined && !options.some(([value]) => value === props.value)) options = [...options, [props.value, props.value]];
   if (options) return h('select', { name, ...props }, options.map(([value, label]) => h('option', { value }, label)));
-  if (text) return h('textarea', { name, spellcheck: 'false', ...props });
+  if (text || String(props.value).includes('\n')) return h('textarea', { name, spellcheck: 'false', ...props });
   return h('input', { name, autocomplete: 'off', spellcheck: 'false', ...props });
 }
 

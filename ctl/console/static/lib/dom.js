@@ -1,20 +1,24 @@
 // Virtual nodes, and the smallest change of the document that shows them. A view draws itself anew with each answer of the API; what
 // did not change keeps its focus, its selection and its place on the screen.
 
+import { asText } from './json.js';
+
 const SVG = 'http://www.w3.org/2000/svg';
 const DRAWN = Symbol('drawn'); // on an element: the virtual nodes that are its children, each with its DOM node
 const HANDLERS = Symbol('handlers');
+// Only h sets this. JSON cannot make a symbol, so no table from a client is ever taken for an element.
+const ELEMENT = Symbol('element');
 
-// h describes an element. Children may be nested lists; null, undefined, false and '' are nothing.
+// h describes an element. Children may be nested lists; null, undefined, false and '' are nothing; all else that h did not make is text.
 // Properties: `key` tells siblings apart, `on…` are event handlers, `style` is an object, `ref` is called with a new element.
 // A custom element (its tag has a dash) gets its properties as JavaScript properties, and draws its own children.
 export function h(tag, props, ...children) {
   props ??= {};
-  return { tag, props, key: props.key, children: children.flat(Infinity).filter(isSomething).map(toNode) };
+  return { [ELEMENT]: true, tag, props, key: props.key, children: children.flat(Infinity).filter(isSomething).map(toNode) };
 }
 
 const isSomething = (c) => c !== null && c !== undefined && c !== false && c !== '';
-const toNode = (c) => (typeof c === 'object' ? c : { text: String(c) });
+const toNode = (c) => (c[ELEMENT] ? c : { text: asText(c) });
 
 // draw makes nodes the children of an element.
 export function draw(parent, ...nodes) {

@@ -3,7 +3,8 @@
 import * as api from './api.js';
 import { h } from './dom.js';
 import { count, plural } from './format.js';
-import { button, empty, head, panel, table } from './parts.js';
+import { button, head, panel, table } from './parts.js';
+import { nothingFound, searchField } from './search.js';
 import { View, amend } from './view.js';
 
 const pageSize = 100;
@@ -13,9 +14,9 @@ export class ListView extends View {
   // key(row), first (the order if the address has none: {by, down}), nothing (what is shown if there are no rows at all), beside(where) (what
   // else it asks for).
   asks(where) {
-    const { name, page = 1, sort = this.first?.by, down = this.first?.down ? 'true' : '' } = where.query;
+    const { name, regex, page = 1, sort = this.first?.by, down = this.first?.down ? 'true' : '' } = where.query;
     return {
-      rows: this.from(where) + api.query({ page, page_size: pageSize, name, sort, sort_reverse: down === 'true', columns: this.fields?.join(), ...this.more?.(where) }),
+      rows: this.from(where) + api.query({ page, page_size: pageSize, name, use_regex: regex === 'true', sort, sort_reverse: down === 'true', columns: this.fields?.join(), ...this.more?.(where) }),
       ...this.beside?.(where),
     };
   }
@@ -34,9 +35,7 @@ export class ListView extends View {
     const onSort = (by, down) => amend({ sort: by, down: down ? 'true' : '', page: '' });
     const body = data.items.length > 0
       ? table(this.columns(data), data.items, { key: this.key, sorted, onSort, label: this.title })
-      : query.name
-        ? empty(`No ${this.word} has “${query.name}” in its name`, null, button('Show all', () => amend({ name: '', page: '' })))
-        : this.nothing();
+      : query.name ? nothingFound(this.word, query) : this.nothing();
     return [
       head(this.title, { about: this.about?.(data), actions: this.actions?.(data) }),
       this.above?.(data),
@@ -47,17 +46,9 @@ export class ListView extends View {
   bar(data, query) {
     const found = query.name ? `${count(data.filtered_count)} of ${plural(this.word, data.total_count)}` : plural(this.word, data.total_count);
     return h('div', { class: 'bar' },
-      h('input', {
-        type: 'search', value: query.name ?? '', placeholder: `Find ${this.word}s by name`, 'aria-label': `Find ${this.word}s by name`,
-        oninput: (e) => this.find(e.target.value),
-      }),
+      searchField(this.word, query),
       this.filters?.(data, query),
       h('div', { class: 'pages push' }, h('span', {}, found), data.page_count > 1 && pager(data)));
-  }
-
-  find(text) {
-    clearTimeout(this.typing);
-    this.typing = setTimeout(() => amend({ name: text.trim(), page: '' }, true), 200);
   }
 }
 

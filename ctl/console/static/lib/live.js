@@ -4,6 +4,7 @@
 // stream ends, the page comes back with what it knows, to the same node or to another one behind the same address, and is sent the rest.
 
 import * as api from './api.js';
+import { parse } from './json.js';
 
 const silence = 40_000; // ms; the node says something every 15 s
 const longestPause = 5000; // ms before the next try
@@ -91,7 +92,7 @@ function take(events, asks) {
     const fields = Object.fromEntries(event.split('\n').map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1).trim()]));
     if (fields.event === 'complete') complete = true;
     else if (fields.data) {
-      const { get, status, answer } = JSON.parse(fields.data);
+      const { get, status, answer } = parse(fields.data);
       const [path] = asks[get];
       known.set(path, { tag: fields.id.split('.')[get], status, answer });
       fresh.add(path);

@@ -63,9 +63,10 @@ export function command(line) {
 // shell quotes an argument where the shell needs it.
 export const shell = (text) => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-// ctl is a call of rabbitmqctl in a virtual host.
+// ctl is a call of rabbitmqctl in a virtual host. A name that begins with a dash must not become an option.
 export const ctl = (name, vhost, ...args) =>
-  ['rabbitmqctl', name, ...(vhost === undefined || vhost === '/' ? [] : ['-p', shell(vhost)]), ...args.map(shell)].join(' ');
+  ['rabbitmqctl', name, ...(vhost === undefined || vhost === '/' ? [] : ['-p', shell(vhost)]),
+    ...(args.some((a) => a.startsWith('-')) ? ['--'] : []), ...args.map(shell)].join(' ');
 
 export function tabs(names, current, href) {
   return h('nav', { class: 'tabs' }, names.map(([id, text, n]) =>

@@ -16,9 +16,17 @@ const usualSeconds = 5; // between two looks at what the screen shows
 export function route() {
   const [where, search] = location.hash.replace(/^#\/?/, '').split('?');
   return {
-    path: where.split('/').filter((s) => s !== '').map(decodeURIComponent),
+    path: where.split('/').filter((s) => s !== '').map(decoded),
     query: Object.fromEntries(new URLSearchParams(search)),
   };
+}
+
+function decoded(segment) {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment; // typed with a bare %
+  }
 }
 
 // to makes an address of path segments and a query.
@@ -64,7 +72,15 @@ export class View extends HTMLElement {
   disconnectedCallback() { leave(this.#part); }
 
   #ask() {
-    const asks = Object.entries(this.asks(this.where)).filter(([, ask]) => ask).map(([name, ask]) => [name, ...[ask].flat()]);
+    let wanted;
+    try {
+      wanted = this.asks(this.where);
+    } catch (error) {
+      if (error.status === undefined) throw error;
+      this.#part.lost(error);
+      return;
+    }
+    const asks = Object.entries(wanted).filter(([, ask]) => ask).map(([name, ask]) => [name, ...[ask].flat()]);
     this.#names = asks.map(([name, path]) => [name, path]);
     this.#part.asks = new Map(asks.map(([, path, seconds]) => [path, seconds ?? this.seconds]));
     this.classList.add('loading');

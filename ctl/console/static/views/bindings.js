@@ -15,7 +15,7 @@ const pathOf = (b) => api.path`bindings/${b.vhost}/e/${b.source}/${b.destination
 const unbind = (b, done) => dialog({
   title: 'Remove this binding?', action: 'Remove', danger: true, done: 'The binding is removed',
   text: `${b.source} no longer routes messages with the key “${b.routing_key}” to ${b.destination}.`,
-  run: async () => { await api.remove(`${pathOf(b)}/${encodeURIComponent(b.properties_key)}`); done(); },
+  run: async () => { await api.remove(pathOf(b) + api.path`/${b.properties_key}`); done(); },
 });
 
 const columns = (end, changed) => [

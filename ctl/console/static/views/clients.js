@@ -5,6 +5,7 @@ import { chart, rates } from '../lib/chart.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, duration, plural, rate } from '../lib/format.js';
+import { asText, isTable } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, facts, head, inside, link, panel, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
@@ -18,6 +19,7 @@ class Connections extends ListView {
   word = 'connection';
   fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at'];
   from = () => 'connections';
+  more = ({ query }) => ({ match_provided_name: !!query.name });
   key = (c) => c.name;
   nothing = () => empty('No client is connected', 'Connections are here as soon as a client has logged in.');
 
@@ -57,8 +59,9 @@ class Connection extends View {
       panel('Client', {}, inside(facts([
         ['Address', `${c.peer_host}:${c.peer_port}`], ['Node', link(to(['nodes', c.node]), c.node)], ['TLS', c.ssl ? `${c.ssl_protocol}, ${c.ssl_cipher}` : 'no'],
         ['Certificate', c.peer_cert_subject], ['Login', c.auth_mechanism], ['Heartbeat', c.timeout ? `${c.timeout} s` : 'off'],
-        ['Received', bytes(c.recv_oct)], ['Sent', bytes(c.send_oct)], ...Object.entries(properties).map(([k, v]) => [k, String(v)]),
-        ['Capabilities', capabilities && Object.keys(capabilities).filter((k) => capabilities[k]).map((k) => k.replaceAll('_', ' ')).join(', ')],
+        ['Received', bytes(c.recv_oct)], ['Sent', bytes(c.send_oct)], ...Object.entries(properties).map(([k, v]) => [k, asText(v)]),
+        ['Capabilities', isTable(capabilities)
+          ? Object.keys(capabilities).filter((k) => capabilities[k]).map((k) => k.replaceAll('_', ' ')).join(', ') : capabilities],
       ]))),
     ];
   }
@@ -70,13 +73,13 @@ const close = (c, at) => dialog({
   text: 'Messages that the client has not acknowledged go back to their queues. Most clients connect again by themselves.',
   fields: () => field('Reason that the client is told', 'reason', { value: 'Closed by an operator' }),
   run: async ({ reason }) => {
-    await api.remove(at, { headers: { 'X-Reason': reason } });
+    await api.remove(at, { headers: { 'X-Reason': api.headerText(reason) } });
     location.hash = '#/connections';
   },
 });
 
 const channelColumns = () => [
-  { head: 'Channel', sort: 'name', cell: (c) => link(to(['connections', c.connection_details.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), class: 'name' },
+  { head: 'Channel', sort: 'name', cell: (c) => link(to(['channels', c.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), class: 'name' },
   { head: 'Mode', from: 'm', cell: (c) => [c.confirm && badge('', 'confirms'), c.transactional && badge('', 'transactions')] },
   { head: 'Consumers', sort: 'consumer_count', number: true, cell: (c) => figure(c.consumer_count) },
   { head: 'Unacked', sort: 'messages_unacknowledged', number: true, cell: (c) => figure(c.messages_unacknowledged) },

@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { check, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { plural } from '../lib/format.js';
+import { bytes, plural } from '../lib/format.js';
 import { button, command, head, inside, notice, panel } from '../lib/parts.js';
 import { View } from '../lib/view.js';
 
@@ -26,7 +26,7 @@ class Definitions extends View {
           h('p', { class: 'second small' }, 'Files of Warren and of RabbitMQ. You see what an import does before anything changes.'),
           h('label', { class: 'field' }, 'File', h('input', { type: 'file', accept: '.json,application/json', onchange: (e) => this.choose(e.target.files[0]) })),
           this.file && [
-            this.file.error ? notice('bad', this.file.error) : notice('', `${this.file.name}: ${contents(this.file.content) || 'it defines nothing'}`),
+            this.file.error ? notice('bad', this.file.error) : notice('', `${this.file.name}, ${bytes(this.file.bytes.size)}`),
             this.report && outcome(this.report),
             this.report?.refused > 0 && check('Leave out what is refused', 'skip', { checked: this.skip, onchange: (e) => { this.skip = e.target.checked; this.paint(); } }),
             this.report && h('div', {}, button(this.busy ? 'Importing …' : 'Import', () => this.import(), 'primary', { disabled: this.busy || (this.report.refused > 0 && !this.skip) })),
@@ -40,11 +40,12 @@ class Definitions extends View {
     this.report = null;
     this.skip = false;
     try {
-      this.file = { name: file.name, content: JSON.parse(await file.text()) };
+      // The node gets the bytes: it knows the encodings that files are saved in, and keeps large numbers as they are.
+      this.file = { name: file.name, bytes: new Blob([await file.arrayBuffer()]) };
       this.paint();
-      this.report = await api.post('definitions?dry_run=true', this.file.content);
+      this.report = await api.post('definitions?dry_run=true', this.file.bytes);
     } catch (error) {
-      this.file = { error: error instanceof SyntaxError ? `${file.name} is not JSON: ${error.message}` : error.message };
+      this.file = { error: error.message === 'failed_to_parse_json' ? `${file.name} is not JSON.` : error.message };
     }
     this.paint();
   }
@@ -53,7 +54,7 @@ class Definitions extends View {
     this.busy = true;
     this.paint();
     try {
-      await api.post(`definitions${api.query({ skip_unsupported: this.skip })}`, this.file.content);
+      await api.post(`definitions${api.query({ skip_unsupported: this.skip })}`, this.file.bytes);
       tell('The definitions are imported');
       this.file = this.report = null;
       this.refresh();

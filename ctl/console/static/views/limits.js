@@ -27,6 +27,7 @@ export function limit(kind, name, limits, changed) {
     commandOf: (v) => command(name, shell(JSON.stringify(given(v)))),
     run: async (v) => {
       for (const n of Object.keys(names)) {
+        if (v[n] === (limits?.[n] >= 0 ? String(limits[n]) : '')) continue; // as it was shown
         if (v[n]) await api.put(api.path`${at}/${name}/${n}`, { value: Number(v[n]) });
         else if (limits?.[n] !== undefined) await api.remove(api.path`${at}/${name}/${n}`);
       }

@@ -4,6 +4,7 @@ import * as api from '../lib/api.js';
 import { dialog, field, tell } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, plural } from '../lib/format.js';
+import { asText, isTable, parse } from '../lib/json.js';
 import { badge, button, empty, facts, inside, link, panel } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 import { askToMove, movement } from './moving.js';
@@ -26,7 +27,7 @@ export function messagesOf(view, { queue: q, at }) {
     view.paint();
   };
   if (!view.peeked) look(0);
-  const dead = messages?.some((m) => m.properties.headers?.['x-death']);
+  const dead = messages?.some((m) => deathsOf(m).length > 0);
   const pages = [
     button('‹', () => look(Math.max(0, from - shown)), 'plain', { disabled: from === 0, 'aria-label': 'Older messages' }),
     h('span', { class: 'second small' }, messages?.length > 0 ? `${count(from + 1)}–${count(from + messages.length)} of ${count(q.messages)}` : plural('message', q.messages)),
@@ -51,17 +52,25 @@ const takeOut = ({ queue: q, at }, removed) => dialog({
   },
 });
 
+// deathsOf is the header x-death if it has the form that a broker gives it. Any publisher can send one of another form.
+function deathsOf(m) {
+  const deaths = m.properties.headers?.['x-death'];
+  const isDeath = (d) => isTable(d) && typeof d.queue === 'string' && typeof d.reason === 'string' && typeof d.count === 'number';
+  return Array.isArray(deaths) && deaths.every(isDeath) ? deaths : [];
+}
+
 function message(m, i, vhost) {
   const { headers, ...properties } = m.properties;
-  const { 'x-death': deaths, ...others } = headers ?? {};
+  const deaths = deathsOf(m);
+  const others = Object.entries(headers ?? {}).filter(([k]) => k !== 'x-death' || deaths.length === 0);
   return h('details', { class: 'message', key: m.position, open: i === 0 },
     h('summary', {}, h('code', {}, m.payload.slice(0, 120) || '(empty)'),
-      h('span', { class: 'chips' }, m.unacknowledged && badge('busy', 'a client has it'), m.redelivered && badge('', 'redelivered'), deaths && badge('warn', 'dead letter'), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
+      h('span', { class: 'chips' }, m.unacknowledged && badge('busy', 'a client has it'), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', 'dead letter'), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
     facts([
-      ...(deaths ?? []).map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`]]),
+      ...deaths.map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`]]),
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
-      ...Object.entries(properties).map(([k, v]) => [title(k), k === 'delivery_mode' ? (v === 2 ? 'persistent' : 'transient') : String(v)]),
-      ...Object.entries(others).map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, JSON.stringify(v)) : String(v)]),
+      ...Object.entries(properties).map(([k, v]) => [title(k), k === 'delivery_mode' ? (v === 2 ? 'persistent' : 'transient') : asText(v)]),
+      ...others.map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, asText(v)) : String(v)]),
     ]),
     h('pre', { tabindex: 0 }, pretty(m)));
 }
@@ -71,7 +80,7 @@ const title = (name) => name[0].toUpperCase() + name.slice(1).replaceAll('_', ' 
 function pretty({ payload, payload_encoding: encoding }) {
   if (encoding === 'base64') return payload;
   try {
-    return JSON.stringify(JSON.parse(payload), null, 2);
+    return JSON.stringify(parse(payload), null, 2);
   } catch {
     return payload;
   }

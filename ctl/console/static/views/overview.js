@@ -16,17 +16,17 @@ const topSeconds = 15; // the node measures all queues for them
 
 class Overview extends View {
   asks({ user }) {
-    const first = (sort) => ['queues' + api.query({
-      page: 1, page_size: topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state',
+    const first = (sort, more) => ['queues' + api.query({
+      page: 1, page_size: topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,message_stats.publish_details.rate', ...more,
     }), topSeconds];
     return {
       overview: 'overview' + api.query(history), nodes: api.may(user, 'monitoring') && 'nodes', copies: 'copies?page_size=5',
-      growing: first('messages_details.rate'), longest: first('messages'),
+      growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
   }
 
   read = ({ growing, longest, ...others }) => ({
-    ...others, growing: growing.items.filter((q) => q.messages_details.rate >= 0.1), longest: longest.items.filter((q) => q.messages > 0),
+    ...others, growing: growing.items.filter(grows), longest: longest.items.filter((q) => q.messages > 0),
   });
 
   show({ overview, nodes, copies, growing, longest }) {
@@ -58,6 +58,14 @@ class Overview extends View {
   }
 }
 customElements.define('view-overview', Overview);
+
+// grows says whether a queue is longer than it ever was in the first half of the last minute, by more than the jitter of its traffic. The
+// rate of the last seconds alone would take a retry queue, or one that is fed in bursts, for a growing one half of the time.
+function grows(q) {
+  const lengths = levels(q.messages_details).map(([, n]) => n);
+  const before = Math.max(...lengths.slice(0, Math.ceil(lengths.length / 2)));
+  return q.messages_details.rate >= 0.1 && lengths.length > 1 && q.messages > before + 2 + (q.message_stats?.publish_details?.rate ?? 0) / 2;
+}
 
 const queues = (rows, title, figure) => table([
   { head: 'Queue', cell: queueName, class: 'name' },

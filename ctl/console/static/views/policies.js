@@ -4,13 +4,20 @@ import * as api from '../lib/api.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, plural } from '../lib/format.js';
+import { parse } from '../lib/json.js';
 import { badge, button, ctl, empty, head, notice, panel, shell, table } from '../lib/parts.js';
+import { searchPanel } from '../lib/search.js';
 import { View, amend } from '../lib/view.js';
 import { readObject } from './queues.js';
 
 // What a policy's form offers by name. Other keys are written as JSON.
 const modes = [['', 'not mirrored'], ['all', 'on all nodes'], ['exactly', 'a number of copies'], ['nodes', 'on the nodes named']];
 const own = ['ha-mode', 'ha-params', 'ha-sync-mode'];
+const syncModes = [['automatic', 'at once'], ['manual', 'when someone synchronises']];
+const targets = [
+  ['queues', 'queues'], ['classic_queues', 'classic queues'], ['quorum_queues', 'quorum queues'], ['streams', 'streams'], ['exchanges', 'exchanges'],
+  ['all', 'queues and exchanges'],
+];
 
 const kinds = { policies: { one: 'policy', set: 'set_policy', clear: 'clear_policy' }, 'operator-policies': { one: 'operator policy', set: 'set_operator_policy', clear: 'clear_operator_policy' } };
 
@@ -37,8 +44,8 @@ class Policies extends View {
         about: 'Among the policies whose pattern matches a queue, the one with the highest priority applies.',
         actions: may && button('Add a policy', () => this.edit('policies'), 'primary'),
       }),
-      panel(null, {}, policies.length > 0 ? this.rows('policies', policies, may)
-        : empty('There are no policies', 'Queues have one copy each until a policy mirrors them.', may && button('Add a policy', () => this.edit('policies')))),
+      policies.length > 0 ? searchPanel('policy', policies, query, (found) => this.rows('policies', found, may))
+        : panel(null, {}, empty('There are no policies', 'Queues have one copy each until a policy mirrors them.', may && button('Add a policy', () => this.edit('policies')))),
       (operator.length > 0 || admin) && panel('Operator policies', {
         about: 'Limits that apply beside every policy', actions: admin && button('Add', () => this.edit('operator-policies')),
       }, operator.length > 0 ? this.rows('operator-policies', operator, admin) : empty('There are no operator policies', null)),
@@ -61,8 +68,9 @@ class Policies extends View {
     const { one, set } = kinds[kind];
     const old = policy?.name !== undefined;
     const d = policy?.definition ?? {};
-    const others = Object.fromEntries(Object.entries(d).filter(([k]) => !own.includes(k)));
     const operator = kind === 'operator-policies';
+    const others = Object.fromEntries(Object.entries(d).filter(([k]) => operator || !d['ha-mode'] || !own.includes(k)));
+    const sync = d['ha-sync-mode'] ?? (old && d['ha-mode'] ? '' : 'automatic'); // a policy without the key stays without
     const all = operator ? this.data.operator : this.data.policies;
     const replaces = (v) => !old && all.some((p) => p.vhost === v.vhost && p.name === v.name);
     dialog({
@@ -70,15 +78,15 @@ class Policies extends View {
       fields: (v) => h('div', { class: 'fields' },
         old ? h('input', { type: 'hidden', name: 'name', value: policy.name }) : field('Name', 'name', { required: true, value: policy?.suggested ?? '' }),
         old ? h('input', { type: 'hidden', name: 'vhost', value: policy.vhost }) : field('Virtual host', 'vhost', { value: policy?.vhost ?? this.data.vhosts[0], options: this.data.vhosts.map((x) => [x, x]) }),
-        field('Pattern', 'pattern', { required: true, value: policy?.pattern ?? '', placeholder: '^orders\\.' }, 'A regular expression for names'),
+        field('Pattern', 'pattern', { required: !old, value: policy?.pattern ?? '', placeholder: '^orders\\.' }, 'A regular expression for names'),
         field('Priority', 'priority', { type: 'number', value: policy?.priority ?? 0 }),
-        field('Applies to', 'apply-to', { value: policy?.['apply-to'] ?? 'queues', options: [['queues', 'queues'], ['exchanges', 'exchanges'], ['all', 'both']] }),
+        field('Applies to', 'apply-to', { value: policy?.['apply-to'] ?? 'queues', options: targets }),
         !operator && field('Copies', 'mode', { value: d['ha-mode'] ?? '', options: modes }, 'ha-mode'),
         !operator && v.mode === 'exactly' && field('How many, with the master', 'count', { type: 'number', min: 1, value: Number(d['ha-params']) || 2 }, 'ha-params'),
         !operator && v.mode === 'nodes' && field('Nodes, separated by commas', 'nodes', { required: true, value: Array.isArray(d['ha-params']) ? d['ha-params'].join(', ') : '' }, 'ha-params'),
-        !operator && v.mode && field('New mirrors get old messages', 'sync', { value: d['ha-sync-mode'] ?? 'automatic', options: [['automatic', 'at once'], ['manual', 'when someone synchronises']] }, `ha-sync-mode: ${v.sync ?? d['ha-sync-mode'] ?? 'automatic'}`),
+        !operator && v.mode && field('New mirrors get old messages', 'sync', { value: sync, options: sync ? syncModes : [['', 'by default: when someone synchronises'], ...syncModes] }, `ha-sync-mode: ${(v.sync ?? sync) || 'not set'}`),
         field('Other keys, as JSON', 'others', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others, null, 2) : '', placeholder: '{"max-length": 100000}' },
-          'max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, alternate-exchange')),
+          'max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, alternate-exchange, federation-upstream')),
       preview: (v) => foresee(kind, v, replaces(v)),
       commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(v)))].filter(Boolean).join(' '),
       run: async (v) => {
@@ -121,12 +129,12 @@ async function foresee(kind, v, replaces) {
     changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'));
 }
 
-const bodyOf = (v) => ({ pattern: v.pattern, priority: Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(v) });
+const bodyOf = (v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(v) });
 
 function definitionOf({ mode, count, nodes, sync, others }) {
   return {
     ...(mode && { 'ha-mode': mode }), ...(mode === 'exactly' && { 'ha-params': Number(count ?? 2) }),
-    ...(mode === 'nodes' && { 'ha-params': (nodes ?? '').split(',').map((n) => n.trim()).filter(Boolean) }), ...(mode && { 'ha-sync-mode': sync ?? 'automatic' }), ...readObject(others),
+    ...(mode === 'nodes' && { 'ha-params': (nodes ?? '').split(',').map((n) => n.trim()).filter(Boolean) }), ...(mode && sync !== '' && { 'ha-sync-mode': sync ?? 'automatic' }), ...readObject(others),
   };
 }
 

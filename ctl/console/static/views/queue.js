@@ -31,7 +31,8 @@ class Queue extends View {
   show(data, { query: { tab = 'ring' } }) {
     const { queue: q, ring } = data;
     const sections = [['ring', 'Copies'], ['consumers', 'Consumers', count(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', count(q.messages)], ['history', 'History'], ['about', 'Settings']];
-    const content = { ring: () => this.copies(data), consumers: () => consumers(q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[tab];
+    const content = { ring: () => this.copies(data), consumers: () => consumers(q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
+      sections.some(([id]) => id === tab) ? tab : 'ring'];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
@@ -127,7 +128,7 @@ function consumers(q) {
   if (q.consumer_details.length === 0) return panel(null, {}, empty('Nobody consumes from this queue', q.messages_ready > 0 ? `Waiting: ${plural('message', q.messages_ready)}.` : null));
   return panel(null, {}, table([
     { head: 'Client', cell: ({ channel_details: c }) => link(to(['connections', c.connection_name]), c.connection_name), class: 'name' },
-    { head: 'Tag', from: 's', cell: (c) => c.consumer_tag },
+    { head: 'Tag', from: 's', cell: (c) => link(to(['channels', c.channel_details.name]), c.consumer_tag), class: 'name' },
     { head: 'State', from: 'm', cell: (c) => (c.active ? badge('ok', 'active') : badge('', c.activity_status.replaceAll('_', ' '))) },
     { head: 'Prefetch', cell: (c) => c.prefetch_count || 'no limit', number: true },
     { head: 'Acknowledges', from: 's', cell: (c) => (c.ack_required ? 'yes' : 'no') },

@@ -5,6 +5,7 @@ import { copiesOf, copy } from '../lib/copies.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { count, rate } from '../lib/format.js';
+import { parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
 import { amend, summary, summarySeconds, to } from '../lib/view.js';
@@ -93,7 +94,7 @@ function declare({ vhosts, nodes, node }) {
 export function readObject(text) {
   if (!text?.trim()) return {};
   try {
-    return JSON.parse(text);
+    return parse(text);
   } catch (error) {
     throw Object.assign(new Error(`This is not JSON: ${error.message}`), { status: 400 });
   }

@@ -73,6 +73,15 @@ export function service(view, data) {
 
 const post = (view, { name }, what, said) => view.act(() => api.post(api.path`nodes/${name}/${what}`, {}), said);
 
+// drain asks first: it closes all of a node's connections.
+const drain = (view, n, trial) => dialog({
+  title: `Put ${n.name} into maintenance?`, action: 'Put it into maintenance', danger: true, done: `${n.name} is in maintenance`,
+  text: 'Its clients are disconnected, and it takes no new ones. Its masters move to synchronised mirrors.',
+  fields: () => !isSafe(trial) && notice('warn', 'Some masters have no synchronised mirror, and will stay on the node.'),
+  commandOf: () => `rabbitmq-upgrade -n ${n.name} drain`,
+  run: async () => { await api.post(api.path`nodes/${n.name}/drain`, {}); view.refresh(); },
+});
+
 // maintained is the panel of a node in maintenance. The command that stops it is there when that harms no queue.
 function maintained(view, { node: n, trial, behind }) {
   const o = trial.outcome;
@@ -117,7 +126,7 @@ function before(view, { node: n, trial, failure, behind }) {
     failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lose messages: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
       link(to(['copies'], { without: n.name }), 'Look')),
     admin && !safe && cures(view, behind, o.stop.queues),
-    admin && h('div', { class: 'actions' }, button('Put it into maintenance', () => post(view, n, 'drain', `${n.name} is in maintenance`), safe ? 'primary' : '')),
+    admin && h('div', { class: 'actions' }, button('Put it into maintenance', () => drain(view, n, trial), safe ? 'primary' : '')),
     h('p', { class: 'second small' }, 'Each master moves to a synchronised mirror, and clients go to other nodes. Then the node can be stopped.'),
     command(`rabbitmq-upgrade -n ${n.name} drain`))));
 }

@@ -1,0 +1,162 @@
+// Virtual hosts, and one virtual host.
+
+import * as api from '../lib/api.js';
+import { chart, levels, rates } from '../lib/chart.js';
+import { check, dialog, field } from '../lib/dialog.js';
+import { h } from '../lib/dom.js';
+import { count, rate } from '../lib/format.js';
+import { button, ctl, empty, facts, head, inside, link, panel, table } from '../lib/parts.js';
+import { searchPanel } from '../lib/search.js';
+import { View, to } from '../lib/view.js';
+import { limit, limitWords } from './limits.js';
+import { permissionPanels } from './permissions.js';
+import { figure, speed } from './queues.js';
+
+/**
+ * @typedef {{name: string, description?: string, tags?: string[], default_queue_type?: string} & Record<string, any>} VHost
+ * @typedef {Record<string, number>} Limits
+ * @typedef {Record<string, string>} Values what a form has
+ */
+
+const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
+
+class VHosts extends View {
+  asks = () => ({ vhosts: 'vhosts', limits: 'vhost-limits' });
+
+  /**
+   * @param {{vhosts: VHost[], limits: {vhost: string, value: Limits}[]}} data
+   * @param {{query: Values}} where
+   */
+  show({ vhosts, limits }, { query }) {
+    /** @param {VHost} v */
+    const limitsOf = (v) => limits.find((l) => l.vhost === v.name)?.value;
+    /** @type {({cell: (v: VHost) => unknown} & Record<string, unknown>)[]} */
+    const columns = [
+      { head: 'Name', cell: (v) => [link(to(['vhosts', v.name]), v.name), v.description && h('small', {}, v.description)], class: 'name' },
+      { head: 'Ready', number: true, cell: (v) => figure(v.messages_ready) },
+      { head: 'Unacked', number: true, cell: (v) => figure(v.messages_unacknowledged) },
+      { head: 'In', number: true, from: 's', cell: (v) => speed(v.message_stats?.publish_details) },
+      { head: 'Out', number: true, from: 's', cell: (v) => speed(v.message_stats?.deliver_get_details) },
+      { head: 'Limits', from: 'm', cell: (v) => limitWords('vhost', limitsOf(v)) },
+    ];
+    return [
+      head('Virtual hosts', {
+        about: 'Each has its own queues, exchanges, policies and permissions.',
+        actions: button('Add a virtual host', () => add(vhosts, this.where.user.name), 'primary'),
+      }),
+      vhosts.length === 0 ? panel(null, {}, empty('There are no virtual hosts', null))
+        : searchPanel('virtual host', vhosts, query, (found) => table(columns, found, { key: (/** @type {VHost} */ v) => v.name, label: 'Virtual hosts' })),
+    ];
+  }
+}
+customElements.define('view-vhosts', VHosts);
+
+class VHostView extends View {
+  /** @param {{path: string[]}} where */
+  asks({ path: [, name] }) {
+    const at = api.path`vhosts/${name}`;
+    return {
+      vhost: at + api.query(history), permissions: at + '/permissions', topics: at + '/topic-permissions',
+      limits: api.path`vhost-limits/${name}`, users: 'users?columns=name',
+    };
+  }
+
+  /** @param {{vhost: VHost, permissions: Values[], topics: Values[], limits: {value: Limits}[], users: {name: string}[]}} data */
+  show({ vhost: v, permissions, topics, limits, users }) {
+    const changed = () => this.refresh();
+    const at = api.path`vhosts/${v.name}`;
+    const guarded = v.metadata.protected_from_deletion;
+    const protect = () => this.act(() => (guarded ? api.remove(at + '/deletion/protection') : api.post(at + '/deletion/protection', {})),
+      guarded ? 'The virtual host can be deleted' : 'Nobody can delete the virtual host now');
+    return [
+      head(v.name, {
+        where: link('#/vhosts', 'Virtual hosts'),
+        about: [link(to(['queues'], { vhost: v.name }), 'Queues'), ' · ', link(to(['exchanges'], { vhost: v.name }), 'Exchanges')],
+        actions: [button('Change', () => change(v, changed)), button('Delete', () => remove(v), 'danger')],
+      }),
+      h('div', { class: 'columns charts' },
+        panel('Messages in queues', {}, inside(chart('Messages in queues', [
+          { name: 'Ready', points: levels(v.messages_ready_details), shape: 'area' },
+          { name: 'Unacknowledged', points: levels(v.messages_unacknowledged_details), shape: 'line' },
+        ], { format: count }))),
+        panel('Messages a second', {}, inside(chart('Messages a second', [
+          { name: 'Published', points: rates(v.message_stats?.publish_details), shape: 'area' },
+          { name: 'Delivered', points: rates(v.message_stats?.deliver_get_details), shape: 'line' },
+        ], { format: rate, nothing: 'No traffic' })))),
+      permissionPanels({ kind: 'vhost', name: v.name, others: users.map((u) => u.name), changed }, permissions, topics),
+      panel('Settings', {
+        actions: [
+          button('Change the limits', () => limit('vhost', v.name, limits[0]?.value, changed)),
+          button(guarded ? 'Let it be deleted' : 'Protect it from deletion', protect),
+        ],
+      }, inside(facts([
+        ['Description', v.description], ['Tags', v.tags?.join(', ')], ['Default queue type', queueType(v) || 'classic'],
+        ['Limits', limitWords('vhost', limits[0]?.value)], ['Protected', guarded && 'nobody can delete it'],
+      ]))),
+    ];
+  }
+}
+customElements.define('view-vhost', VHostView);
+
+/** @param {Partial<VHost>} v */
+const queueType = (v) => (v.default_queue_type === 'undefined' ? '' : v.default_queue_type ?? '');
+
+/** @param {Partial<VHost>} v */
+const settings = (v) => [
+  field('Description', 'description', { value: v.description ?? '', whole: true }),
+  field('Tags, separated by commas', 'tags', { value: v.tags?.join(', ') ?? '' }),
+  field('Default queue type', 'default_queue_type', {
+    value: queueType(v) || 'undefined', options: [['undefined', 'not set: classic'], ['classic', 'classic'], ['quorum', 'quorum']],
+  }),
+];
+
+/**
+ * @param {VHost[]} all
+ * @param {string} user who is signed in
+ */
+const add = (all, user) => dialog({
+  title: 'Add a virtual host', action: 'Add', done: 'The virtual host is added',
+  fields: () => h('div', { class: 'fields' }, field('Name', 'name', { required: true, whole: true }), settings({}),
+    h('div', { class: 'whole' }, check(`Give ${user} all permissions in it`, 'permit', { checked: true }))),
+  run: async (/** @type {Values} */ { name, permit, ...body }) => {
+    if (all.some((v) => v.name === name)) throw api.refusal(400, `${name} exists already. Change it on its own page.`);
+    await api.put(api.path`vhosts/${name}`, changes({}, body));
+    if (permit) await api.put(api.path`permissions/${name}/${user}`, { configure: '.*', write: '.*', read: '.*' });
+    location.hash = to(['vhosts', name]);
+  },
+});
+
+/**
+ * The settings that differ from what the form began with; the node keeps the others.
+ * @param {Partial<VHost>} v
+ * @param {Values} values
+ */
+function changes(v, values) {
+  /** @type {Values} */
+  const before = { description: v.description ?? '', tags: v.tags?.join(', ') ?? '', default_queue_type: queueType(v) || 'undefined' };
+  return Object.fromEntries(Object.entries(values).filter(([key, value]) => value !== before[key]));
+}
+
+/**
+ * @param {VHost} v
+ * @param {() => void} changed
+ */
+const change = (v, changed) => dialog({
+  title: `Change ${v.name}`, action: 'Change', done: 'The virtual host is changed', fields: () => h('div', { class: 'fields' }, settings(v)),
+  run: async (/** @type {Values} */ values) => {
+    await api.put(api.path`vhosts/${v.name}`, changes(v, values));
+    changed();
+  },
+});
+
+/** @param {VHost} v */
+const remove = (v) => dialog({
+  title: `Delete ${v.name}?`, action: 'Delete', danger: true, done: `${v.name} is deleted`, commandOf: () => ctl('delete_vhost', undefined, v.name),
+  text: 'All its queues with their messages, exchanges, policies and permissions go with it, on all nodes. Its connections are closed.',
+  fields: () => field(`Type ${v.name} to go on`, 'name', { required: true }),
+  run: async (/** @type {Values} */ { name }) => {
+    if (name !== v.name) throw api.refusal(400, 'That is not its name.');
+    await api.remove(api.path`vhosts/${v.name}`);
+    location.hash = '#/vhosts';
+  },
+});

@@ -20,6 +20,7 @@ func TestGrowthFollowsTheLength(t *testing.T) {
 		for range 120 {
 			r.at(r.now + 100)
 			r.pub("b", 1, "m")
+			r.stable()
 		}
 		if c := r.proc.Counters(); math.Abs(c.Messages.Growth.Ready-tc.want) > 0.5 || c.Steady {
 			t.Errorf("%s: growth %+v, steady %t; want %v a second, not steady", name, c.Messages.Growth, c.Steady, tc.want)

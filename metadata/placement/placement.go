@@ -27,6 +27,7 @@ type Node struct {
 	Witness  bool
 	Replicas int // queue copies that it has a place for, masters included
 	Masters  int
+	Zone     string
 }
 
 // takes says whether the node may be given a new copy.
@@ -182,13 +183,13 @@ func adjustCount(n int, master string, copies []Copy, nodes []Node) (add, drop [
 		if len(fit) == 0 {
 			return add, nil
 		}
-		add = append(add, fewest(fit, func(x Node) int { return x.Replicas }))
+		add = append(add, next(fit, append(holders(copies, true), add...), nodes))
 	}
-	return add, surplus(n, seats, master, copies)
+	return add, surplus(n, seats, master, copies, nodes)
 }
 
 // surplus chooses the places to give up. seats are those that are taken: one away and its stand-in have one together.
-func surplus(n, seats int, master string, copies []Copy) (drop []string) {
+func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []string) {
 	synchronised := 0
 	var victims []Copy
 	for _, c := range copies {
@@ -203,11 +204,12 @@ func surplus(n, seats int, master string, copies []Copy) (drop []string) {
 	if synchronised >= n {
 		excess = len(copies) - n
 	}
-	sort.SliceStable(victims, func(i, j int) bool { return lessWorth(victims[i], victims[j]) })
-	for _, c := range victims {
-		if len(drop) >= excess {
-			break
-		}
+	for len(victims) > 0 && len(drop) < excess {
+		staying := slices.DeleteFunc(holders(copies, true), func(node string) bool { return slices.Contains(drop, node) })
+		crowd := func(c Copy) int { return inZone(zoneOf(c.Node, nodes), staying, nodes) }
+		sort.SliceStable(victims, func(i, j int) bool { return lessWorth(victims[i], victims[j], crowd) })
+		c := victims[0]
+		victims = victims[1:]
 		if c.fresh() && !c.Away || synchronised >= n {
 			drop = append(drop, c.Node)
 		}
@@ -215,8 +217,9 @@ func surplus(n, seats int, master string, copies []Copy) (drop []string) {
 	return drop
 }
 
-// lessWorth: fresh ones first, then those that are leaving, then unsynchronised ones, then the youngest (the latest to join; ties by name, last first).
-func lessWorth(a, b Copy) bool {
+// lessWorth: fresh ones first, then those that are leaving, then unsynchronised ones, then those whose zone has more copies (crowd), then the
+// youngest (the latest to join; ties by name, last first).
+func lessWorth(a, b Copy, crowd func(Copy) int) bool {
 	if a.fresh() != b.fresh() {
 		return a.fresh()
 	}
@@ -225,6 +228,9 @@ func lessWorth(a, b Copy) bool {
 	}
 	if a.Synchronised != b.Synchronised {
 		return !a.Synchronised
+	}
+	if crowd(a) != crowd(b) {
+		return crowd(a) > crowd(b)
 	}
 	if a.JoinIndex != b.JoinIndex {
 		return a.JoinIndex > b.JoinIndex
@@ -277,8 +283,8 @@ func MoveTo(rule Rule, master string, copies []Copy) (node string, ok bool) {
 	return "", false
 }
 
-// StandIn is the node for a replacement of a member that is away: the one with the fewest replicas among those without a
-// copy. ok is false if there is none.
+// StandIn is the node for a replacement of a member that is away: among those without a copy, in the zone with the fewest copies,
+// the one with the fewest replicas. ok is false if there is none.
 func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	var fit []Node
 	for _, n := range nodes {
@@ -289,7 +295,7 @@ func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	if len(fit) == 0 {
 		return "", false
 	}
-	return fewest(fit, func(n Node) int { return n.Replicas }), true
+	return next(fit, holders(copies, false), nodes), true
 }
 
 // Candidate is a member that could be promoted. Lists of candidates stand in age order, oldest first.

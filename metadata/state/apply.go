@@ -101,6 +101,12 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.enableFeature(index, c)
 	case *Import:
 		return s.importAll(index, c)
+	case *SetZone:
+		return s.setZone(c)
+	case *Batch:
+		return s.batch(index, c)
+	case *LeaveOutMirror:
+		return s.leaveOutMirror(index, c)
 	}
 	return s.executeTopology(index, cmd)
 }

@@ -47,7 +47,7 @@ func (s *State) placementNodes() []placement.Node {
 	out := make([]placement.Node, len(s.nodes.vals))
 	for i, n := range s.nodes.vals {
 		out[i] = placement.Node{Name: n.Name, Up: n.Status.Up(), Draining: n.Status == NodeDraining, Witness: n.Witness,
-			Replicas: s.replicas[n.Name], Masters: s.masters[n.Name]}
+			Replicas: s.replicas[n.Name], Masters: s.masters[n.Name], Zone: n.Zone}
 	}
 	return out
 }
@@ -81,14 +81,14 @@ func (s *State) lostForGood(q *Queue) bool {
 // publish puts a changed queue, raising the view version if the view is another one. It deletes one that is lost for good. damaged are
 // members that have said that their copies are not whole.
 func (s *State) publish(index uint64, q *Queue, damaged ...string) {
-	slices.SortFunc(q.Members, func(a, b Member) int {
+	slices.SortStableFunc(q.Members, func(a, b Member) int {
 		if (a.State == MemberUp) != (b.State == MemberUp) {
 			if a.State == MemberUp {
 				return -1
 			}
 			return 1
 		}
-		if a.State == MemberUp && a.JoinIndex != b.JoinIndex {
+		if a.State == MemberUp {
 			return cmp.Compare(a.JoinIndex, b.JoinIndex)
 		}
 		return cmp.Compare(a.Node, b.Node)

@@ -31,6 +31,10 @@ const (
 	FeatureAdoption = "warren_adoption"
 	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
 	FeatureTransient = "warren_transient"
+	// FeatureBatches: changes of many queues' copies in one command; silent and slow mirrors are left out.
+	FeatureBatches = "warren_batches"
+	// FeatureZones: nodes have zones, over which copies and voters are spread.
+	FeatureZones = "warren_zones"
 	// FeatureIncarnations: the highest incarnation of the nodes that were forgotten is remembered.
 	FeatureIncarnations = "warren_incarnations"
 )
@@ -39,6 +43,7 @@ const (
 func SupportedFeatures() []string {
 	return []string{
 		FeatureAdoption,
+		FeatureBatches,
 		FeatureIdentity,
 		FeatureImport,
 		FeatureIncarnations,
@@ -51,6 +56,7 @@ func SupportedFeatures() []string {
 		FeatureQuorum,
 		FeatureStorage,
 		FeatureTransient,
+		FeatureZones,
 	}
 }
 
@@ -80,6 +86,10 @@ func FeatureOf(cmd Command) string {
 		return FeatureAdoption
 	case n == numAddMember, n == numDeleteMember:
 		return FeatureQueueTypes
+	case n == numBatch, n == numLeaveOutMirror:
+		return FeatureBatches
+	case n == numSetZone:
+		return FeatureZones
 	case n == numMoveMirror:
 		return FeatureMoves
 	case n == numProtect:

@@ -27,7 +27,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	}
 	draining := known && old.Draining
 	s.putNode(&Node{Name: c.Node, Incarnation: c.Incarnation, Addresses: c.Addresses, Versions: c.Versions,
-		Status: upStatus(draining), Since: index, Witness: c.Witness, Draining: draining, Replaced: replaced})
+		Status: upStatus(draining), Since: index, Witness: c.Witness, Draining: draining, Replaced: replaced, Zone: s.zoneOf(c.Node)})
 	for _, was := range s.queues.all() {
 		q := was.clone()
 		if m := q.member(c.Node); m != nil {

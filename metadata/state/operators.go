@@ -322,7 +322,7 @@ func (s *State) forgetUser(user string) {
 func (s *State) queueLimit(vhost, name string) (Result, bool) {
 	limits, _ := s.vhostLimits.get(vhost)
 	limit, ok := limits.Get(LimitQueues)
-	if !ok || int64(len(under(&s.queueNames, key(vhost)))) < limit {
+	if !ok || int64(countUnder(&s.queueNames, key(vhost))) < limit {
 		return Result{}, true
 	}
 	r := refused(CodeLimit, KindQueue, vhost, name)

@@ -75,6 +75,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 		n, _ := s.nodes.get(name)
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, JoinIndex: index, Synchronised: true, State: MemberUp})
 	}
+	s.orderByZone(q)
 	return nil
 }
 

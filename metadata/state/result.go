@@ -8,6 +8,8 @@ type Result struct {
 	Err     *Error `msgpack:"e"` // refusal; nil: done
 	Queue   uint64 `msgpack:"q"` // DeclareQueue, DeleteQueue: the queue's ID
 	Created bool   `msgpack:"c"` // Declare…: it did not exist before
+	// Parts has a byte for each command of a Batch: the Code of its refusal, or 0.
+	Parts string `msgpack:"p,omitempty"`
 }
 
 // Code says why a command was refused.
@@ -101,6 +103,9 @@ func (e *Error) Error() string {
 	case CodeInUse:
 		return where + " in use"
 	case CodeLimit:
+		if e.Key == ClusterQueueLimit {
+			return fmt.Sprintf("cannot declare queue '%s': queue limit in cluster (%s) is reached", e.Name, e.Detail)
+		}
 		return fmt.Sprintf("cannot declare queue '%s': queue limit in vhost '%s' (%s) is reached", e.Name, e.Vhost, e.Detail)
 	case CodeLastSynchronised:
 		return fmt.Sprintf("%s is the last synchronised member of %s", e.Have, where)

@@ -10,12 +10,12 @@ type State struct {
 	nodes       table[string, *Node]
 	vhosts      table[string, *Vhost]
 	users       table[string, *User]
-	permissions table[string, *Permission] // vhost, user
-	exchanges   table[string, *Exchange]   // vhost, name
-	bindings    table[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
-	policies    table[string, *Policy]     // vhost, name
-	operators   table[string, *Policy]     // vhost, name
-	queues      table[uint64, *Queue]
+	permissions table[string, *Permission]    // vhost, user
+	exchanges   largeTable[string, *Exchange] // vhost, name
+	bindings    largeTable[string, *Binding]  // vhost, source, kind, destination, routing key, arguments
+	policies    table[string, *Policy]        // vhost, name
+	operators   table[string, *Policy]        // vhost, name
+	queues      largeTable[uint64, *Queue]
 	sessions    table[uint64, *session]
 	topics      table[string, *TopicPermission] // vhost, user, exchange
 	vhostLimits table[string, *Limits]
@@ -27,10 +27,10 @@ type State struct {
 	forgotten   uint64                    // see ForgottenIncarnation
 
 	// Derived, not in snapshots.
-	bindingsTo table[string, *Binding] // vhost, kind, destination, then as above
-	queueNames table[string, uint64]   // vhost, name
-	replicas   map[string]int          // places per node; only looked up
-	masters    map[string]int          // masters per node; only looked up
+	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, then as above
+	queueNames largeTable[string, uint64]   // vhost, name
+	replicas   map[string]int               // places per node; only looked up
+	masters    map[string]int               // masters per node; only looked up
 
 	changes []Change
 	touched map[uint64]int // queue ID → its place in changes; only looked up
@@ -149,7 +149,7 @@ func (s *State) dropBinding(b *Binding) {
 	s.bindingsTo.del(bindingToKey(b))
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 	x, ok := s.exchanges.get(key(b.Vhost, b.Source))
-	if ok && x.AutoDelete && len(under(&s.bindings, key(b.Vhost, b.Source))) == 0 {
+	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 {
 		s.dropExchange(x)
 	}
 }

@@ -40,16 +40,6 @@ func (t *table[K, V]) del(k K) {
 // all is a copy, so that the caller may change the table while it walks.
 func (t *table[K, V]) all() []V { return slices.Clone(t.vals) }
 
-// under are the values whose keys begin with prefix.
-func under[V any](t *table[string, V], prefix string) []V {
-	i, _ := slices.BinarySearch(t.keys, prefix)
-	j := i
-	for j < len(t.keys) && strings.HasPrefix(t.keys[j], prefix) {
-		j++
-	}
-	return slices.Clone(t.vals[i:j])
-}
-
 // key joins parts so that keys sort as the parts do and no two lists of parts share one: each part ends with 0x00 0x01, and
 // a zero byte within a part is followed by 0xff.
 func key(parts ...string) string {

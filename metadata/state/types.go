@@ -63,6 +63,8 @@ type Node struct {
 	Witness  bool   `msgpack:"w"` // votes, carries no queues
 	// Draining: an operator put it into maintenance; kept while it is not up.
 	Draining bool `msgpack:"dr,omitempty"`
+	// Zone names the nodes that may fail together with this one (SetZone).
+	Zone string `msgpack:"z,omitempty"`
 }
 
 // Vhost is a virtual host. Immutable.
@@ -260,7 +262,7 @@ type Queue struct {
 	Epoch uint64 `msgpack:"ep"`
 	// ViewVersion is the Raft index of the entry that last changed which members are up.
 	ViewVersion uint64 `msgpack:"vv"`
-	// Members: those that are up first, in age order (JoinIndex, then node name), then the others by node name.
+	// Members: those that are up first, in age order (JoinIndex, then as orderByZone left them), then the others by node name.
 	Members []Member `msgpack:"mb"`
 	// LastSynchronised are those who may recover the queue from their own disks. Set when the queue goes down, kept after
 	// RecoverQueue until the revived master acts (MasterActing).

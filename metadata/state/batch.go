@@ -1,0 +1,115 @@
+package state
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// numBatch is the number of Batch; see command.go.
+const numBatch = 100
+
+// Batch executes many commands about the copies of queues in one entry of the log. Each part is done or refused by itself
+// (Result.Part). A queue changes at most once in a batch, so that its members see every view and epoch.
+type Batch struct {
+	Commands [][]byte `msgpack:"c"` // each as Encode lays it out, with no Request
+	// Urgent: all parts are urgent.
+	Urgent bool `msgpack:"u"`
+}
+
+func (*Batch) number() uint16 { return numBatch }
+
+// NewBatch makes a Batch of commands for which BatchQueue names different queues.
+func NewBatch(cmds []Command) (*Batch, error) {
+	b := &Batch{Commands: make([][]byte, len(cmds)), Urgent: true}
+	for i, cmd := range cmds {
+		data, err := Encode(cmd, Request{})
+		if err != nil {
+			return nil, err
+		}
+		b.Commands[i], b.Urgent = data, b.Urgent && Urgent(cmd)
+	}
+	return b, nil
+}
+
+// BatchQueue is the queue that a command is about; ok is false if the command cannot be part of a Batch.
+func BatchQueue(cmd Command) (id uint64, ok bool) {
+	switch c := cmd.(type) {
+	case *MirrorReady:
+		return c.Queue, true
+	case *MirrorSynchronised:
+		return c.Queue, true
+	case *MirrorUnsynchronised:
+		return c.Queue, true
+	case *RecoverQueue:
+		return c.Queue, true
+	case *MasterActing:
+		return c.Queue, true
+	case *TransferMaster:
+		return c.Queue, true
+	case *KeepMaster:
+		return c.Queue, true
+	case *DropMirror:
+		return c.Queue, true
+	case *LeaveOutMirror:
+		return c.Queue, true
+	case *ReplaceMirror:
+		return c.Queue, true
+	}
+	return 0, false
+}
+
+func (s *State) batch(index uint64, c *Batch) Result {
+	codes := make([]byte, len(c.Commands))
+	for i, data := range c.Commands {
+		cmd, _, _, err := Decode(data)
+		if err != nil {
+			panic(fmt.Sprintf("metadata entry %d, part %d: %v; this node is too old for the cluster, or its log is damaged", index, i, err))
+		}
+		id, ok := BatchQueue(cmd)
+		if _, changed := s.touched[id]; !ok {
+			codes[i] = byte(CodeInvalid)
+		} else if changed {
+			codes[i] = byte(CodeStale)
+		} else if r := s.execute(index, cmd); r.Err != nil {
+			codes[i] = byte(r.Err.Code)
+		}
+	}
+	return Result{Parts: string(codes)}
+}
+
+// Part is the refusal of the i-th command of a Batch, which is about that queue; nil if it was done.
+func (r Result) Part(i int, queue uint64) error {
+	if i >= len(r.Parts) || r.Parts[i] == 0 {
+		return r.Refusal()
+	}
+	return &Error{Code: Code(r.Parts[i]), Kind: KindQueue, Name: formatID(queue), Detail: "the command does not fit the queue's record"}
+}
+
+// Urgent says whether publishers wait for a command because a node has failed. It does not queue behind other proposals.
+func Urgent(cmd Command) bool {
+	switch c := cmd.(type) {
+	case *NodesDown, *LeaveOutMirror:
+		return true
+	case *Batch:
+		return c.Urgent
+	}
+	return false
+}
+
+// manyObjects is from how many objects on a walk over all of them takes long enough to delay heartbeats.
+const manyObjects = 2000
+
+// Lengthy says whether applying an encoded command may take long, because it is large or concerns all objects of a large cluster. The
+// owner applies such a command to a Clone, so that readers need not wait.
+func (s *State) Lengthy(data []byte) bool {
+	if len(data) < headerBytes {
+		return false
+	}
+	switch binary.BigEndian.Uint16(data[1:]) {
+	case numImport:
+		return true
+	case numNodeUp, numNodesDown, numSetDraining, numForgetNode, numSetPolicy, numClearPolicy, numDeleteVhost, numDeleteExchange:
+		return s.queues.len()+s.bindings.len() >= manyObjects
+	}
+	return false
+}

@@ -1,0 +1,114 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"warren/metadata/placement"
+)
+
+// numSetZone is the number of SetZone; see command.go.
+const numSetZone = 102
+
+// SetZone records the zone of a node, "" for none. The node proposes it when its configuration names another than its record. No copy moves
+// by it. CodeNotFound for an unknown node.
+type SetZone struct {
+	Node string `msgpack:"n"`
+	Zone string `msgpack:"z"`
+}
+
+func (*SetZone) number() uint16 { return numSetZone }
+
+func (s *State) setZone(c *SetZone) Result {
+	was, ok := s.nodes.get(c.Node)
+	if !ok {
+		return refused(CodeNotFound, KindNode, "", c.Node)
+	}
+	now := *was
+	now.Zone = c.Zone
+	s.putNode(&now)
+	return Result{}
+}
+
+// zoneOf is the zone of a node; "" if it has none, or is unknown.
+func (s *State) zoneOf(node string) string {
+	if n, ok := s.nodes.get(node); ok {
+		return n.Zone
+	}
+	return ""
+}
+
+// orderByZone gives the members of a new queue, which are all of one age, the order in which their ring visits each zone once.
+func (s *State) orderByZone(q *Queue) {
+	slices.SortFunc(q.Members, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(s.zoneOf(a.Node), s.zoneOf(b.Node)), cmp.Compare(a.Node, b.Node))
+	})
+}
+
+// Placement is the cluster as package placement sees it.
+func (s *State) Placement() []placement.Node { return s.placementNodes() }
+
+// Misplaced is placement.Misplaced for a queue.
+func (q *Queue) Misplaced(nodes []placement.Node) (from, to string, ok bool) {
+	if q.Status != QueueRunning {
+		return "", "", false
+	}
+	return placement.Misplaced(q.rule(), q.Master, q.copies(), nodes)
+}
+
+// KeepsZones is placement.KeepsZones for a queue.
+func (q *Queue) KeepsZones(from, to string, nodes []placement.Node) bool {
+	return placement.KeepsZones(q.copies(), from, to, nodes)
+}
+
+// Reseat is placement.Reseat for a queue.
+func (q *Queue) Reseat(nodes []placement.Node) []string {
+	var ring []string
+	for _, m := range q.View() {
+		ring = append(ring, m.Node)
+	}
+	return placement.Reseat(ring, q.Master, nodes)
+}
+
+// Zones are the zones that nodes name, sorted.
+func (s *State) Zones() []string {
+	zones := map[string]bool{}
+	for _, n := range s.nodes.vals {
+		zones[n.Zone] = true
+	}
+	delete(zones, "")
+	return slices.Sorted(maps.Keys(zones))
+}
+
+// ZoneFailure is the command that the failure of a zone would bring. It names no node if none of the zone is up.
+func (s *State) ZoneFailure(zone string) *NodesDown {
+	c := &NodesDown{}
+	for _, n := range s.nodes.vals {
+		if n.Zone == zone && n.Status.Up() {
+			c.Nodes = append(c.Nodes, DownNode{Node: n.Name, Incarnation: n.Incarnation, Reason: ReasonFailure})
+		}
+	}
+	return c
+}
+
+// WithoutZone is the record that a queue would have if a zone failed now; ok is false if it would be deleted.
+func (s *State) WithoutZone(q *Queue, zone string) (after *Queue, ok bool) {
+	trial := New()
+	trial.nodes, trial.features = s.nodes, s.features
+	trial.nodes.unshare()
+	trial.putQueue(q)
+	trial.closeNodes(s.index+1, s.ZoneFailure(zone).Nodes)
+	return trial.queues.get(q.ID)
+}
+
+// MajorityWithout says whether enough of the voters would be up if a zone failed now.
+func (s *State) MajorityWithout(zone string, voters []string) bool {
+	left := 0
+	for _, name := range voters {
+		if n, ok := s.nodes.get(name); ok && n.Status.Up() && n.Zone != zone {
+			left++
+		}
+	}
+	return left > len(voters)/2
+}

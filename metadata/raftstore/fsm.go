@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,34 +25,53 @@ type fsm struct {
 	notify sync.Mutex
 	subs   []Subscriber
 
-	mu    sync.RWMutex
-	st    *state.State
-	told  uint64        // the newest command that the subscribers have been told of
-	moved chan struct{} // closed and replaced whenever told rises
+	mu sync.RWMutex
+	st *state.State
+
+	progress atomic.Pointer[progress] // heartbeats read it, so it is behind no lock
 }
 
-func newFSM() *fsm { return &fsm{st: state.New(), moved: make(chan struct{})} }
+type progress struct {
+	told  uint64        // the newest command that the subscribers have been told of
+	moved chan struct{} // closed when there is a newer one
+}
+
+func newFSM() *fsm {
+	f := &fsm{st: state.New()}
+	f.progress.Store(&progress{moved: make(chan struct{})})
+	return f
+}
 
 // announced ends an apply: only now does the command count as applied here, so that who waited for it finds the subscribers (the
 // failure detector among them) to know of it.
 func (f *fsm) announced(index uint64) {
+	close(f.progress.Swap(&progress{index, make(chan struct{})}).moved)
+}
+
+// execute applies a command; notify is held. A lengthy one is applied to a copy, because the links' readers look at the state, and
+// heartbeats wait behind them.
+func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
+	if at := l.Index - l.Index%markEvery; f.st.Index() < at && f.mark != nil {
+		f.mark(at, f.st.Image())
+	}
+	if !f.st.Lengthy(l.Data) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return f.st.Apply(l.Index, l.Data)
+	}
+	next := f.st.Clone()
+	r, changes = next.Apply(l.Index, l.Data)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.told = index
-	close(f.moved)
-	f.moved = make(chan struct{})
+	f.st = next
+	return r, changes
 }
 
 // Apply implements raft.FSM; the value is a state.Result.
 func (f *fsm) Apply(l *raft.Log) any {
 	f.notify.Lock()
 	defer f.notify.Unlock()
-	f.mu.Lock()
-	if at := l.Index - l.Index%markEvery; f.st.Index() < at && f.mark != nil {
-		f.mark(at, f.st.Image())
-	}
-	r, changes := f.st.Apply(l.Index, l.Data)
-	f.mu.Unlock()
+	r, changes := f.execute(l)
 	if len(changes) > 0 {
 		for _, fn := range f.subs {
 			fn(l.Index, l.AppendedAt, changes)

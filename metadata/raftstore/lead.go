@@ -221,7 +221,7 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case !s.IsLeader():
 		return reply{Retry: true}
 	}
-	if req.Kind == kindPropose || req.Kind == kindRead {
+	if req.Kind == kindPropose && !req.Early || req.Kind == kindRead {
 		ready, cancelReady := context.WithCancel(ctx)
 		stop := s.leading.onChange(cancelReady)
 		err := s.leading.wait(ready)
@@ -285,6 +285,11 @@ func (s *Store) lead(ctx context.Context, data []byte) reply {
 	if err != nil || cmd == nil {
 		return reply{Failed: fmt.Sprintf("the leader cannot read the command: %v", err)}
 	}
+	release, refused := s.reserveQueues(cmd)
+	if refused != nil {
+		return reply{Refused: refused}
+	}
+	defer release()
 	for attempt := 1; ; attempt++ {
 		rep, again := s.tryLead(ctx, cmd, req, attempt > 1)
 		if !again || attempt == prepareAttempts {

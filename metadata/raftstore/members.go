@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/placement"
 	"warren/metadata/state"
 )
 
@@ -44,6 +45,11 @@ func (s *Store) tend(ctx context.Context) {
 
 // tendOnce makes at most one change of the configuration.
 func (s *Store) tendOnce(ctx context.Context) error {
+	if voters := s.Voters(); len(voters) > MaxVoters { // a node of another zone has got a vote
+		surplus := placement.SurplusVoter(voters, s.cfg.Self, s.placement())
+		s.log.Info("node gives its vote up, so that the voters are spread over the zones", "node", surplus)
+		return s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(raft.ServerID(surplus), 0, enqueueTimeout) })
+	}
 	fit := s.fitToVote(ctx) // first, since the members may change while it asks
 	members, err := s.Members()
 	if err != nil {
@@ -65,7 +71,7 @@ func (s *Store) tendOnce(ctx context.Context) error {
 		addr := raft.ServerAddress(s.addressOf(m))
 		moved := string(addr) != m.Addr
 		switch {
-		case m.Voter && moved, !m.Voter && up[m.Name] && m.Name == fit && voters < MaxVoters:
+		case m.Voter && moved, !m.Voter && up[m.Name] && m.Name == fit && voters <= MaxVoters:
 			s.log.Info("node is now a voter of the metadata group", "node", m.Name, "address", string(addr))
 			return s.await(ctx, func() raft.Future { return s.raft.AddVoter(raft.ServerID(m.Name), addr, 0, enqueueTimeout) })
 		case moved:
@@ -75,25 +81,25 @@ func (s *Store) tendOnce(ctx context.Context) error {
 	return s.forgetDeparted(ctx, members, nodes)
 }
 
-// fitToVote names a member without a vote that is up and says that it has metadata, if a seat is free. One that lost its disk may still
-// count as up. It casts no vote until a leader has sent it the group's configuration, so a group that needs its vote would never get one.
+// fitToVote names a member without a vote that is up and says that it has metadata, if a seat is free or its zone has too few. One that lost
+// its disk may still count as up. It casts no vote until a leader has sent it the group's configuration, so a group that needs its vote would
+// never get one.
 func (s *Store) fitToVote(ctx context.Context) string {
 	members, err := s.Members()
-	waiting := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Voter })
-	if err != nil || len(members)-len(waiting) >= MaxVoters {
+	if err != nil {
 		return ""
 	}
-	for _, m := range waiting {
-		up := false
-		s.View(func(st *state.State) {
-			n, known := st.Node(m.Name)
-			up = known && n.Status.Up()
-		})
-		if up && s.hasMetadata(ctx, m) {
-			return m.Name
+	for _, name := range placement.Candidates(s.Voters(), MaxVoters, s.placement()) {
+		if i := slices.IndexFunc(members, func(m Member) bool { return m.Name == name }); i >= 0 && s.hasMetadata(ctx, members[i]) {
+			return name
 		}
 	}
 	return ""
+}
+
+func (s *Store) placement() (nodes []placement.Node) {
+	s.View(func(st *state.State) { nodes = st.Placement() })
+	return nodes
 }
 
 func (s *Store) hasMetadata(ctx context.Context, m Member) bool {

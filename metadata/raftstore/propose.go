@@ -24,9 +24,13 @@ const retryPause = 10 * time.Millisecond
 // The error is ctx's when it ended first (the command may still be executed later), ErrClosed, a *policy.ValidationError for a
 // pattern that does not compile, or a *state.Error with CodePattern or CodeForgotten.
 func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	slots := s.slots
+	if state.Urgent(cmd) {
+		slots = s.urgentSlots
+	}
 	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, ctx.Err())
 	case <-s.ctx.Done():
@@ -38,7 +42,7 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 	if err != nil {
 		return state.Result{}, err
 	}
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -46,6 +50,13 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 		return rep.Result, err
 	}
 	return rep.Result, nil
+}
+
+// leavesOut says whether a command only leaves mirrors out. That promotes nobody, so it need not wait until a new leader has found out
+// who is gone, which takes seconds if its predecessor is silent.
+func leavesOut(cmd state.Command) bool {
+	_, down := cmd.(*state.NodesDown)
+	return state.Urgent(cmd) && !down
 }
 
 // NodesDown proposes the command of that name; a refusal comes back as a *state.Error. With Leader, IsLeader, Applied, Voters and
@@ -119,6 +130,8 @@ type request struct {
 	Data []byte `msgpack:"d"`
 	Name string `msgpack:"n"`
 	Addr string `msgpack:"a"`
+	// Early: the command need not wait for a new leader's first steps.
+	Early bool `msgpack:"e,omitempty"`
 }
 
 // reply comes from it. Retry: not the leader, or no longer, or not ready; the outcome is unknown, ask again.

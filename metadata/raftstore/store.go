@@ -75,6 +75,8 @@ type Config struct {
 	// Init is what the first leader of a new cluster proposes, with the id that its nodes agreed on: that of the first peer by name.
 	Init   *state.InitCluster
 	Logger *slog.Logger
+	// MaxQueues is how many queues the cluster may have while this node leads; 0: any number.
+	MaxQueues int
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
@@ -91,6 +93,9 @@ var ErrClosed = errors.New("raftstore: closed")
 // maxInFlight bounds the proposals of one node that wait for an answer; more wait for a place. It stays below the
 // number of results that the state remembers for one proposer.
 const maxInFlight = 512
+
+// maxUrgent is the same for urgent proposals (state.Urgent), which do not wait behind the others.
+const maxUrgent = 64
 
 // Store is one node's part of the metadata group. Its methods may be called from any goroutine.
 type Store struct {
@@ -111,10 +116,13 @@ type Store struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	slots    chan struct{} // one per proposal in flight
+	slots, urgentSlots chan struct{} // one per proposal in flight
+
 	seqMu    sync.Mutex
 	seq      uint64
 	inFlight []uint64 // ascending
+
+	capacity capacity
 
 	leading leading
 	nudges  chan nudge
@@ -138,7 +146,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, errors.Join(err, raw.Close())
 	}
 	s := &Store{cfg: cfg, log: cfg.Logger, over: over, fsm: newFSM(), disk: disk, session: newSession(),
-		slots: make(chan struct{}, maxInFlight), nudges: make(chan nudge, 1)}
+		slots: make(chan struct{}, maxInFlight), urgentSlots: make(chan struct{}, maxUrgent), nudges: make(chan nudge, 1)}
 	disk.damaged = s.noteDamage
 	s.fsm.mark = s.markLater
 	s.leading.init()
@@ -251,18 +259,13 @@ func (s *Store) View(fn func(*state.State)) { s.fsm.view(fn) }
 func (s *Store) Subscribe(fn Subscriber) { s.fsm.subscribe(fn) }
 
 // Applied is the index of the newest command that is applied here and that all subscribers have been told of.
-func (s *Store) Applied() (index uint64) {
-	s.fsm.mu.RLock()
-	defer s.fsm.mu.RUnlock()
-	return s.fsm.told
-}
+func (s *Store) Applied() (index uint64) { return s.fsm.progress.Load().told }
 
 // WaitApplied waits until the command at index, as found in a Result, has been applied here and all subscribers have been told.
 func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 	for {
-		s.fsm.mu.RLock()
-		have, moved := s.fsm.told, s.fsm.moved
-		s.fsm.mu.RUnlock()
+		p := s.fsm.progress.Load()
+		have, moved := p.told, p.moved
 		if have >= index {
 			return nil
 		}
@@ -386,7 +389,7 @@ func (s *Store) ElectNow(dead string) bool {
 		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*standPause) })
 		return false
 	}
-	s.log.Info("metadata leader is dead; starting an election", "dead", dead)
+	s.log.Info("metadata leader is dead or silent; starting an election", "dead", dead)
 	s.trans.timeoutNow(s.header())
 	return true
 }

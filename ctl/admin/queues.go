@@ -142,6 +142,10 @@ type RingInfo struct {
 	LostMore  bool   `msgpack:"lost_more" json:"lost_more"`
 
 	LostPositions string `msgpack:"lost_positions" json:"lost_positions"`
+
+	// Zones has an entry for each zone of the cluster. Misplaced: rebalancing would spread the copies over them better.
+	Zones     []ZoneFate `msgpack:"zones" json:"zones,omitempty"`
+	Misplaced bool       `msgpack:"misplaced" json:"misplaced,omitempty"`
 }
 
 // RingMember is one node's place in a queue. Received and Persisted count operations of the master's stream in its
@@ -162,6 +166,8 @@ type RingMember struct {
 	More        bool  `msgpack:"more" json:"more"`
 	Window      int64 `msgpack:"window" json:"window"` // bytes that it has in hand, of WindowLimit; see broker.Watermark
 	WindowLimit int64 `msgpack:"window_limit" json:"window_limit"`
+
+	Zone string `msgpack:"zone" json:"zone,omitempty"`
 }
 
 // Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised.

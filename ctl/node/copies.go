@@ -11,7 +11,7 @@ import (
 func (a *adapter) copyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListCopies.From(a.listCopies), admin.ListSynchronisations.From(a.listSynchronisations),
-		admin.TryStop.By(a.tryStop), admin.TryPolicy.By(a.tryPolicy),
+		admin.TryStop.By(a.tryStop), admin.TryZone.By(a.tryZone), admin.TryPolicy.By(a.tryPolicy),
 	}
 }
 

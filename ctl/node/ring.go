@@ -36,6 +36,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 			return ring, refusal(err)
 		}
 	}
+	a.addZones(&ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
 		for _, m := range q.Members {
@@ -43,7 +44,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
 			}
 			if n, ok := s.Node(m.Node); ok {
-				out.NodeStatus = n.Status.String()
+				out.NodeStatus, out.Zone = n.Status.String(), n.Zone
 			}
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted

@@ -145,6 +145,6 @@ func (a *adapter) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 func nodeInfo(n *state.Node, m raftstore.Member, leader string) info.Node {
 	return info.Node{
 		Name: n.Name, Address: n.Addresses.Internode, Version: n.Versions.Software, Status: n.Status.String(),
-		Incarnation: n.Incarnation, Voter: m.Voter, Witness: n.Witness, Leader: n.Name == leader,
+		Incarnation: n.Incarnation, Voter: m.Voter, Witness: n.Witness, Leader: n.Name == leader, Zone: n.Zone,
 	}
 }

@@ -45,8 +45,12 @@ func fate(all *admin.Fates, q *state.Queue, to string) {
 
 func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
+func noOutcome() admin.StopOutcome {
+	return admin.StopOutcome{Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Alone: noFates()}
+}
+
 func (a *adapter) tryStop(ctx context.Context, t admin.StopTrial) (admin.StopOutcome, error) {
-	out := admin.StopOutcome{Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Alone: noFates()}
+	out := noOutcome()
 	var node *state.Node
 	known := false
 	a.n.View(func(s *state.State) {
@@ -73,6 +77,12 @@ func (a *adapter) tryStop(ctx context.Context, t admin.StopTrial) (admin.StopOut
 	if err != nil {
 		return out, refusal(err)
 	}
+	noteFates(&out, changes, []string{node.Name})
+	return out, nil
+}
+
+// noteFates sorts the queues by what the end of some nodes changes for them.
+func noteFates(out *admin.StopOutcome, changes []state.Change, nodes []string) {
 	for _, c := range changes {
 		if c.Kind == state.QueueChanged && isAlone(c.Queue) && !isAlone(c.OldQueue) {
 			fate(&out.Alone, c.Queue, "")
@@ -80,7 +90,7 @@ func (a *adapter) tryStop(ctx context.Context, t admin.StopTrial) (admin.StopOut
 		switch {
 		case c.Kind == state.QueueDeleted:
 			fate(&out.Delete, c.OldQueue, "")
-		case c.Kind != state.QueueChanged || c.OldQueue.Master != node.Name || c.OldQueue.Status != state.QueueRunning:
+		case c.Kind != state.QueueChanged || !slices.Contains(nodes, c.OldQueue.Master) || c.OldQueue.Status != state.QueueRunning:
 		case c.Queue.Status == state.QueueDown:
 			fate(&out.Stop, c.Queue, "")
 		default:
@@ -90,7 +100,6 @@ func (a *adapter) tryStop(ctx context.Context, t admin.StopTrial) (admin.StopOut
 			}
 		}
 	}
-	return out, nil
 }
 
 // isAlone tells whether a queue runs without a synchronised mirror.

@@ -65,6 +65,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	if r.Status != "running" {
 		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
 	}
+	all = append(all, zones(queue, r)...)
 	return append(all,
 		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
 		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})

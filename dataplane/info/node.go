@@ -10,6 +10,7 @@ type Node struct {
 	Voter       bool   `json:"voter"`
 	Witness     bool   `json:"witness"`
 	Leader      bool   `json:"leader"` // of the metadata's Raft group
+	Zone        string `json:"zone,omitempty"`
 }
 
 // Running reports whether the node takes part in the cluster.

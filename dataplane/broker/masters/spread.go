@@ -3,10 +3,10 @@ package masters
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"warren/dataplane/info"
 	"warren/metadata/placement"
@@ -19,13 +19,16 @@ type NodeMasters struct {
 	Masters int
 }
 
+// recount is how often a rebalancing looks at what others have changed.
+const recount = time.Second
+
 // ErrRebalancing: this node is rebalancing already.
 var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 
 // Rebalance spreads the masters of mirrored queues that match chooses over the nodes that may have masters: from each that has more than
 // its share, smallest queues first, to the synchronised mirror on the node with the fewest. What is left over then goes to nodes without a
 // copy, which get one first (ha-mode exactly): so nodes that were added get their share. Queues that are deleted or change meanwhile are passed
-// over. It returns what the nodes have in the end, by name; nil if no queue is in question.
+// over. Before all that, copies are spread over the zones. It returns what the nodes have in the end, by name; nil if no queue is in question.
 func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) ([]NodeMasters, error) {
 	if !m.rebalancing.TryLock() {
 		return nil, ErrRebalancing
@@ -44,7 +47,9 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 	}
 	messages := func(q *state.Queue) uint64 { m, _ := size.Load(q.ID); k, _ := m.(uint64); return k }
 	sort.SliceStable(queues, func(i, j int) bool { return messages(queues[i]) < messages(queues[j]) })
-	for _, step := range []func(context.Context, spread, *state.Queue) error{m.toMirror, m.toNewNode} {
+	repair := func(ctx context.Context, _ spread, q *state.Queue) error { return m.repairZones(ctx, q) }
+	for _, step := range []func(context.Context, spread, *state.Queue) error{repair, m.toMirror, m.toNewNode} {
+		s, counted := m.spread(match), time.Now()
 		for _, q := range queues {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
@@ -53,7 +58,13 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 			if !known || now.Epoch != q.Epoch {
 				continue
 			}
-			err := step(ctx, m.spread(match), now)
+			if time.Since(counted) > recount { // a walk over all queues for each of them would take hours in a large cluster
+				s, counted = m.spread(match), time.Now()
+			}
+			err := step(ctx, s, now)
+			if after, known := m.record(q.ID); known {
+				s.moved(now.Master, after.Master)
+			}
 			if errors.Is(err, state.ErrFeature) {
 				m.log.Warn("rebalancing skips nodes that have no copy of a queue", "error", err)
 				break
@@ -80,24 +91,19 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	if to == "" {
 		return nil
 	}
-	if _, err := m.metadata.Propose(ctx, &state.MoveMirror{Queue: q.ID, From: from, To: to}); err != nil {
-		return fmt.Errorf("give %s a copy of %s: %w", to, nameOf(q), err)
-	}
+	err := m.moveMirror(ctx, q, from, to)
 	q, known := m.record(q.ID)
-	if !known {
-		return nil
-	}
-	if err := m.Synchronise(ctx, q); err != nil {
+	if err != nil || !known {
 		return err
-	}
-	if q, known = m.record(q.ID); !known {
-		return nil
 	}
 	return m.Transfer(ctx, q, to)
 }
 
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
-	m.metadata.View(func(st *state.State) { s = spreadOf(st.Nodes(), st.Queues(), match) })
+	m.metadata.View(func(st *state.State) {
+		s = spreadOf(st.Nodes(), st.Queues(), match)
+		s.zones = st.Placement()
+	})
 	return s
 }
 
@@ -106,6 +112,17 @@ type spread struct {
 	queues []*state.Queue
 	nodes  []NodeMasters
 	share  int // what no node should exceed
+	zones  []placement.Node
+}
+
+// moved counts a master at another node.
+func (s *spread) moved(from, to string) {
+	if i := s.at(from); i >= 0 {
+		s.nodes[i].Masters--
+	}
+	if i := s.at(to); i >= 0 {
+		s.nodes[i].Masters++
+	}
 }
 
 func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queue) bool) (s spread) {
@@ -139,19 +156,16 @@ func (s spread) newHome(q *state.Queue) (from, to string) {
 	if i := s.at(q.Master); mode != placement.ModeExactly || q.Status != state.QueueRunning || i < 0 || s.nodes[i].Masters <= s.share {
 		return "", ""
 	}
-	for _, m := range q.Members {
-		if m.State == state.MemberUp && m.Node != q.Master {
-			from = m.Node
-		}
-	}
 	fewest := s.share
 	for _, n := range s.nodes {
-		if _, member := q.Member(n.Node); !member && n.Masters < fewest {
-			to, fewest = n.Node, n.Masters
+		if _, member := q.Member(n.Node); member || n.Masters >= fewest {
+			continue
 		}
-	}
-	if from == "" || to == "" {
-		return "", ""
+		for _, m := range q.Members {
+			if m.State == state.MemberUp && m.Node != q.Master && q.KeepsZones(m.Node, n.Node, s.zones) {
+				from, to, fewest = m.Node, n.Node, n.Masters
+			}
+		}
 	}
 	return from, to
 }

@@ -1,0 +1,44 @@
+package why
+
+import (
+	"fmt"
+	"regexp"
+
+	"warren/ctl/admin"
+)
+
+// Rebalance is the action of the cure that spreads a queue's copies over the zones.
+const Rebalance = "rebalance"
+
+// zones says what the failure of each zone would do to a queue.
+func zones(queue admin.Named, r admin.RingInfo) (all []Reason) {
+	for _, f := range r.Zones {
+		kind, text := zonePhrase(r, f)
+		all = append(all, Reason{Kind: kind, Text: fmt.Sprintf("If zone %s fails: %s.", f.Zone, text)})
+	}
+	if r.Misplaced {
+		exactly := func(name string) string { return quote("^" + regexp.QuoteMeta(name) + "$") }
+		all = append(all, Reason{Kind: Warn, Text: "Its copies are not spread over the zones as well as they could be.", Cure: &Cure{
+			Rebalance, "rabbitmq-queues rebalance all --vhost-pattern " + exactly(queue.VHost) + " --queue-pattern " + exactly(queue.Name),
+		}})
+	}
+	return all
+}
+
+func zonePhrase(r admin.RingInfo, f admin.ZoneFate) (kind, text string) {
+	switch {
+	case f.NoMajority:
+		return Warn, "the cluster loses its majority, and all nodes pause until the zone is back"
+	case f.Deleted:
+		return Warn, "the queue is deleted"
+	case f.Master == "":
+		return Warn, "the queue is down until the zone is back"
+	case f.Loss:
+		return Warn, f.Master + " is promoted though it is not synchronised, and the messages that it lacks are lost"
+	case f.Refuse:
+		return Warn, "the queue has too few copies to confirm publishes until the zone is back or its copies are replaced"
+	case f.Master == r.Master:
+		return OK, "the master stays on " + f.Master
+	}
+	return OK, f.Master + " is promoted; nothing confirmed is lost"
+}

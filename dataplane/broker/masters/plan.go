@@ -1,0 +1,140 @@
+package masters
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/broker/mastership"
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+const (
+	// Masters move for their load when a node's is a quarter above another's, and by at least minRateGap messages per second.
+	rateTolerance = 1.25
+	minRateGap    = 50
+	// A queue with a lower rate than idleRate counts as idle: it moves to even out the numbers of masters.
+	idleRate = 1
+)
+
+// step is one change of the automatic rebalancing. With to alone the master moves there; with from, too, a mirror does; with neither, the
+// queue's zones are repaired.
+type step struct {
+	q        *state.Queue
+	from, to string
+}
+
+// planner chooses steps, and counts each as done. It is pure.
+type planner struct {
+	nodes  []placement.Node
+	queues []*state.Queue     // those that may move and have not
+	rates  map[uint64]float64 // messages per second
+
+	load    map[string]float64 // of each node's masters
+	masters map[string]int
+	copies  map[string]int
+	steps   []step
+	most    int
+}
+
+// plan returns at most so many steps towards an even spread, one for a queue at most: zones first, then the load of masters, their number, and
+// the number of copies.
+func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, most int) []step {
+	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: map[string]int{}, copies: map[string]int{}, most: most}
+	for _, n := range nodes {
+		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
+	}
+	for _, q := range queues {
+		if p.load[q.Master] += rates[q.ID]; q.Mirrored() && complete(q) {
+			p.queues = append(p.queues, q)
+		}
+	}
+	slices.SortStableFunc(p.queues, func(a, b *state.Queue) int { return cmp.Compare(rates[b.ID], rates[a.ID]) })
+	for _, choose := range []func(*state.Queue) (step, bool){p.forZones, p.forLoad, p.forMasters, p.forCopies} {
+		p.queues = slices.DeleteFunc(p.queues, func(q *state.Queue) bool {
+			if len(p.steps) == p.most {
+				return false
+			}
+			s, ok := choose(q)
+			if ok {
+				p.steps = append(p.steps, s)
+			}
+			return ok
+		})
+	}
+	return p.steps
+}
+
+func (p *planner) forZones(q *state.Queue) (step, bool) {
+	_, _, misplaced := q.Misplaced(p.nodes)
+	mirrors := q.Reseat(p.nodes)
+	return step{q: q}, misplaced || len(mirrors) > 0 && q.CanSpare(mirrors[0])
+}
+
+// forLoad moves a master if that brings two nodes clearly closer to each other, so that it never moves back for the same rates.
+func (p *planner) forLoad(q *state.Queue) (step, bool) {
+	to, ok := lightest(q, func(node string) float64 { return p.load[node] })
+	rate, gap := p.rates[q.ID], p.load[q.Master]-p.load[to]
+	if !ok || rate < idleRate || gap < minRateGap || p.load[q.Master] < rateTolerance*p.load[to] || rate > gap*3/4 {
+		return step{}, false
+	}
+	return p.moveMaster(q, to), true
+}
+
+// forMasters evens out the numbers of masters with queues whose load does not matter.
+func (p *planner) forMasters(q *state.Queue) (step, bool) {
+	to, ok := lightest(q, func(node string) float64 { return float64(p.masters[node]) })
+	rate := p.rates[q.ID]
+	if !ok || p.masters[q.Master]-p.masters[to] < 2 || rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate {
+		return step{}, false
+	}
+	return p.moveMaster(q, to), true
+}
+
+func (p *planner) moveMaster(q *state.Queue, to string) step {
+	p.load[q.Master] -= p.rates[q.ID]
+	p.load[to] += p.rates[q.ID]
+	p.masters[q.Master]--
+	p.masters[to]++
+	return step{q: q, to: to}
+}
+
+// forCopies moves a mirror to a node with fewer copies, where the policy leaves the choice of nodes to the cluster. Operators choose
+// the members of quorum queues themselves.
+func (p *planner) forCopies(q *state.Queue) (step, bool) {
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly || q.Type.ByMajority() {
+		return step{}, false
+	}
+	best, gap := step{q: q}, 1
+	for _, n := range p.nodes {
+		if _, has := q.Member(n.Name); has || n.Witness {
+			continue
+		}
+		for _, m := range q.Members {
+			if d := p.copies[m.Node] - p.copies[n.Name]; m.Node != q.Master && d > gap && q.KeepsZones(m.Node, n.Name, p.nodes) {
+				best.from, best.to, gap = m.Node, n.Name, d
+			}
+		}
+	}
+	if best.to == "" {
+		return step{}, false
+	}
+	p.copies[best.from]--
+	p.copies[best.to]++
+	return best, true
+}
+
+// lightest is the synchronised mirror of q with the least weight among those that the policy allows as master.
+func lightest(q *state.Queue, weight func(node string) float64) (node string, ok bool) {
+	targets := mastership.MoveTargets(q, func(node string) bool { return allowsMaster(q, node) })
+	if len(targets) == 0 {
+		return "", false
+	}
+	return slices.MinFunc(targets, func(a, b state.Member) int { return cmp.Compare(weight(a.Node), weight(b.Node)) }).Node, true
+}
+
+// allowsMaster says whether the policy of q lets its master be on a node. One that asks for client-local wants it to stay with its client.
+func allowsMaster(q *state.Queue, node string) bool {
+	ha := q.Effective.HA()
+	return ha.Locator != placement.ClientLocal && (ha.Mode != placement.ModeNodes || slices.Contains(ha.Nodes, node))
+}

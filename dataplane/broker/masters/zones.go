@@ -1,0 +1,67 @@
+package masters
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+func (m *Masters) nodes() (nodes []placement.Node) {
+	m.metadata.View(func(s *state.State) { nodes = s.Placement() })
+	return nodes
+}
+
+// complete says whether every member of a queue is in its view and synchronised: only then may one of them be disturbed.
+func complete(q *state.Queue) bool {
+	return q.Status == state.QueueRunning && !slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised || m.Leaving })
+}
+
+// repairZones spreads the copies of a queue over the zones, and has its ring visit each zone once.
+func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
+	for range q.Members {
+		from, to, misplaced := q.Misplaced(m.nodes())
+		if !misplaced {
+			break
+		}
+		err := m.moveMirror(ctx, q, from, to)
+		known := false
+		if q, known = m.record(q.ID); err != nil || !known {
+			return err
+		}
+	}
+	for _, node := range q.Reseat(m.nodes()) {
+		mirror, _ := q.Member(node)
+		if !complete(q) || !q.CanSpare(node) {
+			return nil
+		}
+		leave := &state.LeaveOutMirror{Queue: q.ID, Epoch: q.Epoch, Node: node, JoinIndex: mirror.JoinIndex}
+		if _, err := m.metadata.Propose(ctx, leave); err != nil {
+			return fmt.Errorf("give %s another place in the ring of %s: %w", node, nameOf(q), err)
+		}
+		err := m.synchronise(ctx, q.ID)
+		known := false
+		if q, known = m.record(q.ID); err != nil || !known {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveMirror has a mirror give its place to a node without a copy, and returns when that one is filled.
+func (m *Masters) moveMirror(ctx context.Context, q *state.Queue, from, to string) error {
+	if _, err := m.metadata.Propose(ctx, &state.MoveMirror{Queue: q.ID, From: from, To: to}); err != nil {
+		return fmt.Errorf("give %s a copy of %s: %w", to, nameOf(q), err)
+	}
+	return m.synchronise(ctx, q.ID)
+}
+
+// synchronise is Synchronise by the newest record of a queue, which may have been deleted.
+func (m *Masters) synchronise(ctx context.Context, id uint64) error {
+	if q, known := m.record(id); known {
+		return m.Synchronise(ctx, q)
+	}
+	return nil
+}

@@ -28,6 +28,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Self: inc.self, Log: inc.log, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		HeardAll: n.peers.HeardAll, Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		LowOnMemory:    func() bool { return n.Alarms.All()&alarms.Memory != 0 },
+		ReplaceLeader:  n.replaceLeader(),
 		Deaths:         &n.Traffic.Deaths,
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,

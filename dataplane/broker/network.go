@@ -24,6 +24,8 @@ const (
 	_ = membership.FrameAddress // 37
 	_ = queuehost.FrameSync     // 38
 	_ = relay.FrameReply        // 39
+	_ = queuehost.FrameProbe    // 48
+	_ = queuehost.FrameEcho     // 49
 )
 
 // Calls between nodes that the parts do not answer themselves.
@@ -112,3 +114,11 @@ func (w watcher) LinkDown(p link.PeerID, cause link.Cause) {
 
 // LinkRoom implements link.Watcher.
 func (w watcher) LinkRoom(p link.PeerID, f link.Flow, room int) { w.n.relay.LinkRoom(p, f, room) }
+
+// replaceLeader is queuehost's Config.ReplaceLeader.
+func (n *Node) replaceLeader() func(node string) {
+	return func(node string) { n.meta.ElectNow(node) }
+}
+
+// Voters are the names of the nodes that vote in the metadata group.
+func (n *Node) Voters() []string { return n.meta.Voters() }

@@ -12,7 +12,7 @@ type Member struct {
 // View is the membership of a group as the metadata Raft group decided it.
 type View struct {
 	Version uint64   // Raft index of the entry that changed the view: unique, increasing
-	Members []Member // in age order: ascending JoinIndex, then node name
+	Members []Member // in age order: ascending JoinIndex; members of one age have the same order in every view
 }
 
 // Class says how a message counts for flow control and persistence.

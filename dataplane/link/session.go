@@ -31,6 +31,7 @@ type session struct {
 	wake    chan struct{}
 	done    chan struct{} // closed after LinkDown
 	silent  atomic.Bool   // frames are not delivered any more
+	read    atomic.Uint64 // bytes
 
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
@@ -150,6 +151,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 	}
 	n, err := d.s.data.Read(b)
 	d.s.t.received.Add(uint64(n))
+	d.s.read.Add(uint64(n))
 	return n, err
 }
 
@@ -222,4 +224,13 @@ func (t *Transport) live(node string) (*session, error) {
 		return nil, fmt.Errorf("%w: %s", ErrNotConnected, node)
 	}
 	return s, nil
+}
+
+// Received is how many bytes have arrived on the present link to a node; 0 if there is none.
+func (t *Transport) Received(node string) uint64 {
+	s, err := t.live(node)
+	if err != nil {
+		return 0
+	}
+	return s.read.Load()
 }

@@ -149,6 +149,9 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 func (p *pipe) receive(b []byte) (n int, wait time.Duration, err error) {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
+	if p.path.Held {
+		return 0, 0, nil
+	}
 	now := time.Now()
 	for len(p.packets) > 0 && n < len(b) {
 		q := &p.packets[0]

@@ -75,6 +75,9 @@ var Faults = []Fault{
 		n.disk.setSpeed(Speed{Sync: 50*time.Millisecond + upTo(rng, time.Second/2)})
 		return func() { n.disk.setSpeed(n.c.o.Disk) }
 	}},
+	{"suspended", Bearable, func(n *Node, _ *rand.Rand) func() { return n.suspend() }},
+	{"hiccups", 0, hiccups},
+	{"ten times slower", Bearable, func(n *Node, rng *rand.Rand) func() { return oneOf(rng, (*Node).slowDisk, (*Node).slowLinks)(n) }},
 	{"disk hangs", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.hang() }},
 	{"disk fails", Bearable, func(n *Node, _ *rand.Rand) func() { return n.disk.fail(unix.EIO) }},
 	{"full disk", Alarming, func(n *Node, rng *rand.Rand) func() { return n.disk.occupy(1 + rng.Int64N(4096)) }},

@@ -22,6 +22,7 @@ type Path struct {
 	Loss      float64       // probability that a packet is lost, and sent again by TCP
 	Cut       bool          // nothing arrives
 	Refuse    bool          // a firewall answers: it resets connections and refuses new ones
+	Held      bool          // what arrives is not read: one of the two processes is suspended
 }
 
 // network connects machines with TCP. What it loses is sent again, later and later, as TCP does it; so a cut delays bytes, and a
@@ -66,8 +67,13 @@ func (n *network) set(from, to string, change func(*Path)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.path(from, to)
-	was := p.Cut
+	was, held := p.Cut, p.Held
 	change(&p.Path)
+	if held && !p.Held {
+		for c := range p.pipes {
+			wake(c.ready)
+		}
+	}
 	if p.Refuse {
 		for c := range p.pipes {
 			c.reset()

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/vfs"
@@ -123,15 +124,22 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	if bytes <= smallBatch {
 		parts[len(parts)-1] = file.zeroAhead(parts[len(parts)-1], end)
 	}
+	began := time.Now()
 	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
+	j.metrics.nanos.Add(uint64(time.Since(began)))
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
 	if !file.refused {
 		j.ahead.Store(file.allocated - last.end())
 	}
 	return nil
+}
+
+// Commits says how many writes the journal has made durable since it was opened, their bytes, and how long they took.
+func (j *Journal) Commits() (writes, bytes uint64, took time.Duration) {
+	return j.metrics.syncs.Load(), j.metrics.bytes.Load(), time.Duration(j.metrics.nanos.Load())
 }
 
 // zeroAhead adds zeroes to a write that is the first to reach end. A block's first write changes the file's metadata, allocated or not,

@@ -177,7 +177,7 @@ type Journal struct {
 	}
 	committed atomic.Uint64 // Pos up to which all is durable, File<<32|Off
 	ahead     atomic.Int64  // bytes that are allocated and not written
-	metrics   struct{ batches, syncs, bytes atomic.Uint64 }
+	metrics   struct{ batches, syncs, bytes, nanos atomic.Uint64 }
 	done      chan struct{}
 }
 

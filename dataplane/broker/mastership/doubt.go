@@ -37,7 +37,7 @@ func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(stat
 // matters if the master left before the ring had recovered.
 func (d *Doubt) followsStray(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) bool {
 	for _, m := range was.Members {
-		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && unproved(m) {
+		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && (unproved(m) || TakenOut(now, m)) {
 			d.brokenUntil = at + d.Lease
 		}
 	}

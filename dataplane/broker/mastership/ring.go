@@ -12,6 +12,8 @@ import (
 const (
 	keepOutMin = 5 * time.Second
 	keepOutMax = 5 * time.Minute
+	// keepOutSlow is the least for a slow mirror: each return slows the queue until the mirror is judged again.
+	keepOutSlow = 30 * time.Second
 )
 
 // Progress is how far the master's operations have come in its ring: the numbers of the last one, and of the last ones that all
@@ -163,6 +165,7 @@ type keepOut struct {
 	pause  time.Duration
 	until  time.Time
 	joined uint64 // the join index of the membership that this is for
+	spare  bool   // it was left out because the queue could spare it
 }
 
 // again is for how long a mirror is kept out that holds up the ring once more.
@@ -174,7 +177,7 @@ func (k keepOut) again(now time.Time, joined uint64) keepOut {
 	case joined != k.joined:
 		pause = min(2*pause, keepOutMax)
 	}
-	return keepOut{pause, now.Add(pause), joined}
+	return keepOut{pause: pause, until: now.Add(pause), joined: joined}
 }
 
 // KeepOut keeps a mirror that was dropped out of the view for the time that it returns. joined is its join index: another attempt to end
@@ -186,6 +189,28 @@ func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) tim
 	k := w.keptOut[n].again(now, joined)
 	w.keptOut[n] = k
 	return k.pause
+}
+
+// LeaveOut is KeepOut for a mirror that is silent or slow, and that the queue can spare.
+func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, cause Cause) time.Duration {
+	w.KeepOut(now, n, joined)
+	k := w.keptOut[n]
+	if k.spare = true; cause != CauseSilent {
+		k.pause = max(k.pause, keepOutSlow)
+		k.until = now.Add(k.pause)
+	}
+	w.keptOut[n] = k
+	return k.pause
+}
+
+// Recall ends the pause of the mirrors that were left out and that q cannot spare any more.
+func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
+	for n, k := range w.keptOut {
+		if k.spare && k.until.After(now) && !q.CanSpare(n.Name) {
+			k.until = now
+			w.keptOut[n] = k
+		}
+	}
 }
 
 // KeptOut says whether a mirror must not come back into the view yet.

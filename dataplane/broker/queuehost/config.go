@@ -47,6 +47,9 @@ type Peers interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 	Queue(to link.PeerID, f link.Flow, kind link.FrameKind, parts ...[]byte) (room int, err error)
 	Flush(to link.PeerID)
+	Send(node string, kind link.FrameKind, parts ...[]byte) error
+	Traffic() (sent, received uint64)
+	Received(node string) uint64
 	Peer(node string) (link.PeerInfo, bool)
 }
 
@@ -83,6 +86,8 @@ type Config struct {
 	Crashed bool
 	// Event tells operators of something that only this node knows; fields are names and values in turn.
 	Event func(name string, fields ...any)
+	// ReplaceLeader has another node elected if that node, which is silent, leads the metadata. nil: no silent or slow mirror is left out.
+	ReplaceLeader func(node string)
 	// Fail is called when a copy has failed. What it vouched for is in doubt, so the incarnation must end.
 	Fail func(error)
 

@@ -62,10 +62,10 @@ type queueCopy struct {
 	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
 	actor  *driver.Actor
 
-	master   atomic.Bool // the replica is acting master
-	busyRing atomic.Bool // it is, and waits for its ring, or it is about to be: stall looks at it
-	durable  atomic.Bool // an evDurable is in the mailbox
-	idle     atomic.Pointer[idleFigures]
+	master  atomic.Bool // the replica is acting master
+	durable atomic.Bool // an evDurable is in the mailbox
+	idle    atomic.Pointer[idleFigures]
+	record  atomic.Pointer[state.Queue] // q
 
 	q          *state.Queue
 	args       amqp.Table // q's
@@ -97,13 +97,13 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
 	}
 	c.args = args
+	c.record.Store(q)
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c = c, c, c, c, c
-	c.syncing.full = map[protocol.NodeID]bool{}
 	c.letters.init(c)
 	c.configure()
 	c.actor = h.cfg.Rings.NewActor(c)
@@ -158,6 +158,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 		err = c.process.Handle(ev.from, ev.m)
 	case evDurable:
 		c.durable.Store(false)
+		c.stall.wrote = true
 		if c.replica != nil {
 			c.replica.DurableMoved()
 		}
@@ -315,7 +316,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 
 // background runs a proposal of this copy's that nobody waits for.
 func (c *queueCopy) background(what string, f func(context.Context) error) {
-	c.host.tasks.Go(func() {
+	c.host.chores.Go(func() {
 		ctx, cancel := context.WithTimeout(c.host.ctx, proposeTimeout)
 		defer cancel()
 		if err := f(ctx); err != nil && c.host.ctx.Err() == nil {

@@ -15,6 +15,10 @@
 //	env.go        what a replica asks of its node
 //	leases.go     may this copy act as master now; grants.go: may it begin to
 //	entry.go      how a copy enters the view
+//	offers.go     the offers of all copies that wait for that
+//	proposals.go  the copies' commands to the metadata, in batches
+//	clearance.go  the questions that new masters share
+//	watch.go      which rings wait; probes.go: silent and slow mirrors
 //	moves.go      planned moves of masters
 //	stall.go      rings that make no progress
 //	syncing.go    synchronisations

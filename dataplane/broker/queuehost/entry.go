@@ -1,25 +1,19 @@
 package queuehost
 
 import (
-	"context"
-	"encoding/binary"
 	"slices"
 	"time"
 
 	"warren/metadata/state"
 )
 
-// How often a copy that waits to enter the view offers itself again.
-const (
-	offerMin = 50 * time.Millisecond
-	offerMax = 2 * time.Second
-)
-
 // entry brings a copy into the view that the queue's record has a place for: as a mirror of the master, or, if the queue is down, as
 // its next master.
 type entry struct {
-	c      *queueCopy
-	cancel context.CancelFunc // of what is under way
+	c       *queueCopy
+	offered string      // the master's node, while the copy is offered to it
+	timer   *time.Timer // of the next attempt to recover the queue
+	attempt uint64      // grows with each record
 }
 
 func (e *entry) start() error {
@@ -31,40 +25,26 @@ func (e *entry) start() error {
 	if !ok || master.Node == c.host.cfg.Self.Name {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(c.host.ctx)
-	e.cancel = cancel
 	// Once it has joined, nothing on its disk would tell that it came back with less than the record vouches for.
 	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.Intact()) {
-		c.host.tasks.Go(func() { e.proposeRecovery(ctx, 0, damageReport(q, m)) })
+		e.proposeRecovery(0, damageReport(q, m))
 		return nil
 	}
-	c.host.tasks.Go(func() { e.offer(ctx, master.Node) })
+	e.offered = master.Node
+	c.host.offers.add(master.Node, c)
 	return nil
 }
 
 // stop ends what an older record began.
 func (e *entry) stop() {
-	if e.cancel != nil {
-		e.cancel()
-		e.cancel = nil
+	e.attempt++
+	if e.offered != "" {
+		e.c.host.offers.remove(e.offered, e.c)
+		e.offered = ""
 	}
-}
-
-// offer tells the master's node that this copy is open, until the record changes.
-func (e *entry) offer(ctx context.Context, master string) {
-	c := e.c
-	body := binary.AppendUvarint(nil, uint64(c.id))
-	for pause := offerMin; ctx.Err() == nil; pause = min(2*pause, offerMax) {
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		_, err := c.host.cfg.Peers.Call(call, master, callOffer, body)
-		cancel()
-		if err != nil && ctx.Err() == nil {
-			c.log.Debug("master has not added this copy to its view yet", "peer", master, "error", err)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+	if e.timer != nil {
+		e.timer.Stop()
+		e.timer = nil
 	}
 }
 
@@ -90,9 +70,7 @@ func (e *entry) recover() error {
 	if wait > 0 {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)
 	}
-	ctx, cancel := context.WithCancel(c.host.ctx)
-	e.cancel = cancel
-	c.host.tasks.Go(func() { e.proposeRecovery(ctx, wait, cmd) })
+	e.proposeRecovery(wait, cmd)
 	return nil
 }
 
@@ -127,18 +105,25 @@ func damageReport(q *state.Queue, m state.Member) state.Command {
 	}
 }
 
-func (e *entry) proposeRecovery(ctx context.Context, wait time.Duration, cmd state.Command) {
-	c := e.c
-	for pause := wait; ; pause = time.Second {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
-		err := c.host.propose(ctx, cmd)
-		if unlessStale(err) == nil || ctx.Err() != nil {
-			return // the record has changed, or is about to: assign sees it
-		}
-		c.log.Warn("could not propose the recovery of the queue", "error", err)
+// proposeRecovery proposes cmd after a wait, and again until the record changes.
+func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
+	c, attempt := e.c, e.attempt
+	after := func(wait time.Duration) {
+		c.do(func() error {
+			if e.attempt == attempt {
+				e.proposeRecovery(wait, cmd)
+			}
+			return nil
+		})
 	}
+	if wait > 0 {
+		e.timer = time.AfterFunc(wait, func() { after(0) })
+		return
+	}
+	c.submit(cmd, func(err error) {
+		if unlessStale(err) != nil { // otherwise the record has changed, or is about to: assign sees it
+			c.log.Warn("could not propose the recovery of the queue", "error", err)
+			after(time.Second)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package queuehost
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,26 +35,21 @@ func (e env) JoinRing(self gm.Member) (mirror.Ring, error) {
 // Propose implements mirror.Env.
 func (e env) Propose(cmd state.Command) {
 	c := e.c
-	c.host.tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(c.host.ctx, proposeTimeout)
-		defer cancel()
-		err := c.host.propose(ctx, cmd)
-		if err == nil || c.host.ctx.Err() != nil {
+	c.submit(cmd, func(err error) {
+		if err == nil {
 			return
 		}
 		if !errors.Is(err, state.ErrStale) {
 			c.log.Warn("could not update the queue's metadata", "command", fmt.Sprintf("%T", cmd), "error", err)
 		}
-		select {
-		case <-time.After(retryPause):
+		time.AfterFunc(retryPause, func() {
 			c.do(func() error {
 				if c.replica == nil {
 					return nil
 				}
 				return c.replica.ProposalFailed(cmd)
 			})
-		case <-c.host.ctx.Done():
-		}
+		})
 	})
 }
 
@@ -88,7 +82,7 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 			return false
 		}
 		if room <= 0 {
-			e.c.syncing.full[protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation}] = true
+			e.c.syncing.filled(protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation})
 		}
 	}
 	peers.Flush(info.ID)

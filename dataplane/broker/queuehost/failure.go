@@ -1,7 +1,6 @@
 package queuehost
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -140,7 +139,5 @@ func (f *failure) leave() {
 			}
 		}
 	}
-	c.background("remove a failed copy from the view", func(ctx context.Context) error {
-		return unlessStale(c.host.propose(ctx, cmd))
-	})
+	c.submitOrWarn("could not remove a failed copy from the view", cmd)
 }

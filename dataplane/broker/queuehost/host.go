@@ -6,9 +6,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/replacement"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/broker/throttle"
@@ -27,6 +30,14 @@ type Host struct {
 	wakes   *tasks.Schedule[*queueCopy]
 	budget  throttle.Budget
 	expired expiredLeases
+	watch   watch
+	probes  probes
+	offers  offers
+	lanes   lanes
+	clears  clearances
+	chores  tasks.Line // proposals that go through the clients' side
+	made    time.Time
+	batches atomic.Bool // state.FeatureBatches was seen enabled
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -37,6 +48,13 @@ type Host struct {
 // New makes a host without copies. It works until ctx ends.
 func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
+	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
+	h.watch.init()
+	h.probes.init(h)
+	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
+	h.offers.host, h.offers.to = h, map[string]*offerList{}
+	h.clears.host, h.clears.asked = h, map[string]*clearance{}
+	h.chores.Group, h.chores.Limit = &h.tasks, singlesAtOnce
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
@@ -86,6 +104,7 @@ func (h *Host) NodeChanged(n *state.Node) {
 
 // NodeForgotten says that a node is no member of the cluster any more.
 func (h *Host) NodeForgotten(name string) {
+	h.probes.forget(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.nodes, name)
@@ -252,4 +271,12 @@ func (h *Host) propose(ctx context.Context, cmd state.Command) error {
 		return err
 	}
 	return r.Refusal()
+}
+
+// canBatch says whether every node knows state.Batch and the frames of probes.
+func (h *Host) canBatch() bool {
+	if !h.batches.Load() {
+		h.cfg.Metadata.View(func(s *state.State) { h.batches.Store(s.FeatureEnabled(state.FeatureBatches)) })
+	}
+	return h.batches.Load()
 }

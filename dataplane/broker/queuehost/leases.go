@@ -1,9 +1,7 @@
 package queuehost
 
 import (
-	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -19,8 +17,8 @@ type leases struct {
 
 	batch, good bool // within the end of a batch the answer is that of the last check
 
-	granted uint64 // the newest view whose grants were asked for
-	asking  context.CancelFunc
+	granted uint64     // the newest view whose grants were asked for
+	asking  *clearance // nil: it was answered
 }
 
 func (l *leases) init(c *queueCopy) {
@@ -57,38 +55,21 @@ func (l *leases) awaitGrants() {
 	if l.granted >= q.ViewVersion {
 		return
 	}
-	if l.asking != nil {
-		l.asking()
-	}
 	l.granted = q.ViewVersion
-	ctx, cancel := context.WithCancel(c.host.ctx)
-	l.asking = cancel
-	var members []protocol.NodeID
-	for _, m := range q.Members {
-		if m.State == state.MemberUp {
-			members = append(members, protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
-		}
+	l.asking = c.host.clears.await(c, l.asking)
+}
+
+// cleared takes the answer to awaitGrants.
+func (l *leases) cleared(a *clearance) error {
+	c := l.c
+	if l.asking == a {
+		l.asking = nil
 	}
-	departed := slices.Clone(c.doubt.Departed)
-	c.host.tasks.Go(func() {
-		defer cancel()
-		for _, m := range members {
-			if !c.host.grants.wait(ctx, m, q.ViewVersion) {
-				return
-			}
-		}
-		unheard := c.host.hearing.unheard(ctx, members, departed)
-		if ctx.Err() != nil {
-			return
-		}
-		c.do(func() error {
-			c.doubt.Epoch = max(c.doubt.Epoch, unheard)
-			if c.replica == nil {
-				return nil
-			}
-			return c.replica.GrantsClear(q.ViewVersion)
-		})
-	})
+	c.doubt.Epoch = max(c.doubt.Epoch, a.unheard)
+	if c.replica == nil {
+		return nil
+	}
+	return c.replica.GrantsClear(a.view)
 }
 
 // admit lets a mirror into the view whose copy is open: it proposes MirrorReady. From here on this master needs the mirror's lease,
@@ -99,6 +80,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return c.wrap(errNotMaster)
 	}
 	known := c.host.cfg.Leases
+	c.stall.ring.Recall(time.Now(), c.q)
 	propose, err := l.need.Admit(c.q, mastership.Candidate{
 		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from),
 		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
@@ -110,10 +92,9 @@ func (l *leases) admit(from protocol.NodeID) error {
 		return nil
 	}
 	cmd := &state.MirrorReady{Queue: uint64(c.id), Node: from.Name, Incarnation: from.Incarnation}
-	c.background("add a mirror to the view", func(ctx context.Context) error {
-		err := c.host.propose(ctx, cmd)
+	c.submit(cmd, func(err error) {
 		if err == nil {
-			return nil
+			return
 		}
 		var refused *state.Error
 		note := l.need.Unanswered
@@ -124,10 +105,15 @@ func (l *leases) admit(from protocol.NodeID) error {
 			note(from)
 			return nil
 		})
-		return unlessStale(err)
+		if unlessStale(err) != nil {
+			c.log.Warn("could not add a mirror to the view", "error", err)
+		}
 	})
 	return nil
 }
+
+// wakesPerPause is how many masters that miss a lease are woken every leasePause. More are woken less often.
+const wakesPerPause = 200
 
 // expiredLeases has masters, whose batch could not leave because a lease is missing, try again soon.
 type expiredLeases struct {
@@ -153,11 +139,9 @@ func (e *expiredLeases) add(c *queueCopy) {
 
 // watch runs while there is a master that misses a lease.
 func (e *expiredLeases) watch() {
-	tick := time.NewTicker(leasePause)
-	defer tick.Stop()
-	for {
+	for pause := leasePause; ; {
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-e.host.ctx.Done():
 			return
 		}
@@ -172,5 +156,6 @@ func (e *expiredLeases) watch() {
 		for c := range copies {
 			c.post(evFlush{})
 		}
+		pause = leasePause * time.Duration(1+len(copies)/wakesPerPause)
 	}
 }

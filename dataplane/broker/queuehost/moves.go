@@ -3,6 +3,7 @@ package queuehost
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -112,41 +113,57 @@ func (m *moves) end() {
 	}
 }
 
-// HandOverMasters moves every master that has a synchronised mirror elsewhere. It returns when all have moved, or with how many have
-// not when ctx ends.
+// movesAtOnce is how many masters a node hands over at a time. A move stops its queue, and is taken back if it takes too long.
+const movesAtOnce = 512
+
+// HandOverMasters moves every master that has a synchronised mirror elsewhere, those in use first. It returns when all have moved, or
+// with how many have not when ctx ends.
 func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for next := time.Now(); ; {
-		if !time.Now().Before(next) { // at first, and again for those whose move fell through
-			for _, c := range h.all() {
-				c.do(c.moves.handOver)
+	var todo []*queueCopy
+	for moving := map[*queueCopy]time.Time{}; ; {
+		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
+			return !h.movable(c) || time.Since(since) >= 2*mastership.MoveTimeout // one whose move fell through comes again
+		})
+		if len(todo)+len(moving) == 0 {
+			if todo = h.movableCopies(); len(todo) == 0 {
+				return 0
 			}
-			next = next.Add(2 * mastership.MoveTimeout)
 		}
-		if left = h.movable(); left == 0 {
-			return 0
+		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
+			moving[todo[0]] = time.Now()
+			todo[0].do(todo[0].moves.handOver)
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return left
+			return len(h.movableCopies())
 		}
 	}
 }
 
-// movable counts the masters here that a synchronised mirror elsewhere could take.
-func (h *Host) movable() (n int) {
+// movableCopies are the masters here that a synchronised mirror elsewhere could take, those in use first.
+func (h *Host) movableCopies() []*queueCopy {
+	var busy, idle []*queueCopy
 	for _, c := range h.all() {
-		if !c.master.Load() {
-			continue
-		}
-		q, ok := h.queue(uint64(c.id))
-		if ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, h.takesMasters)) > 0 {
-			n++
+		switch {
+		case !h.movable(c):
+		case c.actor.IsBusy():
+			busy = append(busy, c)
+		default:
+			idle = append(idle, c)
 		}
 	}
-	return n
+	return append(busy, idle...)
+}
+
+func (h *Host) movable(c *queueCopy) bool {
+	if !c.master.Load() {
+		return false
+	}
+	q, ok := h.queue(uint64(c.id))
+	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, h.takesMasters)) > 0
 }
 
 // queue finds a queue's newest record.

@@ -23,7 +23,9 @@ func (c *queueCopy) configure() {
 // assign brings the copy in line with the queue's record.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved)
+	c.syncing.returning.Note(c.q, q)
 	c.q = q
+	c.record.Store(q)
 	c.configure()
 	c.leases.need.Assign(q)
 	c.entry.stop()
@@ -114,6 +116,7 @@ func (c *queueCopy) end(err error) error {
 		return err // it is tried again
 	}
 	c.failure.stop()
+	c.stall.watchAs(notWatched)
 	c.resign()
 	c.host.wakes.Set(c, 0)
 	c.master.Store(false)
@@ -193,6 +196,7 @@ func (c *queueCopy) shut(ctx context.Context) error {
 	err := c.actor.Do(ctx, func() {
 		c.entry.stop()
 		c.failure.stop()
+		c.stall.watchAs(notWatched)
 		c.failed = true
 		c.host.wakes.Set(c, 0)
 		closing = c.closeStore()

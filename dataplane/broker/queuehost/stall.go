@@ -3,6 +3,7 @@ package queuehost
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -17,7 +18,17 @@ type stall struct {
 	ring  mastership.RingWatch
 	lag   mastership.Lag
 	named time.Time // since when the copy has been seen named master without acting, or when that was last reported
+
+	watched watched
+	rounds  mastership.Rounds
+	rested  int          // looks since something was last under way
+	wrote   bool         // this copy's disk has worked for it since the last look
+	since   atomic.Int64 // rounds.Since, for the host's probes
+	leaving atomic.Bool  // a mirror is being left out
 }
+
+// restingLooks is after how many looks at an idle ring its master is not watched any more. A ring in use is idle between any two messages.
+const restingLooks = 4
 
 // vacantFor is after how long, beyond a lease, a queue whose master does not act is reported, and again.
 const vacantFor = 30 * time.Second
@@ -45,12 +56,32 @@ func (s *stall) endBatch() {
 	if !vacant {
 		s.named = time.Time{}
 	}
-	if watch := busy || vacant; s.c.busyRing.Load() != watch {
-		s.c.busyRing.Store(watch)
+	if !ok {
+		p = mastership.Progress{}
+	}
+	if s.rounds.Moved(p) {
+		s.rounds.Note(s.c.host.age(), p)
+		s.since.Store(int64(s.rounds.Since()))
+	}
+	switch {
+	case busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
+		s.rested = 0
+		s.watchAs(watchedUsed)
+	case busy || vacant:
+		s.watchAs(max(s.watched, watchedUnused))
+	case s.watched == watchedUnused:
+		s.watchAs(notWatched)
 	}
 	if !busy {
 		s.ring.Rest()
 		s.lag.Rest()
+	}
+}
+
+func (s *stall) watchAs(as watched) {
+	if s.watched != as {
+		s.watched = as
+		s.c.host.watch.set(s.c, as)
 	}
 }
 
@@ -64,17 +95,25 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 	return p, ok
 }
 
-// look checks the ring for progress, and asks the members how far they are if there is none for ha-mirror-timeout.
-func (s *stall) look() error {
+// look checks the ring for progress, and asks the members how far they are if there is none for ha-mirror-timeout. Unless judge is
+// set it only looks for a master that does not act.
+func (s *stall) look(judge bool) error {
 	if s.vacant() {
 		s.watchVacancy()
 		return nil
 	}
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
-	if !ok {
-		c.busyRing.Store(false)
+	if s.rested++; !ok || p.Idle() && s.rested >= restingLooks {
+		s.watchAs(notWatched)
 		return nil
+	}
+	if !judge {
+		s.ring.Rest()
+		return nil
+	}
+	if err := s.lookAtPace(); err != nil {
+		return err
 	}
 	now := time.Now()
 	s.lag.Look(now, p)
@@ -86,6 +125,42 @@ func (s *stall) look() error {
 	c.host.tasks.Go(func() {
 		reports := c.host.askWatermarks(q.ID, members, min(max(timeout/2, 200*time.Millisecond), callTimeout))
 		c.do(func() error { return s.judge(members, reports) })
+	})
+	return nil
+}
+
+// lookAtPace leaves out a mirror that sets the pace of a queue in use.
+func (s *stall) lookAtPace() error {
+	c := s.c
+	load, held, lasting := s.rounds.Look(c.host.age(), s.wrote)
+	if s.wrote = false; !held || s.watched != watchedUsed || !c.host.leavesOut() {
+		return nil
+	}
+	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {
+		return s.leaveOut(m, cause)
+	}
+	return nil
+}
+
+// leaveOut asks the metadata to take a mirror out of the view that the queue can spare. The master waits for that mirror until the new view
+// comes: nothing is confirmed without it while the record counts it as synchronised.
+func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
+	c := s.c
+	now, _ := c.q.Member(m.Node)
+	if !c.acting() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
+		return nil
+	}
+	pause := s.ring.LeaveOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex, cause)
+	c.log.Warn("mirror holds up the queue; leaving it out", "peer", m.Node, "reason", string(cause), "epoch", c.q.Epoch,
+		"view", c.q.ViewVersion, "back_in", pause)
+	c.submit(&state.LeaveOutMirror{Queue: uint64(c.id), Epoch: c.q.Epoch, Node: m.Node, JoinIndex: m.JoinIndex}, func(err error) {
+		if unlessStale(err) != nil {
+			c.log.Warn("could not leave a mirror out", "peer", m.Node, "error", err)
+		}
+		c.do(func() error { // behind the new record
+			s.leaving.Store(false)
+			return nil
+		})
 	})
 	return nil
 }
@@ -133,9 +208,7 @@ func (s *stall) drop(m state.Member) {
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)
 	cmd := &state.DropMirror{Queue: uint64(c.id), Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
-	c.background("remove a mirror from the view", func(ctx context.Context) error {
-		return unlessStale(c.host.propose(ctx, cmd)) // stale: the view has changed; whether the ring makes progress now is seen
-	})
+	c.submitOrWarn("could not remove a mirror from the view", cmd) // if the view has changed, the ring may make progress now
 }
 
 // report is what a ring's watch needs to know of it.
@@ -166,24 +239,3 @@ func (c *queueCopy) watermark() (w Watermark) {
 
 // acting says whether this copy is the queue's acting master.
 func (c *queueCopy) acting() bool { return c.replica != nil && c.replica.Role() == mirror.Master }
-
-// watchInterval is how often masters that wait for their rings check them for progress.
-const watchInterval = 250 * time.Millisecond
-
-// watchRings runs until the incarnation ends.
-func (h *Host) watchRings() {
-	tick := time.NewTicker(watchInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			for _, c := range h.all() {
-				if c.busyRing.Load() {
-					c.do(c.stall.look)
-				}
-			}
-		case <-h.ctx.Done():
-			return
-		}
-	}
-}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"warren/dataplane/broker/mastership"
 	"warren/dataplane/broker/throttle"
 	"warren/dataplane/gm"
 	"warren/dataplane/info"
@@ -40,7 +41,16 @@ type syncing struct {
 	underway, spare []throttle.Underway
 	waits           bool
 	// full are the nodes whose link takes no more of this queue's synchronisation now (Host.SyncRoom).
-	full map[protocol.NodeID]bool
+	full      map[protocol.NodeID]bool
+	returning mastership.Returning
+}
+
+// filled notes that the link to a node takes no more.
+func (s *syncing) filled(node protocol.NodeID) {
+	if s.full == nil {
+		s.full = map[protocol.NodeID]bool{}
+	}
+	s.full[node] = true
 }
 
 // point is how far a synchronisation had come at a time.
@@ -56,6 +66,7 @@ const rateSpan = 3 * time.Second
 func (s *syncing) policy(q *state.Queue) mirror.SyncPolicy {
 	ha := q.Effective.HA()
 	p := mirror.SyncPolicy{Automatic: ha.SyncMode == "automatic", Blocking: ha.SyncStrategy == "blocking", Batch: ha.SyncBatchSize}
+	p.Automatic = p.Automatic || s.returning.Back(q)
 	if p.Batch == 0 {
 		p.Batch = s.c.host.cfg.SyncBatch
 	}

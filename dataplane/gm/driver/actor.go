@@ -118,6 +118,9 @@ func (a *Actor) Busy() {
 	a.host.workers.hurry(a)
 }
 
+// IsBusy says whether the actor counts as busy. It may be called from any goroutine.
+func (a *Actor) IsBusy() bool { return a.host.age() < a.busyUntil.Load() }
+
 // Do runs f on the actor's goroutine, as an event, and waits for it. It must not be called from there. Its callers wait, so their
 // number bounds these events, and a full mailbox takes them. Errors: ctx's, in which case f may still run; ErrClosed when the actor
 // is closed before f ran.
@@ -202,7 +205,7 @@ func (a *Actor) start() error {
 	if a.running {
 		return nil
 	}
-	if a.host.closing.Load() || !a.host.workers.add(a, a.host.age() < a.busyUntil.Load()) {
+	if a.host.closing.Load() || !a.host.workers.add(a, a.IsBusy()) {
 		return ErrClosed
 	}
 	a.running = true

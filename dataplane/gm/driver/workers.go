@@ -11,6 +11,8 @@ const (
 	crowd = 4
 	// patience is how long the line may stand before more workers serve it: those at work may wait for a disk.
 	patience = 10 * time.Millisecond
+	// maxServing limits that: a line also stands when the processors are overloaded, and each worker delays heartbeats then.
+	maxServing = 256
 	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
 	yieldEvery = 32
 	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
@@ -132,7 +134,7 @@ func (w *workers) look() {
 		return
 	}
 	if w.served <= w.serving {
-		for range min(w.serving, len(w.line)) {
+		for range min(w.serving, len(w.line), maxServing-w.serving) {
 			w.give(job{serves: true})
 		}
 	}

@@ -1,0 +1,342 @@
+package mastership
+
+import (
+	"slices"
+	"time"
+)
+
+// The rule for silent and slow mirrors is in docs/design/metadata.md, Silent and slow mirrors. Times are by one clock of this node.
+const (
+	// ProbeInterval is the time between two probes of a node that may be silent.
+	ProbeInterval = 20 * time.Millisecond
+	// SampleInterval is the time between two probes of a node that may be slow.
+	SampleInterval = 4 * ProbeInterval
+
+	minPatience    = 130 * time.Millisecond
+	patienceFactor = 8                      // times the longest delay that was seen lately
+	maxDelay       = 250 * time.Millisecond // longer delays count as this
+	delayMemory    = 10 * time.Second       // delays are remembered for one to two of these
+	probeGap       = 5 * ProbeInterval      // after a longer pause between probes, silence is counted anew
+
+	samplePeriod = 250 * time.Millisecond
+	sampleGap    = 2 * time.Second // after a longer pause, samples are collected anew
+	samples      = 8               // all of which must show that a node is slow
+	slowFactor   = 4
+	minExcess    = time.Millisecond // smaller differences are noise
+
+	minPadding   = 5000
+	maxPadding   = 80_000
+	measurable   = 4 * time.Millisecond // padding that takes less to arrive is made larger
+	rateSamples  = 3
+	rateDutyPart = 20 // padding uses at most this part of a link's time
+)
+
+// DiskWork is what a node's journal has written since it was opened.
+type DiskWork struct {
+	Commits uint64        `msgpack:"c"`
+	Bytes   uint64        `msgpack:"b"`
+	Time    time.Duration `msgpack:"t"` // that the commits took
+}
+
+// Echo is a node's answer to a probe.
+type Echo struct {
+	Sent time.Duration `msgpack:"s"` // of the probe
+	Disk DiskWork      `msgpack:"d"`
+	// Silences says, of each node that the probe asked about, for how long it has not answered the node that sends the echo.
+	Silences map[string]time.Duration `msgpack:"i"`
+	// Padding is the size of a padded probe, and Transfer how long after the probe before it it had arrived.
+	Padding  int           `msgpack:"p"`
+	Transfer time.Duration `msgpack:"x"`
+}
+
+// Pace knows how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
+type Pace struct {
+	nodes   map[string]*nodePace
+	longest [2]time.Duration // delays in this period of delayMemory and in the one before
+	period  time.Duration
+}
+
+type nodePace struct {
+	probed     time.Duration // last
+	unanswered int           // probes in a row
+	since      time.Duration // of the first of them
+	received   uint64
+	absent     bool          // it was found silent, or reported so
+	returned   time.Duration // when it answered again after that
+	opinions   map[string]opinion
+
+	sampled  time.Duration // when the present period began
+	heard    time.Duration
+	quickest time.Duration // round trip in the present period
+	work     DiskWork      // at the last sample
+	workAt   time.Duration
+	trips    []time.Duration
+	commits  []time.Duration // mean duration in each period
+	written  []float64       // bytes per second in each period
+
+	padding   int
+	padAfter  time.Duration
+	transfers []time.Duration // of maxPadding bytes
+	doubted   time.Duration   // since when its link seems slow; 0: it does not
+	measured  time.Duration   // when the newest of transfers was sent
+}
+
+// opinion is what a witness said of a node.
+type opinion struct{ at, trip, silence time.Duration }
+
+func (p *Pace) node(name string) *nodePace {
+	n := p.nodes[name]
+	if n == nil {
+		if p.nodes == nil {
+			p.nodes = map[string]*nodePace{}
+		}
+		n = &nodePace{opinions: map[string]opinion{}, padding: minPadding}
+		p.nodes[name] = n
+	}
+	return n
+}
+
+// Forget drops what is known of a node.
+func (p *Pace) Forget(node string) { delete(p.nodes, node) }
+
+// Probe says whether a node is to be probed now, because the last probe is an interval old, and counts the probe.
+func (p *Pace) Probe(now time.Duration, node string, interval time.Duration) bool {
+	n := p.node(node)
+	if n.probed != 0 && now-n.probed < interval*3/4 {
+		return false
+	}
+	if n.unanswered == 0 || now-n.probed > probeGap {
+		n.unanswered, n.since = 0, now
+	}
+	n.unanswered++
+	n.probed = now
+	return true
+}
+
+// Arrived takes how many bytes have come from a node. Any of them ends its silence: on a full link an echo waits behind them.
+func (p *Pace) Arrived(node string, total uint64) {
+	if n := p.node(node); total != n.received {
+		n.received, n.unanswered = total, 0
+	}
+}
+
+// Silence is for how long a node has been probed without a byte in answer.
+func (p *Pace) Silence(now time.Duration, node string) time.Duration {
+	n := p.nodes[node]
+	if n == nil || n.unanswered == 0 || now-n.probed > probeGap {
+		return 0
+	}
+	return now - n.since
+}
+
+// Delayed notes that something took longer than it has to: an answer, or this node's own timer.
+func (p *Pace) Delayed(now, by time.Duration) {
+	p.age(now)
+	p.longest[0] = max(p.longest[0], min(by, maxDelay))
+}
+
+func (p *Pace) age(now time.Duration) {
+	switch period := now / delayMemory; {
+	case period == p.period+1:
+		p.longest, p.period = [2]time.Duration{0, p.longest[0]}, period
+	case period != p.period:
+		p.longest, p.period = [2]time.Duration{}, period
+	}
+}
+
+// Patience is for how long a node may be silent. It grows with the delays of a loaded cluster.
+func (p *Pace) Patience(now time.Duration) time.Duration {
+	p.age(now)
+	return max(minPatience, patienceFactor*max(p.longest[0], p.longest[1]))
+}
+
+// Hear takes a node's echo.
+func (p *Pace) Hear(now time.Duration, from string, e Echo) {
+	n, trip := p.node(from), now-e.Sent
+	n.unanswered = 0
+	if e.Padding > 0 {
+		n.transferred(now, e)
+		return
+	}
+	if n.absent {
+		n.absent, n.returned = false, now
+	}
+	if e.Sent >= n.returned { // the late answers of a node that was suspended say nothing of the load
+		p.Delayed(now, trip)
+	}
+	for node, silence := range e.Silences {
+		n.opinions[node] = opinion{at: now, trip: trip, silence: silence}
+	}
+	n.sample(now, trip, e.Disk)
+}
+
+// Wrote takes what this node's own journal has written.
+func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).sample(now, 0, w) }
+
+// Silent says whether a node has answered neither this node nor one of the witnesses for too long, while that witness answers promptly.
+func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
+	patience := p.Patience(now)
+	if p.Silence(now, node) < patience {
+		return false
+	}
+	silent := slices.ContainsFunc(witnesses, func(w string) bool {
+		o := p.node(w).opinions[node] // the witness began to probe later than this node
+		return now-o.at <= 2*ProbeInterval && o.trip <= patience/4 && o.silence >= patience/2
+	})
+	p.node(node).absent = p.node(node).absent || silent
+	return silent
+}
+
+// Testify is Silence, for a master that asks this node as a witness.
+func (p *Pace) Testify(now time.Duration, node string) time.Duration {
+	silence := p.Silence(now, node)
+	p.node(node).absent = p.node(node).absent || silence >= minPatience/2
+	return silence
+}
+
+func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
+	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
+		n.trips, n.commits, n.written, n.transfers, n.doubted = nil, nil, nil, nil, 0
+		n.sampled, n.quickest, n.work, n.workAt = now, trip, w, now
+	}
+	n.heard, n.quickest = now, min(n.quickest, trip)
+	if now-n.sampled < samplePeriod*9/10 {
+		return
+	}
+	n.trips = keepLast(n.trips, n.quickest, samples)
+	n.sampled, n.quickest = now, trip
+	if commits := w.Commits - n.work.Commits; commits > 0 {
+		n.commits = keepLast(n.commits, (w.Time-n.work.Time)/time.Duration(commits), samples)
+		n.written = keepLast(n.written, float64(w.Bytes-n.work.Bytes)/(now-n.workAt).Seconds(), samples)
+		n.work, n.workAt = w, now
+	}
+}
+
+func keepLast[T any](list []T, v T, most int) []T {
+	if len(list) == most {
+		list = slices.Delete(list, 0, 1)
+	}
+	return append(list, v)
+}
+
+// Padding is the size of the padded probe that is to measure the link to a node now; 0: none is due.
+func (p *Pace) Padding(now time.Duration, node string) int {
+	n := p.node(node)
+	if now < n.padAfter {
+		return 0
+	}
+	n.padAfter = now + sampleGap // unless it is answered before
+	return n.padding
+}
+
+func (n *nodePace) transferred(now time.Duration, e Echo) {
+	n.padAfter = now + max(samplePeriod/2, rateDutyPart*e.Transfer)
+	if e.Transfer < measurable && e.Padding < maxPadding {
+		n.padding = min(4*e.Padding, maxPadding)
+		return
+	}
+	if e.Transfer > 8*measurable {
+		n.padding = max(e.Padding/4, minPadding)
+	}
+	n.measured = e.Sent
+	n.transfers = keepLast(n.transfers, e.Transfer*maxPadding/time.Duration(e.Padding), rateSamples)
+}
+
+// Cause is why a mirror is left out.
+type Cause string
+
+// The causes, as the log names them.
+const (
+	CauseSilent Cause = "it does not answer"
+	CauseDisk   Cause = "its disk is slow"
+	CauseLink   Cause = "its link is slow"
+)
+
+// Comparison names a mirror and those that it is judged against.
+type Comparison struct {
+	Node string
+	// DiskPeers are the queue's other synchronised copies, the master among them. LinkPeers are those of their mirrors that are at least
+	// as far from the master as Node.
+	DiskPeers, LinkPeers []string
+	Load                 Load
+	// SendRate is how many bytes per second the master's node sends to all others.
+	SendRate float64
+}
+
+// Slow says why a mirror sets the pace of its queue, "" if it does not. measure: the rates of the links to it and to LinkPeers are needed.
+func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool) {
+	n := p.node(c.Node)
+	commit, known := p.typical(c.DiskPeers, samples, func(n *nodePace) []time.Duration { return n.commits })
+	if c.Load.Disk && known && len(n.commits) == samples && exceeds(slices.Min(n.commits), commit, c.Load.Wait) && !p.writesMore(c) {
+		return CauseDisk, false
+	}
+	slow, measure := p.slowLink(c, commit)
+	switch {
+	case !slow:
+		n.doubted = 0
+	case n.doubted == 0:
+		n.doubted = now
+	case p.measuredSince(n.doubted, c): // all links may have become slow, and the peers' were measured before
+		return CauseLink, true
+	}
+	return "", measure
+}
+
+// slowLink judges the link to a mirror. commit is how long the peers' disks take.
+func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
+	n := p.node(c.Node)
+	trip, known := p.typical(c.LinkPeers, samples, func(n *nodePace) []time.Duration { return n.trips })
+	if !known || len(n.trips) < samples {
+		return false, false
+	}
+	late := exceeds(slices.Min(n.trips), trip, c.Load.Wait)
+	if !late && c.Load.Wait < slowFactor*(commit+trip)+minExcess {
+		return false, false
+	}
+	transfer, known := p.typical(c.LinkPeers, rateSamples, func(n *nodePace) []time.Duration { return n.transfers })
+	if !known || len(n.transfers) < rateSamples {
+		return false, true
+	}
+	// Probes wait on a link that is full, however good it is: there only the rate counts. A link that was idle needs a few round trips
+	// to reach its rate.
+	if full := c.SendRate*slices.Max(n.transfers).Seconds() >= maxPadding/2; full {
+		return slices.Min(n.transfers) >= slowFactor*max(transfer, trip)+minExcess, true
+	}
+	return late, true
+}
+
+// measuredSince says whether the rates of all links of a comparison were measured again after a time.
+func (p *Pace) measuredSince(t time.Duration, c Comparison) bool {
+	return !slices.ContainsFunc(append([]string{c.Node}, c.LinkPeers...), func(node string) bool { return p.node(node).measured < t })
+}
+
+// exceeds says whether a node's best time is far above the usual one, and explains a good part of what the ring waits for.
+func exceeds(best, usual, wait time.Duration) bool {
+	return best >= slowFactor*usual && best-usual >= max(minExcess, wait/4)
+}
+
+// typical is the median of the peers' second worst samples, the upper one of two. known is false while a peer lacks samples.
+func (p *Pace) typical(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
+	var all []time.Duration
+	for _, peer := range peers {
+		own := slices.Sorted(slices.Values(of(p.node(peer))))
+		if len(own) < need {
+			return 0, false
+		}
+		all = append(all, own[len(own)-2])
+	}
+	if len(all) == 0 {
+		return 0, false
+	}
+	slices.Sort(all)
+	return all[len(all)/2], true
+}
+
+// writesMore says whether a node has much more to write than its peers, as while it is synchronised: then it is busy, not slow.
+func (p *Pace) writesMore(c Comparison) bool {
+	most := 0.0
+	for _, peer := range c.DiskPeers {
+		most = max(most, slices.Max(p.node(peer).written))
+	}
+	return slices.Min(p.node(c.Node).written) > 2*most
+}

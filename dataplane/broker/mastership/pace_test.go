@@ -1,0 +1,98 @@
+package mastership
+
+import (
+	"testing"
+	"time"
+)
+
+const ms = time.Millisecond
+
+func TestSilence(t *testing.T) {
+	for name, c := range map[string]struct {
+		witnessTrip time.Duration // 0: the witness does not answer
+		witnessHears,
+		sendsBytes bool
+		delayed, want time.Duration // want: from when b counts as silent; 0: not within a second
+	}{
+		"silent for both":             {witnessTrip: ms, want: 140 * ms},
+		"the witness hears it":        {witnessTrip: ms, witnessHears: true},
+		"the witness is silent, too":  {},
+		"its echoes wait behind data": {witnessTrip: ms, sendsBytes: true},
+		"a loaded cluster":            {witnessTrip: ms, delayed: 50 * ms, want: 400 * ms},
+		"a slow witness":              {witnessTrip: 200 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var p Pace
+			const began = time.Minute
+			p.Delayed(began, c.delayed)
+			got := time.Duration(0)
+			for now := began; got == 0 && now < began+time.Second; now += ProbeInterval {
+				if c.sendsBytes {
+					p.Arrived("b", uint64(now))
+				}
+				p.Probe(now, "b", ProbeInterval)
+				silence := now - began
+				if c.witnessHears {
+					silence = 0
+				}
+				if c.witnessTrip > 0 {
+					p.Hear(now, "c", Echo{Sent: now - c.witnessTrip, Silences: map[string]time.Duration{"b": silence}})
+				}
+				if p.Silent(now, "b", []string{"c"}) {
+					got = now - began
+				}
+			}
+			if got != c.want {
+				t.Errorf("silent after %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A master that was suspended itself has probed nobody meanwhile.
+func TestOwnPauseIsNoSilence(t *testing.T) {
+	var p Pace
+	p.Probe(time.Minute, "b", ProbeInterval)
+	p.Probe(time.Minute+time.Second, "b", ProbeInterval)
+	if got := p.Silence(time.Minute+time.Second, "b"); got != 0 {
+		t.Errorf("silence of %s, want none", got)
+	}
+}
+
+func TestSlowDisk(t *testing.T) {
+	type disk struct {
+		commit time.Duration
+		bytes  uint64
+	}
+	fast, slow := disk{ms, 1000}, disk{10 * ms, 1000}
+	for name, c := range map[string]struct {
+		master, b, peer disk
+		load            Load
+		want            Cause
+	}{
+		"ten times slower":         {fast, slow, fast, Load{11 * ms, true}, CauseDisk},
+		"three times slower":       {fast, disk{3 * ms, 1000}, fast, Load{4 * ms, true}, ""},
+		"all are slow":             {slow, slow, slow, Load{11 * ms, true}, ""},
+		"the master is as slow":    {slow, slow, fast, Load{11 * ms, true}, ""},
+		"it has more to write":     {fast, disk{10 * ms, 9000}, fast, Load{11 * ms, true}, ""},
+		"the queue needs no disk":  {fast, slow, fast, Load{11 * ms, false}, ""},
+		"the ring waits elsewhere": {fast, slow, fast, Load{100 * ms, true}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var p Pace
+			for i := range uint64(samples + 1) {
+				now := time.Minute + time.Duration(i)*samplePeriod
+				work := func(d disk) DiskWork {
+					return DiskWork{Commits: i, Bytes: i * d.bytes, Time: time.Duration(i) * d.commit}
+				}
+				p.Wrote(now, "a", work(c.master))
+				p.Hear(now, "b", Echo{Sent: now, Disk: work(c.b)})
+				p.Hear(now, "c", Echo{Sent: now, Disk: work(c.peer)})
+				got, _ := p.Slow(now, Comparison{Node: "b", DiskPeers: []string{"a", "c"}, LinkPeers: []string{"c"}, Load: c.load})
+				if i < samples && got != "" || i == samples && got != c.want {
+					t.Fatalf("after %d samples: %q, want %q after %d", i, got, c.want, samples)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,33 @@
+package mastership
+
+import (
+	"slices"
+
+	"warren/metadata/state"
+)
+
+// Returning are the nodes of the mirrors that were synchronised when they were taken out of a queue's view, and are not again yet. The
+// cluster took their place, so it synchronises them when they are back, also under ha-sync-mode manual. Every copy keeps the list, since
+// any may be master by then.
+type Returning []string
+
+// Note takes a change of the queue's record.
+func (r *Returning) Note(was, now *state.Queue) {
+	for _, m := range was.Members {
+		if m.Synchronised && m.Node != was.Master && TakenOut(now, m) {
+			*r = append(*r, m.Node)
+		}
+	}
+	*r = slices.DeleteFunc(*r, func(node string) bool {
+		m, ok := now.Member(node)
+		return !ok || m.Synchronised
+	})
+}
+
+// Back says whether one of them is in the view of q.
+func (r Returning) Back(q *state.Queue) bool {
+	return slices.ContainsFunc(r, func(node string) bool {
+		m, _ := q.Member(node)
+		return m.State == state.MemberUp
+	})
+}

@@ -1,0 +1,79 @@
+package queuehost
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"warren/dataplane/broker/mastership"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// clearances asks the members of views whether their new masters may begin (grants, hearing). One entry of the log names the masters of
+// thousands of queues, with few different views: those that have the same question share a goroutine.
+type clearances struct {
+	host *Host
+
+	mu    sync.Mutex
+	asked map[string]*clearance
+}
+
+// clearance is one question, and the masters that wait for its answer.
+type clearance struct {
+	key     string
+	view    uint64
+	cancel  context.CancelFunc
+	waiting map[*queueCopy]struct{} // guarded by clearances.mu
+	unheard uint64                  // the answer of hearing
+}
+
+// await has leases.cleared called once the members of the copy's view have answered. The copy waits no longer for before, which may be nil.
+func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
+	var members []protocol.NodeID
+	for _, m := range c.q.Members {
+		if m.State == state.MemberUp {
+			members = append(members, protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
+		}
+	}
+	key := fmt.Sprint(c.q.ViewVersion, members, c.doubt.Departed)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if before != nil && cs.asked[before.key] == before {
+		if delete(before.waiting, c); len(before.waiting) == 0 {
+			delete(cs.asked, before.key)
+			before.cancel()
+		}
+	}
+	a := cs.asked[key]
+	if a == nil {
+		ctx, cancel := context.WithCancel(cs.host.ctx)
+		a = &clearance{key: key, view: c.q.ViewVersion, cancel: cancel, waiting: map[*queueCopy]struct{}{}}
+		cs.asked[key] = a
+		departed := slices.Clone(c.doubt.Departed)
+		cs.host.tasks.Go(func() { cs.ask(ctx, a, members, departed) })
+	}
+	a.waiting[c] = struct{}{}
+	return a
+}
+
+func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.NodeID, departed mastership.Departures) {
+	defer a.cancel()
+	for _, m := range members {
+		if !cs.host.grants.wait(ctx, m, a.view) {
+			return
+		}
+	}
+	a.unheard = cs.host.hearing.unheard(ctx, members, departed)
+	cs.mu.Lock()
+	if ctx.Err() != nil {
+		cs.mu.Unlock()
+		return
+	}
+	delete(cs.asked, a.key) // so nobody touches a.waiting any more
+	cs.mu.Unlock()
+	for c := range a.waiting {
+		c.do(func() error { return c.leases.cleared(a) })
+	}
+}

@@ -20,7 +20,7 @@ func TestPlan(t *testing.T) {
 	}{
 		"numbers of masters":    {all, "bbbccc", nil, "q0>rabbit@a q3>rabbit@a"},
 		"even":                  {all, "abcabcb", nil, ""},
-		"load before numbers":   {all, "bbaacc", []float64{1000, 900}, "q0>rabbit@a q2>b"},
+		"load before numbers":   {all, "bbaacc", []float64{1000, 900}, "q0>c q4>b"},
 		"one queue has it all":  {all, "abc", []float64{1000}, ""},
 		"small rates":           {all, "bbaacc", []float64{20, 20}, ""},
 		"the policy's nodes":    {`{"ha-mode":"nodes","ha-params":["b","c"]}`, "bbbb", nil, "q0>c q1>c"},

@@ -174,7 +174,7 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
-	c.store, c.found = opened, recovery.Found
+	c.store, c.found = c.tapped(opened), recovery.Found
 	return recovery, nil
 }
 

@@ -90,22 +90,29 @@ func (d *Dir) unused() bool {
 	return err == nil
 }
 
+// prepare writes FORMAT first: without it, a directory that has anything else is taken for somebody else's.
 func (d *Dir) prepare() error {
-	for _, sub := range []string{manifestDir, dataDir} {
-		if err := os.MkdirAll(d.join(sub), 0o700); err != nil {
+	if _, ok := d.format(); !ok {
+		f, err := os.CreateTemp(d.path, "."+formatFile)
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(f, formatLine, Format); err != nil {
+			return errors.Join(err, f.Close())
+		}
+		if err := d.publish(f, formatFile); err != nil {
 			return err
 		}
 	}
 	if err := os.RemoveAll(d.join(tempDir)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(d.join(tempDir), 0o700); err != nil {
-		return err
+	for _, sub := range []string{manifestDir, dataDir, tempDir} {
+		if err := os.MkdirAll(d.join(sub), 0o700); err != nil {
+			return err
+		}
 	}
-	if _, ok := d.format(); ok {
-		return nil
-	}
-	return errors.Join(d.writeFile(formatFile, fmt.Appendf(nil, formatLine, Format)), vfs.OS{}.SyncDir(d.path))
+	return vfs.OS{}.SyncDir(d.path)
 }
 
 // format reads the file FORMAT; ok is false if it is missing or damaged.
@@ -124,7 +131,7 @@ func (d *Dir) checkFormat() error {
 	if ok && version > Format {
 		return fmt.Errorf("%s: %w", d.path, ErrFormat)
 	}
-	if _, err := os.Stat(d.join(manifestDir)); !ok && err != nil {
+	if ids, _ := d.IDs(); !ok && len(ids) == 0 {
 		return fmt.Errorf("%s is %w; a new one must be empty", d.path, ErrNoBackups)
 	}
 	return nil

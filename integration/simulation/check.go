@@ -159,7 +159,11 @@ func (j *judge) delivered(e *Event, at place) {
 		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
 	}
 	j.expiry(e, published)
-	if direct && !e.Redelivered {
+	delay := j.t.route(e.Message.Publisher).Delay
+	if e.At < published+delay-skew {
+		j.complain(e, fmt.Sprintf("it came before its time: it was published at %s", published))
+	}
+	if direct && !e.Redelivered && delay == 0 { // delayed messages that wait for a target have no order
 		j.order(e)
 	}
 	if j.t.queue(e.Queue).Ranked {

@@ -108,8 +108,14 @@ func (b *batch) send(ctx context.Context) (Message, *rabbit.DeferredConfirmation
 	m := Message{b.name, *b.number}
 	*b.number++
 	b.s.h.add(Event{Kind: Published, Message: m})
-	d, err := b.ch.PublishWithDeferredConfirmWithContext(ctx, b.r.Exchange, b.r.Key, false, false,
-		rabbit.Publishing{DeliveryMode: rabbit.Persistent, Priority: m.priority(), Body: m.body()})
+	p := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Priority: m.priority(), Body: m.body()}
+	if b.r.Transient {
+		p.DeliveryMode = rabbit.Transient
+	}
+	if b.r.Delay > 0 {
+		p.Headers = rabbit.Table{"x-delay": b.r.Delay.Milliseconds()}
+	}
+	d, err := b.ch.PublishWithDeferredConfirmWithContext(ctx, b.r.Exchange, b.r.Key, false, false, p)
 	return m, d, err
 }
 

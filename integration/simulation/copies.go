@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // view is what a node knows of the cluster, as operators see it.
@@ -66,7 +67,8 @@ func (c *Cluster) whole(t *Topology) {
 	look := func() error {
 		queues, err := c.agreed()
 		for _, q := range queues {
-			if t.queue(q.Name).Name != "" && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors)) {
+			known := t.queue(q.Name).Name != "" || state.IsHoldingQueue(q.Name)
+			if known && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors), len(q.Replicas)-1) {
 				return lacking(&q)
 			}
 		}
@@ -87,7 +89,8 @@ func (c *Cluster) settled(t *Topology) {
 	c.await(mending, "all nodes know the same, no other queue is left, and all mirrors are synchronised", func() error {
 		queues, err := c.agreed()
 		for _, q := range queues {
-			if t.queue(q.Name).Name == "" || q.Name != "alone" && len(q.InSync) != len(c.Nodes)-1 {
+			known := t.queue(q.Name).Name != "" || state.IsHoldingQueue(q.Name)
+			if !known || q.Name != "alone" && len(q.InSync) != t.queue(q.Name).mirrors(len(c.Nodes)) {
 				return lacking(&q)
 			}
 		}

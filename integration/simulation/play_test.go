@@ -65,6 +65,8 @@ func newStage(t *testing.T, p plot) *stage {
 			n.features = olderFeatures
 		}
 		s.older, s.upgraded = c.Nodes, true
+	} else {
+		s.t = s.t.with(newer.some(rng, 1))
 	}
 	for _, n := range c.Nodes {
 		n.Start()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -16,7 +17,9 @@ import (
 type Route struct {
 	Exchange, Key string
 	Queues        []string
-	Transactions  bool // instead of confirms
+	Transactions  bool          // instead of confirms
+	Transient     bool          // its messages; the queues must keep them all the same
+	Delay         time.Duration // for which the exchange holds messages back, if it is not 0
 }
 
 // Queue is a queue of a Topology.
@@ -29,6 +32,39 @@ type Queue struct {
 	TTL   time.Duration
 	// Ranked queues deliver by priority.
 	Ranked bool
+	// Members makes it a quorum queue, whose dead letters arrive at least once, if it is not 0.
+	Members int
+	// Room is how many messages it takes before it refuses more, if it is not 0. Only dead letters and delayed messages go there.
+	Room int
+}
+
+func (q *Queue) addArguments(args rabbit.Table) {
+	if q.TTL > 0 {
+		args["x-message-ttl"] = q.TTL.Milliseconds()
+	}
+	if q.Limit > 0 {
+		args["x-max-length"] = int64(q.Limit)
+	}
+	if q.Ranked {
+		args["x-max-priority"] = int64(priorities - 1)
+	}
+	if q.Room > 0 {
+		args["x-max-length"], args["x-overflow"] = int64(q.Room), "reject-publish"
+	}
+	if q.Members > 0 {
+		args["x-queue-type"], args["x-quorum-initial-group-size"] = "quorum", int64(q.Members)
+	}
+	if q.Members > 0 && q.Letters != nil {
+		args["x-dead-letter-strategy"], args["x-overflow"] = "at-least-once", "reject-publish"
+	}
+}
+
+// mirrors is how many mirrors the queue has in a cluster at rest, under the policy mirrored.
+func (q *Queue) mirrors(nodes int) int {
+	if q.Members > 0 {
+		return min(q.Members, nodes) - 1
+	}
+	return nodes - 1
 }
 
 func (q *Queue) polled() bool { return q.Limit > 0 || q.TTL > 0 }
@@ -56,6 +92,24 @@ var topology = Topology{
 		{Name: "expiring", TTL: 1500 * time.Millisecond, Letters: []string{"late"}}, {Name: "late"},
 		{Name: "limited", Limit: 10, Letters: []string{"dropped"}}, {Name: "dropped"},
 	},
+}
+
+// newer are the routes and queues that need the feature flags of the present version.
+var newer = Topology{
+	Routes: []Route{
+		{Key: "voted", Queues: []string{"voted"}, Transient: true},
+		{Key: "keeping", Queues: []string{"keeping"}, Transient: true},
+		{Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
+	},
+	Queues: []Queue{
+		{Name: "voted", Members: 3}, {Name: "keeping", Members: 5, Letters: []string{"kept", "narrow kept"}},
+		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 50},
+	},
+}
+
+// with returns both topologies as one.
+func (t *Topology) with(other *Topology) *Topology {
+	return &Topology{Routes: slices.Concat(t.Routes, other.Routes), Queues: slices.Concat(t.Queues, other.Queues)}
 }
 
 // some is a topology with so many of the routes, and the queues that those lead to.
@@ -132,21 +186,16 @@ func (t *Topology) declare(c *Cluster) error {
 	}
 	ch := channels[0]
 	err := ch.ExchangeDeclare("both", "fanout", true, false, false, false, nil)
+	if slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Delay > 0 }) {
+		err = errors.Join(err, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+	}
 	for i := range t.Queues {
 		q, args := &t.Queues[i], rabbit.Table{}
 		if q.Letters != nil {
 			args["x-dead-letter-exchange"] = "from " + q.Name
 			err = errors.Join(err, ch.ExchangeDeclare("from "+q.Name, "fanout", true, false, false, false, nil))
 		}
-		if q.TTL > 0 {
-			args["x-message-ttl"] = q.TTL.Milliseconds()
-		}
-		if q.Limit > 0 {
-			args["x-max-length"] = int64(q.Limit)
-		}
-		if q.Ranked {
-			args["x-max-priority"] = int64(priorities - 1)
-		}
+		q.addArguments(args)
 		through := channels[i%len(channels)]
 		if q.Name == "alone" {
 			through = ch // the first node never loses its data

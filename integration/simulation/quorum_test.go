@@ -1,0 +1,97 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestMajorities checks the promise of quorum queues where it is tightest: members go away one by one while publishers go on, and then a
+// minority of the disks is lost, the last ones that ran among them. Nobody consumes before the end, so no loss can hide.
+func TestMajorities(t *testing.T) {
+	first := uint64(number("SEED", 1))
+	for seed := first; seed < first+uint64(number("SEEDS", 3)); seed++ {
+		shape := [][2]int{{3, 3}, {5, 3}, {5, 5}}[seed%3]
+		t.Run(fmt.Sprintf("seed %d, %d nodes, %d members", seed, shape[0], shape[1]), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { playMajorities(t, seed, shape[0], shape[1]) })
+		})
+	}
+}
+
+func playMajorities(t *testing.T, seed uint64, nodes, members int) {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	c := New(t, Options{Seed: seed, Nodes: nodes, Path: Path{Latency: 200 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 256 << 20})
+	topology := &Topology{Routes: []Route{{Key: "voted", Queues: []string{"voted"}, Transient: true}}, Queues: []Queue{{Name: "voted", Members: members}}}
+	s := &stage{clients: &clients{c: c, t: topology, h: &History{began: time.Now()}}, rng: rng}
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.Eventually(10*time.Second, "the queue is declared", func() bool { return topology.declare(c) == nil })
+	publishing, stop := context.WithCancel(context.Background())
+	consuming, end := context.WithCancel(context.Background())
+	s.ctx, s.done = publishing, consuming
+	defer func() {
+		stop()
+		end()
+		c.client.kill(true)
+		s.senders.Wait()
+		s.all.Wait()
+	}()
+	own := fork(rng)
+	s.senders.Go(func() { s.publish("p0", topology.Routes[0], own) })
+	for range 2 {
+		c.whole(topology)
+		s.loseMinority(members)
+		s.serving("after a minority of the disks was lost", topology.publishers())
+	}
+	stop()
+	s.finish(&s.senders)
+	s.all.Go(func() { s.consume(&topology.Queues[0], own) })
+	for began := time.Now(); len(topology.Missing(s.h.Events())) > 0 && time.Since(began) < recovery; {
+		time.Sleep(time.Second)
+	}
+	end()
+	s.finish(&s.all)
+	s.judge(topology.Missing(s.h.Events()))
+}
+
+// loseMinority ends the queue's members in turn, empties the disks of the last ones, and starts all again.
+func (s *stage) loseMinority(members int) {
+	_, queues, err := s.c.Nodes[0].view()
+	must(s.c.t, err)
+	var group []*Node
+	for _, i := range s.rng.Perm(len(s.c.Nodes)) {
+		for _, name := range queues[0].Replicas {
+			if s.c.Nodes[i].Name() == name {
+				group = append(group, s.c.Nodes[i])
+			}
+		}
+	}
+	for i, n := range group {
+		s.pace.rush(50 * time.Millisecond)
+		s.moment(30 * time.Millisecond)
+		if i >= len(group)-(members-1)/2 {
+			s.c.Note("lost disk: " + n.Name())
+			n.wipe()
+			continue
+		}
+		f := oneOf(s.rng, Faults[:3]...)
+		if f.Name == "stop" && i >= (len(s.c.Nodes)-1)/2 { // it would give up its vote, and leave the metadata to the disks that are lost next
+			f = Faults[0]
+		}
+		s.c.Note(f.Name + ": " + n.Name())
+		f.Do(n, s.rng)
+		time.Sleep(upTo(s.rng, 6*time.Second))
+		if i == len(group)-2 && s.rng.IntN(2) == 0 { // it is being synchronised when the last disk goes
+			n.ensure()
+			s.moment(2 * time.Second)
+		}
+	}
+	for _, i := range s.rng.Perm(len(s.c.Nodes)) {
+		s.c.Nodes[i].ensure()
+		s.moment(2 * time.Second)
+	}
+}

@@ -70,9 +70,66 @@ func TestQuorumQueues(t *testing.T) {
 		t.Error("the log does not say that x-dead-letter-strategy has no effect")
 	}
 	poison(t, conn)
+	policiesByType(t, c)
+	membersChange(t, c)
+	mayStop(t, c, 2, true)
 	c.Kill(1)
 	replicasListed(t, c, 2, "orders")
+	mayStop(t, c, 2, false)
 	drain(t, c.URI(2), "orders", map[string]map[int]bool{"p1": p.confirmed}, hang)
+}
+
+// says runs a tool on node 2 and expects a status, and texts in what it prints.
+func says(t *testing.T, c *cluster.Cluster, status int, command string, texts ...string) {
+	t.Helper()
+	words := strings.Fields(command)
+	r := c.Tool(words[0], 2, words[1:]...)
+	if r.Code != status || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(r.Stdout+r.Stderr, text) }) {
+		t.Errorf("%s: %+v, want status %d and %q", command, r, status, texts)
+	}
+}
+
+// policiesByType: each queue gets the policy that was meant for its type, whatever the priorities, and the operator is told.
+func policiesByType(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	says(t, c, 0, `rabbitmqctl set_policy mirrors ^(orders|plain) {"ha-mode":"exactly","ha-params":2} --priority 2`,
+		"passed over for queue 'orders': quorum queues do not have the key 'ha-mode'")
+	says(t, c, 0, `rabbitmqctl set_policy limit ^(orders|plain) {"delivery-limit":9} --priority 1`,
+		"passed over for queue 'plain': classic queues do not have the key 'delivery-limit'")
+	says(t, c, 0, "rabbitmqctl list_queues name type policy min_copies", "orders\tquorum\tlimit\t2", "plain\tclassic\tmirrors\t1")
+}
+
+// membersChange takes the queue pair from two members to three and back, by the commands and by HTTP.
+func membersChange(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	says(t, c, 0, "rabbitmq-queues shrink "+c.Name(1)+" --errors-only") // it has the leaders, which move
+	says(t, c, 0, "rabbitmq-queues delete_member pair "+c.Name(1))
+	says(t, c, 0, "rabbitmqctl list_queues name min_copies confirms", "pair\t1\tone_disk", "orders\t2\treplicated")
+	says(t, c, 0, "rabbitmq-queues grow "+c.Name(1)+" even", "/\torders\t3\tok")
+	says(t, c, 69, "rabbitmq-queues add_member plain "+c.Name(1), "Cannot add members to a classic queue")
+	for i := 1; i <= 3; i++ {
+		if status, text := httpAPI(t, c, 2, "POST", "queues/quorum/%2F/pair/replicas/add", `{"node":"`+c.Name(i)+`"}`); status != 204 {
+			t.Errorf("add a member on node %d: %d %s", i, status, text)
+		}
+	}
+	says(t, c, 0, "rabbitmq-queues grow "+c.Name(1)+" all")
+	for _, name := range []string{"orders", "pair", "poison"} {
+		mirrorsListed(t, c, 2, name, 2)
+	}
+	says(t, c, 0, "rabbitmqctl transfer orders "+c.Name(1))
+	says(t, c, 0, "rabbitmq-queues quorum_status orders --formatter json", `"Node Name":"`+c.Name(1)+`","Raft State":"leader"`, `"Raft State":"follower"`)
+	says(t, c, 0, "rabbitmq-queues peek orders 1 --formatter json", `"header.x-delivery-count":0`, `"routing_keys":["orders"]`)
+}
+
+// mayStop: the three ways to ask whether a node may be stopped give one answer.
+func mayStop(t *testing.T, c *cluster.Cluster, i int, may bool) {
+	t.Helper()
+	status, _ := httpAPI(t, c, i, "GET", "health/checks/node-is-quorum-critical", "")
+	check := c.Tool("rabbitmq-queues", i, "check_if_node_is_quorum_critical").Code
+	await := c.Tool("rabbitmq-upgrade", i, "await_online_quorum_plus_one", "-t", "1").Code
+	if (status == 200) != may || (check == 0) != may || (await == 0) != may {
+		t.Errorf("HTTP answers %d, the check exits with %d, the wait with %d; may stop: %t", status, check, await, may)
+	}
 }
 
 // replicasListed: with node 1 of three down, the HTTP API names the queue's leader, its three members and the two that are online, as it

@@ -84,3 +84,11 @@ func PlainJSON(err error) error {
 	}
 	return fmt.Errorf("it must be %s, not a value of the type %s", want, wrong.Value)
 }
+
+// TextOf is what an *Error says beside its code, and the whole text of any other error.
+func TextOf(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Text
+	}
+	return err.Error()
+}

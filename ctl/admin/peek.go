@@ -21,4 +21,5 @@ type PeekedMessage struct {
 	Properties     info.JSON `msgpack:"properties"`
 	Body           []byte    `msgpack:"body"`
 	Size           int       `msgpack:"size"`
+	Returns        int       `msgpack:"returns"` // how often it was given back, in a quorum queue
 }

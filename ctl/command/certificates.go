@@ -2,12 +2,12 @@ package command
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
+	"warren/ctl/health"
 )
 
 func certificatesCommand() command {
@@ -55,20 +55,18 @@ func certificateDocument(x admin.Certificate) map[string]any {
 func period(c *call) (count int, unit string, until time.Time, err error) {
 	count, unit = 4, "weeks"
 	if text, ok := c.text["within"]; ok {
-		if count, err = strconv.Atoi(text); err != nil || count < 0 || count > 10_000 {
+		if count, err = strconv.Atoi(text); err != nil || count < 0 || count > health.MaxPeriod {
 			return 0, "", until, badArguments("Invalid options for this command:\n--within : %s", text)
 		}
 	}
 	if text, ok := c.text["unit"]; ok {
 		unit = text
 	}
-	if !slices.Contains([]string{"days", "weeks", "months", "years"}, unit) {
+	until, ok := health.Deadline(time.Now(), count, unit)
+	if !ok {
 		return 0, "", until, badArguments("\"unit '%s' is not supported. Please use one of: days, weeks, months, years\"", unit)
 	}
-	now := time.Now()
-	return count, unit, map[string]time.Time{
-		"days": now.AddDate(0, 0, count), "weeks": now.AddDate(0, 0, 7*count), "months": now.AddDate(0, count, 0), "years": now.AddDate(count, 0, 0),
-	}[unit], nil
+	return count, unit, until, nil
 }
 
 func certificateExpirationCommand() command {
@@ -82,10 +80,7 @@ func certificateExpirationCommand() command {
 			text := fmt.Sprintf("No certificates are expiring within %d %s.", count, unit)
 			failed := false
 			list := format.List{}
-			for _, x := range p.Certificates {
-				if x.NotAfter.After(until) {
-					continue
-				}
+			for _, x := range health.Expiring(p.Certificates, until) {
 				if !failed {
 					failed, text = true, fmt.Sprintf("Error:\nCertificates of node %s that expire within %d %s, or cannot be read:", c.node, count, unit)
 				}

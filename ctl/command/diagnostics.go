@@ -11,6 +11,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
+	"warren/ctl/health"
 	"warren/dataplane/info"
 )
 
@@ -70,10 +71,12 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 				return err
 			}
 			var all []string
-			for _, a := range cluster.Alarms {
-				if !local || a.Node == c.node {
-					all = append(all, a.Text)
-				}
+			of := ""
+			if local {
+				of = c.node
+			}
+			for _, a := range health.Alarms(cluster, of) {
+				all = append(all, a.Text)
 			}
 			kind := "alarms, local or clusterwide"
 			if local {
@@ -155,10 +158,8 @@ func checkPortListenerCommand() command {
 			if err != nil {
 				return err
 			}
-			for _, l := range s.Listeners {
-				if strconv.Itoa(int(l.Port)) == c.args[0] {
-					return c.result(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node))
-				}
+			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // check has seen it
+				return c.result(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node))
 			}
 			return c.unhealthy(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
 				c.args[0], c.node, ports(s.Listeners)))
@@ -176,17 +177,6 @@ func checkPortListenerCommand() command {
 	return cmd
 }
 
-// protocolName is what lists call a protocol that may be given by another name.
-func protocolName(typed string) string {
-	switch strings.ToLower(typed) {
-	case "amqp091", "amqp0.9.1", "amqp09", "amqp0-9-1":
-		return "amqp"
-	case "amqps", "amqp/ssl":
-		return "amqp/ssl"
-	}
-	return strings.ToLower(typed)
-}
-
 func checkProtocolListenerCommand() command {
 	cmd := diagnostic("check_protocol_listener",
 		"Fails unless the node listens for a protocol",
@@ -195,17 +185,12 @@ func checkProtocolListenerCommand() command {
 			if err != nil {
 				return err
 			}
-			name := protocolName(c.args[0])
-			var found []string
-			for _, l := range s.Listeners {
-				if l.Protocol == name {
-					return c.result(fmt.Sprintf("A listener for protocol %s is running on node %s.", name, c.node))
-				}
-				found = append(found, l.Protocol)
+			listens, found := health.ListensFor(s.Listeners, c.args[0])
+			if listens {
+				return c.result(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node))
 			}
-			slices.Sort(found)
 			return c.unhealthy(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
-				c.args[0], c.node, strings.Join(slices.Compact(found), ", ")))
+				c.args[0], c.node, strings.Join(found, ", ")))
 		})
 	cmd.least, cmd.most = 1, 1
 	cmd.banner = line(func(c *call) string {
@@ -260,7 +245,7 @@ func checkVirtualHostsCommand() command {
 			if err != nil {
 				return err
 			}
-			if !s.Running {
+			if !health.VHostsRun(s) {
 				return c.unhealthy(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: the node is %s", c.node, s.State))
 			}
 			return c.result(fmt.Sprintf("Node %s reported all vhosts as running", c.node))

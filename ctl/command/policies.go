@@ -96,6 +96,10 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 		return err
 	}
 	warnOfTies(ctx, c, node, admin.PolicyTrial{Policy: p, Operator: w.prefix != ""})
+	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, admin.PolicyTrial{Policy: p, Operator: w.prefix != ""}) // the node's log has it, too
+	for _, sentence := range passed {
+		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, sentence))
+	}
 	return c.done()
 }
 

@@ -110,10 +110,15 @@ func queueColumns() []column[info.Queue] {
 		fixed("mirror_pids", slaves),
 		fixed("synchronised_mirror_pids", synchronised),
 		fixed("state", queueState),
-		fixed("type", func(q) any { return format.Atom("classic") }),
-		fixed("leader", absent),
-		fixed("members", absent),
-		fixed("online", absent),
+		fixed("type", func(q q) any { return format.Atom(q.TypeName()) }),
+		fixed("leader", ofGroup(func(q q) any { return format.Atom(q.Node) })),
+		fixed("members", ofGroup(func(q q) any { return atomList(q.Replicas) })),
+		fixed("online", ofGroup(func(q q) any { return atomList(q.Online()) })),
+		// Warren's own: what a confirm rests on.
+		fixed("synchronised_copies", func(q q) any { return q.SynchronisedCopies }),
+		fixed("min_copies", func(q q) any { return q.MinCopies }),
+		fixed("confirms", func(q q) any { return q.Confirms }),
+		figure("messages_dlx", func(q q) any { return q.MessagesDLX }),
 		figure("messages", func(q q) any { return q.Messages }),
 		figure("messages_ready", func(q q) any { return q.MessagesReady }),
 		figure("messages_unacknowledged", func(q q) any { return q.MessagesUnacknowledged }),
@@ -160,6 +165,24 @@ func mirrorList(q info.Queue, pids []info.PID) any {
 		return nil
 	}
 	return pidList(pids)
+}
+
+// ofGroup makes a column that is absent for a classic queue.
+func ofGroup(value func(info.Queue) any) func(info.Queue) any {
+	return func(q info.Queue) any {
+		if len(q.Replicas) == 0 {
+			return nil
+		}
+		return value(q)
+	}
+}
+
+func atomList(names []string) format.List {
+	list := format.List{}
+	for _, name := range names {
+		list = append(list, format.Atom(name))
+	}
+	return list
 }
 
 // syncing makes a column that is absent unless the queue is being synchronised.

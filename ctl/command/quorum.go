@@ -2,96 +2,332 @@ package command
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/ctl/format"
+	"warren/ctl/health"
 )
 
-// Commands about quorum queues and streams. There are none: each looks whether the queue exists, and says of one that does what
-// RabbitMQ's tools say of a classic queue.
+// Commands about the members of quorum queues.
 
 func quorumCommands() []command {
-	quorum := []string{"quorum-queues"}
-	const queueDetail = "quorum queue name"
-	one := func(name, group, summary, usage string, args int, banner func(*call) string, refused string) command {
-		return command{
-			name: name, tools: []string{toolQueues}, group: group, summary: summary, usage: usage, guides: quorum, running: true,
-			details: []string{"<queue>", queueDetail}, least: args, most: args, banner: line(banner), run: withClient(notQuorum(refused)),
+	add := aboutQuorumQueue("add_member", "Replication", "Gives a node a copy of a quorum queue", "Adding a replica for queue %[1]s on node %[2]s...",
+		"[--vhost <vhost>] <queue> <node> [--membership <promotable|voter>] [--timeout <timeout>]", changeMember(admin.AddMember, "quorum"))
+	add.flags, add.check = []flag{{"membership", 0, flagText}}, checkMembership
+	remove := aboutQuorumQueue("delete_member", "Replication", "Takes a node's copy of a quorum queue away",
+		"Removing a replica of queue %[1]s on node %[2]s...", "[--vhost <vhost>] <queue> <node>", changeMember(admin.DeleteMember, "quorum"))
+	peek := aboutQuorumQueue("peek", groupMonitoring, "Shows the message at a position of a quorum queue, which stays there",
+		"Peeking at quorum queue %[1]s at position %[2]s on node %[3]s ...", "[--vhost <vhost>] <queue> <position> [--timeout <timeout>]", peekQuorum)
+	peek.check = func(c *call) error {
+		if n, err := strconv.Atoi(c.args[1]); err != nil || n < 1 {
+			return badArguments("position value must be a positive integer")
 		}
+		return nil
 	}
-	status := one("quorum_status", groupMonitoring, "Not supported: Warren has no quorum queues", "[--vhost <vhost>] <queue>", 1,
-		func(c *call) string {
-			return fmt.Sprintf("Status of quorum queue %s on node %s ...", c.args[0], c.node)
-		},
-		"Cannot get quorum status of a classic queue")
-	stream := one("stream_status", groupMonitoring, "Not supported: Warren has no streams", "[--vhost <vhost>] [--tracking] <stream>", 1,
-		func(c *call) string { return fmt.Sprintf("Status of stream %s on node %s ...", c.args[0], c.node) },
-		"Cannot get stream status of a classic queue")
+	status := aboutQuorumQueue("quorum_status", groupMonitoring, "Shows the members of a quorum queue, and how far each is",
+		"Status of quorum queue %[1]s on node %[3]s ...", "[--vhost <vhost>] <queue>", quorumStatus)
+	reclaim := aboutQuorumQueue("reclaim_quorum_memory", groupOperations, "Has no effect: a quorum queue keeps no log in memory",
+		"Will flush Raft WAL of quorum queue %[1]s ...", "[--vhost <vhost>] <quorum queue>", func(ctx context.Context, c *call, node Client) error {
+			if _, err := groupMembers(ctx, c, node, "quorum", "This operation is not applicable to %s queues"); err != nil {
+				return err
+			}
+			return c.message("There is nothing to flush: the queue keeps no log in memory")
+		})
+	stream := aboutQuorumQueue("stream_status", groupMonitoring, "Not supported: Warren has no streams",
+		"Status of stream %[1]s on node %[3]s ...", "[--vhost <vhost>] [--tracking] <stream>", func(ctx context.Context, c *call, node Client) error {
+			_, err := groupMembers(ctx, c, node, "stream", "Cannot get stream status of a %s queue")
+			return err
+		})
 	stream.flags, stream.guides = []flag{{"tracking", 0, flagBool}}, []string{"streams"}
-	reclaim := one("reclaim_quorum_memory", groupOperations,
-		"Not supported: Warren has no quorum queues", "[--vhost <vhost>] <quorum queue>", 1,
-		func(c *call) string { return fmt.Sprintf("Will flush Raft WAL of quorum queue %s ...", c.args[0]) },
-		"This operation is not applicable to classic queues")
-	status.tools, stream.tools, reclaim.tools = []string{toolQueues, toolDiagnostics}, []string{toolQueues, toolDiagnostics}, []string{toolQueues, toolDiagnostics}
-	return []command{
-		one("add_member", "Replication", "Not supported: Warren has no quorum queues", "[--vhost <vhost>] <queue> <node> [--timeout <timeout>]", 2,
-			func(c *call) string {
-				return fmt.Sprintf("Adding a replica for queue %s on node %s...", c.args[0], c.args[1])
-			}, "Cannot add members to a classic queue"),
-		one("delete_member", "Replication", "Not supported: Warren has no quorum queues", "[--vhost <vhost>] <queue> <node>", 2,
-			func(c *call) string {
-				return fmt.Sprintf("Removing a replica of queue %s on node %s...", c.args[0], c.args[1])
-			}, "Cannot add members to a classic queue"), // RabbitMQ's words
-		one("peek", groupMonitoring, "Not supported: Warren has no quorum queues", "[--vhost <vhost>] <queue> <position> [--timeout <timeout>]", 2,
-			func(c *call) string {
-				return fmt.Sprintf("Peeking at quorum queue %s at position %s on node %s ...", c.args[0], c.args[1], c.node)
-			}, "Cannot peek into a classic queue"),
-		status, stream, reclaim, growCommand(), shrinkCommand(),
+	for _, cmd := range []*command{&status, &stream, &reclaim} {
+		cmd.tools, cmd.least, cmd.most = []string{toolQueues, toolDiagnostics}, 1, 1
+	}
+	return []command{add, remove, peek, status, stream, reclaim, growCommand(), shrinkCommand()}
+}
+
+// aboutQuorumQueue is a command with two arguments, of which the first is a queue. The banner may use both, and the node.
+func aboutQuorumQueue(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
+	return command{
+		name: name, tools: []string{toolQueues}, group: group, summary: summary, usage: usage, guides: []string{"quorum-queues"}, running: true,
+		details: []string{"<queue>", "quorum queue name"}, least: 2, most: 2, run: withClient(run),
+		banner: line(func(c *call) string { return fmt.Sprintf(banner, c.args[0], c.args[len(c.args)-1], c.node) }),
 	}
 }
 
-// notQuorum refuses: not_found of a queue that does not exist, refused of one that does.
-func notQuorum(refused string) func(context.Context, *call, Client) error {
-	return func(ctx context.Context, c *call, node Client) error {
-		found := false
-		err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: c.vhost, Name: c.args[0]}, func(q info.Queue) error {
-			found = found || q.Name == c.args[0]
-			return nil
-		})
-		switch {
-		case err != nil:
-			return err
-		case !found:
-			return errorf(exitUnavailable, "not_found")
-		}
-		return errorf(exitUnavailable, "%s", refused)
+func checkMembership(c *call) error {
+	if why := admin.CheckMembership(c.text["membership"]); why != "" {
+		return badArguments("%s", why)
 	}
+	return nil
+}
+
+// memberError words the errors of a request about one queue; otherType has a verb for the type of a queue that does not fit.
+func memberError(err error, otherType string) error {
+	switch admin.CodeOf(err) {
+	case admin.CodeNotFound, admin.CodeNoSuchVHost:
+		return errorf(exitUnavailable, "not_found")
+	case admin.CodeQueueType:
+		return errorf(exitUnavailable, otherType, admin.TextOf(err))
+	}
+	return err
+}
+
+func groupMembers(ctx context.Context, c *call, node Client, kind, otherType string) ([]admin.MemberState, error) {
+	all, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind})
+	return all, memberError(err, otherType)
+}
+
+func changeMember(action admin.Action[admin.Membership], kind string) func(context.Context, *call, Client) error {
+	return func(ctx context.Context, c *call, node Client) error {
+		err := action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1]})
+		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
+			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
+		}
+		return memberError(err, "Cannot add members to a %s queue") // RabbitMQ's words for both commands
+	}
+}
+
+// drawn prints rows as a drawn table, unless a formatter was chosen.
+func (c *call) drawn(rows [][]admin.Field) error {
+	var names []string
+	for _, f := range rows[0] {
+		names = append(names, f.Name)
+	}
+	out := c.rows(names, true)
+	if _, chosen := c.text["formatter"]; !chosen {
+		out = format.NewRows(c.env.Stdout, format.FormatPretty, names, true, true)
+	}
+	for _, row := range rows {
+		values := make([]any, len(row))
+		for i, f := range row {
+			values[i] = f.Value
+		}
+		if err := out.Row(values); err != nil {
+			return err
+		}
+	}
+	return out.Close()
+}
+
+func quorumStatus(ctx context.Context, c *call, node Client) error {
+	all, err := groupMembers(ctx, c, node, "quorum", "Cannot get quorum status of a %s queue")
+	if err != nil {
+		return err
+	}
+	var rows [][]admin.Field
+	for _, m := range all {
+		rows = append(rows, m.Fields())
+	}
+	return c.drawn(rows)
+}
+
+// peekBytes is how much of a body peek shows.
+const peekBytes = 64
+
+func peekQuorum(ctx context.Context, c *call, node Client) error {
+	if _, err := groupMembers(ctx, c, node, "quorum", "Cannot peek into a %s queue"); err != nil {
+		return err
+	}
+	position, _ := strconv.Atoi(c.args[1]) // check has seen it
+	found, err := admin.Peek.All(ctx, node, admin.PeekQuery{VHost: c.vhost, Name: c.args[0], Offset: position - 1, Count: 1, Truncate: peekBytes})
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		return errorf(exitUnavailable, "Target queue does not have a message at that position")
+	}
+	fields, err := peekedFields(&found[0])
+	if err != nil {
+		return err
+	}
+	if c.format == format.FormatJSON {
+		return c.document(map[string]any{"result": "ok", "message": fields})
+	}
+	var rows [][]admin.Field
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		rows = append(rows, []admin.Field{{Name: "keys", Value: key}, {Name: "values", Value: fields[key]}})
+	}
+	return c.drawn(rows)
+}
+
+// peekedFields are a message's properties, with each header as a field of its own.
+func peekedFields(m *admin.PeekedMessage) (map[string]any, error) {
+	fields := map[string]any{
+		"exchange": m.Exchange, "routing_keys": format.List{m.RoutingKey}, fmt.Sprintf("payload (max %d bytes)", peekBytes): string(m.Body),
+	}
+	var properties, headers map[string]json.RawMessage
+	if err := m.Properties.Read(&properties); err != nil {
+		return nil, fmt.Errorf("read the message's properties: %w", err)
+	}
+	if json.Unmarshal(properties["headers"], &headers) == nil {
+		delete(properties, "headers")
+	}
+	for name, v := range headers {
+		properties["header."+name] = v
+	}
+	for name, v := range properties {
+		var text string
+		if number, err := strconv.ParseInt(string(v), 10, 64); err == nil {
+			fields[name] = number
+		} else if json.Unmarshal(v, &text) == nil {
+			fields[name] = text
+		} else {
+			fields[name] = string(v)
+		}
+	}
+	fields["header.x-delivery-count"] = m.Returns
+	return fields, nil
 }
 
 func growCommand() command {
 	return command{
 		name: "grow", tools: []string{toolQueues}, group: "Cluster", guides: []string{"quorum-queues"}, least: 2, most: 2, running: true,
-		summary: "Does nothing: Warren has no quorum queues, and policies place the mirrors of classic ones",
-		usage:   "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
-		flags:   []flag{{"vhost-pattern", 0, flagText}, {"queue-pattern", 0, flagText}, {"errors-only", 0, flagBool}},
+		summary: "Gives a node a copy of all quorum queues, or of those with an even number of members",
+		usage:   "<node> <all | even> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--membership <promotable|voter>] [--errors-only]",
+		flags:   []flag{{"vhost-pattern", 0, flagText}, {"queue-pattern", 0, flagText}, {"membership", 0, flagText}, {"errors-only", 0, flagBool}},
 		check: func(c *call) error {
 			if c.args[1] != "all" && c.args[1] != "even" {
 				return badArguments("Invalid strategy: %s. Please use one of: all, even", c.args[1])
 			}
-			return nil
+			return checkMembership(c)
 		},
-		banner: line(func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...\n", c.args[1], c.args[0]) }),
-		run:    func(context.Context, *call) error { return nil }, // there are no quorum queues, as where RabbitMQ has none
+		banner: line(func(c *call) string { return fmt.Sprintf("Growing %s quorum queues on %s...", c.args[1], c.args[0]) }),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			return c.resized(admin.Grow.All(ctx, node, admin.Growth{
+				Node: c.args[0], VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Even: c.args[1] == "even",
+			}))
+		}),
 	}
 }
 
 func shrinkCommand() command {
 	return command{
 		name: "shrink", tools: []string{toolQueues}, group: "Cluster", guides: []string{"quorum-queues"}, least: 1, most: 1, running: true,
-		summary: "Does nothing: Warren has no quorum queues, and policies place the mirrors of classic ones", usage: "<node> [--errors-only]",
+		summary: "Takes the copies of all quorum queues away from a node", usage: "<node> [--errors-only]",
 		flags:  []flag{{"errors-only", 0, flagBool}},
-		banner: line(func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...\n", c.args[0]) }),
-		run:    func(context.Context, *call) error { return nil },
+		banner: line(func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...", c.args[0]) }),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			queues, err := admin.Shrink.All(ctx, node, admin.Named{Name: c.args[0]})
+			if admin.CodeOf(err) == admin.CodeNotFound { // scripts shrink nodes that they have removed already
+				print(c.env.Stderr, fmt.Sprintf("Warning: node %s is not a member of the cluster\n", c.args[0]))
+				err = nil
+			}
+			return c.resized(queues, err)
+		}),
 	}
+}
+
+// resized prints what grow or shrink did.
+func (c *call) resized(queues []admin.Resized, err error) error {
+	switch admin.CodeOf(err) {
+	case "", admin.CodeUnsupported: // a node of an earlier version has no quorum queues
+	case admin.CodeNotFound:
+		return badArguments("node %s is not a member of the cluster", c.args[0])
+	default:
+		return err
+	}
+	if c.set["errors-only"] {
+		queues = slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
+	}
+	if len(queues) == 0 && c.format != format.FormatJSON {
+		return c.message("")
+	}
+	type r = admin.Resized
+	return printRows(c, []column[r]{
+		fixed("vhost", func(q r) any { return q.VHost }), fixed("name", func(q r) any { return q.Name }),
+		fixed("size", func(q r) any { return q.Size }), fixed("result", func(q r) any {
+			if q.Error != "" {
+				return "error: " + q.Error
+			}
+			return "ok"
+		}),
+	}, queues, true)
+}
+
+func awaitQuorumCommand() command {
+	return command{
+		name: "await_online_quorum_plus_one", tools: []string{toolUpgrade}, group: "Upgrade",
+		summary: "Waits until every quorum queue keeps a majority without the node, so that the node can be stopped",
+		guides:  []string{"quorum-queues", "upgrade"},
+		limit:   awaitMirrorLimit,
+		running: true,
+		banner: line(func(c *call) string {
+			return fmt.Sprintf("Will wait for a quorum + 1 of nodes to be online for all quorum queues and streams for %d seconds...",
+				int64(c.timeout.Seconds()))
+		}),
+		run: awaitUncritical(admin.QuorumCritical, "time is up, no quorum + 1 online replicas came online for at least some quorum queues or streams"),
+	}
+}
+
+// awaitUncritical waits until no queue forbids stopping the node.
+func awaitUncritical(request admin.Query[admin.None, admin.Critical], timeUp string) func(context.Context, *call) error {
+	return withClient(func(ctx context.Context, c *call, node Client) error {
+		alone := false
+		err := waitFor(ctx, func() (_ bool, err error) {
+			var queues []health.Endangered
+			queues, alone, err = health.Critical(ctx, node, request)
+			return len(queues) == 0, err
+		})
+		switch {
+		case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
+			return errorf(exitUnavailable, "%s", timeUp)
+		case err == nil && alone:
+			return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
+		}
+		return err
+	})
+}
+
+func quorumCriticalCommand() command {
+	return command{
+		name: "check_if_node_is_quorum_critical", tools: []string{toolQueues, toolDiagnostics}, group: "Observability",
+		summary: "Fails when stopping the node would leave a quorum queue without a majority",
+		usage:   timeoutUsage,
+		running: true,
+		banner: line(func(c *call) string {
+			return fmt.Sprintf("Checking if node %s is critical for quorum of any queues/streams ...", c.node)
+		}),
+		run: checkCritical(admin.QuorumCritical, criticalWords{
+			none: "Node %s reported no queues/streams with minimum quorum", some: "Node %s reported local queues with minimum online quorum",
+			each: "%s will become unavailable if node %s stops",
+		}),
+	}
+}
+
+// criticalWords are the texts of a check whether a node may stop. Each has a verb for the node; each has one for the queue before that.
+type criticalWords struct{ none, some, each string }
+
+func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalWords) func(context.Context, *call) error {
+	return withClient(func(ctx context.Context, c *call, node Client) error {
+		queues, alone, err := health.Critical(ctx, node, request)
+		switch {
+		case err != nil:
+			return err
+		case alone:
+			return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
+		case len(queues) == 0:
+			return c.passed(fmt.Sprintf(words.none, c.node))
+		}
+		var lines []string
+		list := format.List{}
+		for _, q := range queues {
+			lines = append(lines, fmt.Sprintf(words.each, q.ReadableName, c.node))
+			list = append(list, map[string]any{"name": q.Name, "readable_name": q.ReadableName, "type": q.Type, "virtual_host": q.VirtualHost})
+		}
+		if c.format != format.FormatJSON {
+			return c.unhealthy(strings.Join(lines, "\n"))
+		}
+		text, err := format.JSON(map[string]any{"result": "error", "queues": list, "message": fmt.Sprintf(words.some, c.node)})
+		if err != nil {
+			return err
+		}
+		return c.unhealthy(string(text))
+	})
 }

@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -87,51 +86,7 @@ func awaitMirrorCommand() command {
 			return []string{fmt.Sprintf("Will wait for a synchronised mirror be online for all classic mirrored queues for %d seconds...",
 				int64(c.timeout.Seconds()))}
 		},
-		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			alone := false
-			err := waitFor(ctx, func() (bool, error) {
-				critical, err := admin.CriticalQueues.Ask(ctx, node, admin.None{})
-				alone = critical.Alone
-				return len(critical.Queues) == 0, err
-			})
-			switch {
-			case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
-				return errorf(exitUnavailable, "time is up, no synchronised mirror came online for at least some classic mirrored queues")
-			case err == nil && alone:
-				return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
-			}
-			return err
-		}),
-	}
-}
-
-func awaitQuorumCommand() command {
-	return command{
-		name: "await_online_quorum_plus_one", tools: []string{toolUpgrade}, group: "Upgrade",
-		summary: "Returns at once: Warren has no quorum queues",
-		guides:  []string{"quorum-queues", "upgrade"},
-		limit:   awaitMirrorLimit,
-		running: true,
-		banner: func(c *call) []string {
-			return []string{fmt.Sprintf("Will wait for a quorum + 1 of nodes to be online for all quorum queues for %d seconds...",
-				int64(c.timeout.Seconds()))}
-		},
-		run: func(context.Context, *call) error { return nil }, // there are no quorum queues
-	}
-}
-
-func quorumCriticalCommand() command {
-	return command{
-		name: "check_if_node_is_quorum_critical", tools: []string{toolQueues, toolDiagnostics}, group: "Observability",
-		summary: "Never fails here, as there are no quorum queues",
-		usage:   "[--timeout <timeout>]",
-		running: true,
-		banner: func(c *call) []string {
-			return []string{fmt.Sprintf("Checking if node %s is critical for quorum of any quorum queues ...", c.node)}
-		},
-		run: func(_ context.Context, c *call) error { // there are no quorum queues
-			return c.passed(fmt.Sprintf("Node %s reported no quorum queues with minimum quorum", c.node))
-		},
+		run: awaitUncritical(admin.CriticalQueues, "time is up, no synchronised mirror came online for at least some classic mirrored queues"),
 	}
 }
 
@@ -144,18 +99,10 @@ func mirrorCriticalCommand() command {
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Checking if node %s is critical for data safety of any classic mirrored queues ...", c.node)}
 		},
-		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			critical, err := admin.CriticalQueues.Ask(ctx, node, admin.None{})
-			if err != nil {
-				return err
-			}
-			switch {
-			case critical.Alone:
-				return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
-			case len(critical.Queues) == 0:
-				return c.passed(fmt.Sprintf("Node %s reported no classic mirrored queues without online synchronised mirrors", c.node))
-			}
-			return c.criticalQueues(critical.Queues)
+		run: checkCritical(admin.CriticalQueues, criticalWords{
+			none: "Node %s reported no classic mirrored queues without online synchronised mirrors",
+			some: "Node %s reported local classic mirrored queues without online synchronised mirrors",
+			each: "%s would lose its only synchronised replica (master) if node %s is stopped",
 		}),
 	}
 }
@@ -169,28 +116,6 @@ func (c *call) passed(text string) error {
 		return nil
 	}
 	return c.message(text)
-}
-
-func (c *call) criticalQueues(queues []admin.QueueName) error {
-	if c.set["silent"] {
-		return &exitError{status: exitUnavailable}
-	}
-	var lines []string
-	list := format.List{}
-	for _, q := range queues {
-		readable := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.VHost)
-		lines = append(lines, fmt.Sprintf("%s would lose its only synchronised replica (master) if node %s is stopped", readable, c.node))
-		list = append(list, map[string]any{"name": q.Name, "readable_name": readable, "type": "classic", "virtual_host": q.VHost})
-	}
-	if c.format != format.FormatJSON {
-		return &exitError{exitUnavailable, strings.Join(lines, "\n")}
-	}
-	text, err := format.JSON(map[string]any{"result": "error", "queues": list,
-		"message": fmt.Sprintf("Node %s reported local classic mirrored queues without online synchronised mirrors", c.node)})
-	if err != nil {
-		return err
-	}
-	return &exitError{exitUnavailable, string(text)}
 }
 
 func featureColumns() []column[admin.FeatureFlag] {

@@ -76,7 +76,7 @@ func addVHostCommand() command {
 			"<vhost>", "Virtual host name",
 			"--description <description>", "Virtual host description",
 			"--tags <tags>", "tags, separated by commas",
-			"--default-queue-type <quorum|classic|stream>", "Kept for definition files; all queues are classic ones",
+			"--default-queue-type <quorum|classic|stream>", "the type of durable queues that are declared without one",
 		},
 		guides: []string{"vhosts"},
 		flags:  []flag{{"description", 0, flagText}, {"tags", 0, flagText}, {"default-queue-type", 0, flagText}},

@@ -4,7 +4,7 @@ package management
 func (a *API) endpoints() []endpoint {
 	all := clusterEndpoints()
 	for _, some := range [][]endpoint{
-		healthEndpoints(), vhostEndpoints(), userEndpoints(), queueEndpoints(), exchangeEndpoints(), clientEndpoints(), policyEndpoints(),
+		healthEndpoints(), vhostEndpoints(), userEndpoints(), queueEndpoints(), memberEndpoints(), exchangeEndpoints(), clientEndpoints(), policyEndpoints(),
 		nodeEndpoints(),
 	} {
 		all = append(all, some...)
@@ -74,7 +74,9 @@ func healthEndpoints() []endpoint {
 		{"health/checks/node-is-mirror-sync-critical", []method{
 			get(user, "no queue would lose its last synchronised copy with this node", (*request).checkCritical),
 		}},
-		{"health/checks/node-is-quorum-critical", []method{get(user, "the same", (*request).checkCritical)}},
+		{"health/checks/node-is-quorum-critical", []method{
+			get(user, "no quorum queue would be without a majority without this node", (*request).checkQuorumCritical),
+		}},
 		{"health/checks/port-listener/{port}", []method{get(user, "this node listens on a port", (*request).checkPort)}},
 		{"health/checks/protocol-listener/{protocol}", []method{get(user, "this node has a listener for a protocol", (*request).checkProtocol)}},
 		{"health/checks/certificate-expiration/{within}/{unit}", []method{

@@ -140,6 +140,14 @@ var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "queues_short_of_copies", "Mirrored queues with fewer synchronised copies than their policies ask for", func(q *info.Queue) float64 {
 		return is(q.Mirrored && q.State != "down" && 1+len(q.InSync) < q.CopiesWanted)
 	}},
+	{"queue_mirrors", "queues_on_one_disk", "Mirrored queues whose confirms rest on one disk, although their policies ask for more copies", func(q *info.Queue) float64 {
+		return is(q.Confirms == info.ConfirmsOneDisk && q.CopiesWanted > 1)
+	}},
+	{"queue_mirrors", "queues_not_confirming", "Queues that hold back or refuse publishes because too few copies are synchronised", func(q *info.Queue) float64 {
+		return is(q.Confirms == info.ConfirmsWaiting || q.Confirms == info.ConfirmsRefused)
+	}},
+	{"queue_mirrors", "queues_quorum", "Quorum queues whose leader is on this node", func(q *info.Queue) float64 { return is(q.Type == "quorum") }},
+	{"queue_mirrors", "queue_dead_letters_waiting", "Dead letters and delayed messages that wait for their targets", func(q *info.Queue) float64 { return float64(q.MessagesDLX) }},
 	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return is(q.State == "down") }},
 	{"queue_mirrors", "queue_mirrors", "Mirrors", func(q *info.Queue) float64 { return float64(len(q.Mirrors)) }},
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},

@@ -21,7 +21,7 @@ type adapter struct {
 
 // node is the node for operators.
 func (a *adapter) node() admin.Node {
-	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
+	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.memberHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
 		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers())
 	return admin.NewHandlers(nil, ofMetadata, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.historyHandlers(), a.clientHandlers(),
 		a.jobHandlers(), a.adoptionHandlers()).Audited(a.audit)

@@ -144,7 +144,7 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 	for _, q := range queues {
 		if _, holding := q.HoldsFor(); !holding && !q.Exclusive { // an exchange brings its own queue
 			e.add(admin.SectionQueues, check.QueueJSON{
-				Arguments: amqp.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: "classic", VHost: q.Vhost,
+				Arguments: amqp.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
 			})
 		}
 	}

@@ -34,15 +34,19 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 		Name: q.Name, VHost: q.Vhost, Node: q.Master, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive,
 		Arguments: d.arguments, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
 		Protected: q.Protected, Replicas: q.Replicas(),
+		Type: q.DeclaredType().String(), SynchronisedCopies: q.SynchronisedCopies(), MinCopies: q.MinCopies(), Confirms: confirmsOf(q),
 	}
 	if q.HasPolicy || q.HasOperator {
 		if d.policy == "" || !slices.Equal(q.Effective, d.definition) {
-			d.definition, d.policy = q.Effective, info.JSON(q.Effective.JSON())
+			d.definition, d.policy = q.Effective, info.JSON(q.PolicyDefinition().JSON())
 		}
 		out.EffectivePolicy = d.policy
 	}
 	if f.Syncing {
 		out.State = "syncing"
+	}
+	if q.Status == state.QueueRunning && q.Type.ByMajority() && q.MembersUp() < q.MinCopies() {
+		out.State = "minority"
 	}
 	if q.Status == state.QueueRunning {
 		out.PID = pid(q.Master)
@@ -58,6 +62,21 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 		out.InSync = append(out.InSync, pid(node))
 	}
 	return out
+}
+
+// confirmsOf is info.Queue.Confirms. A mirror that is not synchronised yet gets every new message, so it counts as a disk.
+func confirmsOf(q *state.Queue) string {
+	switch {
+	case q.Status != state.QueueRunning:
+		return ""
+	case !q.HasMinCopies() && q.Type.ByMajority():
+		return info.ConfirmsWaiting
+	case !q.HasMinCopies():
+		return info.ConfirmsRefused
+	case len(q.Members) == 1 || q.Members[1].State != state.MemberUp:
+		return info.ConfirmsOneDisk
+	}
+	return info.ConfirmsReplicated
 }
 
 func exchangeInfo(x *state.Exchange) info.Exchange {

@@ -58,11 +58,7 @@ func (a *adapter) onlyCopies(_ context.Context, t admin.Named) (out []admin.Queu
 
 func (a *adapter) criticalQueues(context.Context, admin.None) (out admin.Critical, _ error) {
 	queues, alone := a.n.Masters.Critical()
-	out.Alone = alone
-	for _, q := range queues {
-		out.Queues = append(out.Queues, admin.QueueName{VHost: q.Vhost, Name: q.Name})
-	}
-	return out, nil
+	return criticalOf(queues, alone), nil
 }
 
 func (a *adapter) enableFeature(ctx context.Context, t admin.Named) error {

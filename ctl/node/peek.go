@@ -30,6 +30,7 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 	for i, m := range messages {
 		out[i] = admin.PeekedMessage{
 			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Taken, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
+			Returns: m.Returns,
 		}
 		if out[i].Properties, err = propertiesJSON(m.Properties); err != nil {
 			return nil, fmt.Errorf("message %d of queue '%s' in vhost '%s': %w", m.Position, p.Name, p.VHost, err)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -49,6 +50,9 @@ func (a *adapter) setPolicy(ctx context.Context, p info.Policy, operator bool) e
 	if _, err := a.n.Propose(ctx, set); err != nil {
 		return refusal(err)
 	}
+	for _, sentence := range a.passedOver(&set.Policy) {
+		a.cfg.Log.Warn("policy does not apply to all queues that it matches", "vhost", p.VHost, "policy", p.Name, "reason", sentence)
+	}
 	ties, err := a.policyTies(ctx, admin.PolicyTrial{Policy: p, Operator: operator})
 	for _, t := range ties {
 		a.cfg.Log.Warn("two policies of equal priority match the same queue; the first by name applies",
@@ -79,8 +83,17 @@ func (a *adapter) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []a
 	if queues, err = matched(ctx, p.Pattern, queues); err != nil {
 		return nil, refusal(err)
 	}
+	set, err := check.Policy(p, t.Operator)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	applies := func(p *state.Policy, q *state.Queue) bool {
+		return p.ApplyTo.Covers(q.DeclaredType().PolicyKind()) && check.ForeignKey(p, q.DeclaredType()) == ""
+	}
 	for _, o := range others {
-		if both, err := matched(ctx, o.Pattern, queues); err == nil && len(both) > 0 {
+		both, err := matched(ctx, o.Pattern, queues)
+		both = slices.DeleteFunc(both, func(q *state.Queue) bool { return !applies(o, q) || !applies(&set.Policy, q) })
+		if err == nil && len(both) > 0 {
 			ties = append(ties, admin.PolicyTie{Other: o.Name, Queue: both[0].Name})
 		}
 	}

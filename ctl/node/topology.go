@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -56,7 +57,7 @@ func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ e
 		for _, v := range s.Vhosts() {
 			kind := v.DefaultQueueType
 			if kind == "" {
-				kind = "classic"
+				kind = cmp.Or(a.cfg.Config.QueueTypes.Default, "classic")
 			}
 			out = append(out, info.VHost{
 				Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: kind, ClusterState: running, Protected: v.Protected,

@@ -18,11 +18,45 @@ type Queue struct {
 	Mirrored        bool      `json:"-" msgpack:"mirrored"`            // a policy mirrors the queue, though it may have no mirror
 	Mirrors         []PID     `json:"-" msgpack:"slaves"`              // those that are up, oldest first
 	InSync          []PID     `json:"-" msgpack:"synchronised_slaves"` // those of Mirrors that are synchronised, in the same order
-	Replicas        []string  `json:"-" msgpack:"replicas"`            // all nodes of a queue that was declared as a quorum queue, up or not
-	Protected       bool      `json:"protected_from_deletion"`
-	CopiesWanted    int       `json:"copies_wanted"` // by its policy, the master included, as far as there are nodes; 0: not asked for
+	Replicas        []string  `json:"-" msgpack:"replicas"`            // all nodes of a quorum queue or stream, up or not
+	Type            string    `json:"-" msgpack:"queue_type"`          // classic, quorum or stream; a node of an earlier version leaves it empty
+	// SynchronisedCopies counts the master, too. A confirm needs MinCopies of them: a majority, or ha-min-in-sync.
+	SynchronisedCopies int `json:"synchronised_copies"`
+	MinCopies          int `json:"min_copies"`
+	// Confirms says what a confirm rests on now; see the constants.
+	Confirms     string `json:"confirms"`
+	Protected    bool   `json:"protected_from_deletion"`
+	CopiesWanted int    `json:"copies_wanted"` // by its policy, the master included, as far as there are nodes; 0: not asked for
 
 	Figures
+}
+
+// Values of Queue.Confirms. It is empty for a queue that is down.
+const (
+	ConfirmsReplicated = "replicated" // on several disks
+	ConfirmsOneDisk    = "one_disk"
+	ConfirmsRefused    = "refused" // ha-min-in-sync nacks publishes
+	ConfirmsWaiting    = "waiting" // publishers wait for a majority
+)
+
+// TypeName is the queue's type.
+func (q *Queue) TypeName() string {
+	if q.Type == "" {
+		return "classic"
+	}
+	return q.Type
+}
+
+// Online are the members of a quorum queue or stream that are in its ring, the leader first.
+func (q *Queue) Online() []string {
+	online := []string{}
+	if q.State != "down" {
+		online = append(online, q.Node)
+	}
+	for _, m := range q.Mirrors {
+		online = append(online, m.Node)
+	}
+	return online
 }
 
 // Figures are what only a queue's master knows. Message bytes are those of bodies.

@@ -13,6 +13,8 @@ var ErrIdle = errors.New("the queue has no acting master here")
 type Peeked struct {
 	backingqueue.Entry
 	Taken bool
+	// Returns is how often it was given back, in a queue that counts that.
+	Returns int
 }
 
 // Limits of one Peek, which holds up the queue.
@@ -46,7 +48,11 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 			return nil, 0, 0, err
 		}
 		if ok {
-			out = append(out, Peeked{e, p.taken(seq)})
+			returns := p.b.Returns(seq)
+			if returns > deathMark {
+				returns = 0
+			}
+			out = append(out, Peeked{e, p.taken(seq), returns})
 			bytes += len(e.Message.Body)
 		}
 	}

@@ -36,6 +36,20 @@ groups:
         annotations:
           summary: "{{ $value }} mirrored queues would lose messages if {{ $labels.instance }} went down now"
           todo: Do not stop this node. Start the nodes of the mirrors, or have them synchronised with "rabbitmqctl sync_queue QUEUE".
+      - alert: WarrenConfirmsOnOneDisk
+        expr: warren_queues_on_one_disk > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} mirrored queues confirm messages that only the disk of {{ $labels.instance }} has"
+          todo: Start the nodes of the mirrors. To refuse publishes in this state, set ha-min-in-sync to 2 in the queues' policy.
+      - alert: WarrenQueuesNotConfirming
+        expr: warren_queues_not_confirming > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} queues on {{ $labels.instance }} hold back or refuse publishes, because too few copies are synchronised"
+          todo: '"rabbitmqctl list_queues name confirms" names the queues. Start the nodes of their other copies.'
       - alert: WarrenTooFewCopies
         expr: sum(warren_queues_short_of_copies) > 0 and sum(warren_syncs_running) == 0
         for: 15m

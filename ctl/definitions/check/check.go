@@ -60,6 +60,7 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 		c.entry(d)
 	}
 	c.checkRoom()
+	c.notePassedOver()
 	c.finish()
 	if c.out.Report.Refused > 0 && !o.Skip {
 		c.out.Commands = nil

@@ -36,6 +36,7 @@ type Peeked struct {
 	Properties []byte `msgpack:"h"`
 	Body       []byte `msgpack:"b"`
 	Size       int    `msgpack:"z"`
+	Returns    int    `msgpack:"r,omitempty"`
 }
 
 // ErrOldPeer: a node's version cannot do what it is asked.
@@ -62,6 +63,7 @@ func peek(p *queue.Process, r PeekRequest) (a PeekAnswer, err error) {
 		a.Messages = append(a.Messages, Peeked{
 			Position: m.Seq, Delivered: m.Delivered, Taken: m.Taken, Exchange: m.Message.Exchange, RoutingKey: m.Message.RoutingKey,
 			Properties: append([]byte(nil), m.Message.Properties...), Body: append([]byte(nil), body[:min(len(body), r.Truncate)]...), Size: len(body),
+			Returns: m.Returns,
 		})
 	}
 	return a, err

@@ -1,0 +1,95 @@
+package admin
+
+// Requests about the members of quorum queues and streams. Those about one queue fail with CodeNotFound if it does not exist, and with
+// CodeQueueType if it is of another type than they name.
+const (
+	// MemberStatus lists the members of a queue, by name.
+	MemberStatus List[Membership, MemberState] = "member_status"
+	// AddMember gives a node a copy, and returns before that is synchronised. Error: CodeRefused with the reason.
+	AddMember Action[Membership] = "add_member"
+	// DeleteMember takes a node's copy away, after moving the leader if it is there. Error: CodeRefused with the reason.
+	DeleteMember Action[Membership] = "delete_member"
+	// Grow adds a member on a node to quorum queues. Errors: CodeValidation for a pattern, CodeNotFound for the node.
+	Grow List[Growth, Resized] = "grow"
+	// Shrink deletes the members that quorum queues have on a node. Error: CodeNotFound.
+	Shrink List[Named, Resized] = "shrink"
+	// QuorumCritical lists the queues that would be without a majority if this node stopped.
+	QuorumCritical Query[None, Critical] = "quorum_critical"
+	// PolicyPassedOver says in sentences for which queues a policy is passed over because of their type.
+	PolicyPassedOver Query[PolicyTrial, []string] = "policy_passed_over"
+)
+
+// CodeQueueType: the queue is not of the type that the request is for. The error's Text is its type.
+const CodeQueueType Code = "queue_type"
+
+// Membership names a queue that must be of a type, and a node if the request needs one.
+type Membership struct {
+	VHost string `msgpack:"vhost"`
+	Name  string `msgpack:"name"`
+	Type  string `msgpack:"type"`
+	Node  string `msgpack:"node"`
+}
+
+// MemberState is one member in the terms of RabbitMQ's quorum_status. The indexes count the operations of the leader's present term.
+type MemberState struct {
+	Node string `msgpack:"node"`
+	// Role is leader, follower, or noproc for a member that is not in the ring.
+	Role string `msgpack:"role"`
+	// Membership is voter for a synchronised member, promotable for one that catches up, and empty for one that is away.
+	Membership string `msgpack:"membership"`
+	Answered   bool   `msgpack:"answered"`
+	Received   uint64 `msgpack:"received"`
+	Persisted  uint64 `msgpack:"persisted"`
+	Committed  uint64 `msgpack:"committed"` // persisted by all members that answered
+	Term       uint64 `msgpack:"term"`
+}
+
+// Field is a named value.
+type Field struct {
+	Name  string
+	Value any
+}
+
+// Fields are the columns of quorum_status with their values.
+func (m MemberState) Fields() []Field {
+	known := func(v any) any {
+		if !m.Answered {
+			return ""
+		}
+		return v
+	}
+	return []Field{
+		{Name: "Node Name", Value: m.Node}, {Name: "Raft State", Value: m.Role}, {Name: "Membership", Value: m.Membership},
+		{Name: "Last Log Index", Value: known(m.Received)}, {Name: "Last Written", Value: known(m.Persisted)},
+		{Name: "Last Applied", Value: known(m.Received)}, {Name: "Commit Index", Value: known(m.Committed)},
+		{Name: "Snapshot Index", Value: known("undefined")}, {Name: "Term", Value: known(m.Term)}, {Name: "Machine Version", Value: known("undefined")},
+	}
+}
+
+// Growth chooses the queues that get a member on Node: by regular expressions, and with Even only those with an even number of members.
+type Growth struct {
+	Node         string `msgpack:"node"`
+	VHostPattern string `msgpack:"vhost_pattern"`
+	QueuePattern string `msgpack:"queue_pattern"`
+	Even         bool   `msgpack:"even"`
+}
+
+// Resized is what Grow or Shrink did to one queue: how many members it has now, and why nothing changed, if so.
+type Resized struct {
+	VHost string `msgpack:"vhost"`
+	Name  string `msgpack:"name"`
+	Size  int    `msgpack:"size"`
+	Error string `msgpack:"error"`
+}
+
+// CheckMembership says what is wrong with the membership that an operator asks for a new member; "" is nothing. A new member always counts
+// from the moment when it is synchronised.
+func CheckMembership(membership string) string {
+	switch membership {
+	case "", "promotable", "voter":
+		return ""
+	case "non_voter":
+		return "every member votes once it is synchronised; leave the membership out"
+	}
+	return "voter status '" + membership + "' is not recognised."
+}

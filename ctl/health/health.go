@@ -1,0 +1,101 @@
+// Package health decides the health checks that both rabbitmq-diagnostics and the HTTP API offer, so that they give the same answer. Each
+// words the answer in its own way.
+package health
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// Alarms returns the alarms of one node, or of all for "".
+func Alarms(c admin.Cluster, node string) []info.NodeText {
+	return slices.DeleteFunc(slices.Clone(c.Alarms), func(a info.NodeText) bool { return node != "" && a.Node != node })
+}
+
+// protocolAliases are other names of the protocols of listeners.
+var protocolAliases = map[string][]string{
+	"amqp":             {"amqp09", "amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1", "amqp_0_9_1"},
+	"amqp/ssl":         {"amqps", "amqp091s"},
+	"http":             {"http1", "http1.1", "http_api", "management", "management_ui", "ui"},
+	"http/prometheus":  {"prometheus"},
+	"https/prometheus": {"prometheus/ssl", "prometheus/tls"},
+	"clustering":       {"cli", "distribution"},
+}
+
+// Protocol is what listings call a protocol that may be given by another name.
+func Protocol(typed string) string {
+	typed = strings.ToLower(typed)
+	for name, aliases := range protocolAliases {
+		if slices.Contains(aliases, typed) {
+			return name
+		}
+	}
+	return typed
+}
+
+// ListensFor reports whether one of the listeners is for a protocol, and returns the protocols of all, sorted.
+func ListensFor(listeners []info.Listener, protocol string) (ok bool, protocols []string) {
+	protocols = []string{}
+	for _, l := range listeners {
+		protocols = append(protocols, l.Protocol)
+	}
+	slices.Sort(protocols)
+	return slices.Contains(protocols, Protocol(protocol)), slices.Compact(protocols)
+}
+
+// ListensOn reports whether one of the listeners has a port.
+func ListensOn(listeners []info.Listener, port uint64) bool {
+	return slices.ContainsFunc(listeners, func(l info.Listener) bool { return uint64(l.Port) == port })
+}
+
+// MaxPeriod is how many units a check of certificates may look ahead.
+const MaxPeriod = 10_000
+
+// Deadline is the end of a period of days, weeks, months or years; ok is false for another unit.
+func Deadline(now time.Time, count int, unit string) (until time.Time, ok bool) {
+	until, ok = map[string]time.Time{
+		"days": now.AddDate(0, 0, count), "weeks": now.AddDate(0, 0, 7*count), "months": now.AddDate(0, count, 0), "years": now.AddDate(count, 0, 0),
+	}[unit]
+	return until, ok
+}
+
+// Expiring returns the certificates that are not valid beyond a time.
+func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
+	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) })
+}
+
+// VHostsRun reports whether the virtual hosts of a node can be used. They have no state of their own: all run while the node does.
+func VHostsRun(s admin.NodeStatus) bool { return s.Running }
+
+// Endangered is a queue that forbids stopping a node, as RabbitMQ describes it.
+type Endangered struct {
+	Name         string `json:"name"`
+	ReadableName string `json:"readable_name"`
+	Type         string `json:"type"`
+	VirtualHost  string `json:"virtual_host"`
+}
+
+// Critical asks a node which queues forbid stopping it: admin.CriticalQueues or admin.QuorumCritical. alone: the cluster has no other node,
+// so the check passes.
+func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (queues []Endangered, alone bool, err error) {
+	critical, err := request.Ask(ctx, node, admin.None{})
+	if request == admin.QuorumCritical && admin.CodeOf(err) == admin.CodeUnsupported {
+		return nil, false, nil // a node of an earlier version: no queue needs a majority yet
+	}
+	if err != nil || critical.Alone {
+		return nil, critical.Alone, err
+	}
+	for _, q := range critical.Queues {
+		kind := "classic"
+		if request == admin.QuorumCritical {
+			kind = "rabbit_quorum_queue"
+		}
+		queues = append(queues, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
+	}
+	return queues, false, nil
+}

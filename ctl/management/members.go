@@ -1,0 +1,136 @@
+package management
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/health"
+)
+
+func memberEndpoints() []endpoint {
+	return []endpoint{
+		{"queues/quorum/{vhost}/{queue}/status", []method{get(inVHost, "the members of a quorum queue", (*request).memberStatus)}},
+		{"queues/quorum/{vhost}/{queue}/replicas/add", []method{post(admins, "add a member on `node`", (*request).addMember)}},
+		{"queues/quorum/{vhost}/{queue}/replicas/delete", []method{remove(admins, "delete the member on `node`", (*request).deleteMember)}},
+		{"queues/quorum/replicas/on/{node}/grow", []method{
+			post(admins, "add a member there to the queues of `vhost_pattern`, `queue_pattern` and `strategy`", (*request).grow),
+		}},
+		{"queues/quorum/replicas/on/{node}/shrink", []method{remove(admins, "delete all members there", (*request).shrink)}},
+	}
+}
+
+const accepted = status(http.StatusAccepted)
+
+func (r *request) membership() admin.Membership {
+	return admin.Membership{VHost: r.path["vhost"], Name: r.path["queue"], Type: "quorum"}
+}
+
+// typeReason is RabbitMQ's word for a queue that is not a quorum queue.
+func typeReason(err error) string {
+	if admin.TextOf(err) == "classic" {
+		return "classic_queue_not_supported"
+	}
+	return "not_quorum_queue"
+}
+
+func (r *request) memberStatus() (any, error) {
+	members, err := admin.MemberStatus.All(r.Context(), r.node(), r.membership())
+	if admin.CodeOf(err) == admin.CodeQueueType {
+		return unhealthy(typeReason(err), nil)
+	}
+	rows := make([]map[string]any, len(members))
+	for i, m := range members {
+		rows[i] = map[string]any{}
+		for _, f := range m.Fields() {
+			rows[i][f.Name] = f.Value
+		}
+	}
+	return rows, err
+}
+
+func (r *request) addMember() (any, error)    { return done, r.changeMember(admin.AddMember) }
+func (r *request) deleteMember() (any, error) { return accepted, r.changeMember(admin.DeleteMember) }
+
+func unavailable(reason string) *fault {
+	return &fault{status: http.StatusServiceUnavailable, kind: "service_unavailable", reason: reason}
+}
+
+func (r *request) changeMember(action admin.Action[admin.Membership]) error {
+	t := r.membership()
+	if err := r.memberFields(map[string]*string{"node": &t.Node}); err != nil {
+		return err
+	}
+	switch err := action.Do(r.Context(), r.node(), t); admin.CodeOf(err) {
+	case admin.CodeQueueType:
+		return unavailable(typeReason(err))
+	case admin.CodeRefused:
+		return unavailable(admin.TextOf(err))
+	default:
+		return err
+	}
+}
+
+// memberFields reads texts that the body must have, and checks the membership that it may have.
+func (r *request) memberFields(fields map[string]*string) error {
+	b, err := r.body()
+	if err != nil {
+		return err
+	}
+	for _, key := range []string{"node", "vhost_pattern", "queue_pattern", "strategy"} {
+		if fields[key] == nil {
+			continue
+		}
+		if err := b.need(key); err != nil {
+			return err
+		}
+		if *fields[key], err = b.text(key); err != nil {
+			return err
+		}
+	}
+	membership, err := b.text("membership")
+	if err == nil {
+		if why := admin.CheckMembership(membership); why != "" {
+			return badRequest("%s", why)
+		}
+	}
+	return err
+}
+
+func (r *request) grow() (any, error) {
+	g, strategy := admin.Growth{Node: r.path["node"]}, ""
+	if err := r.memberFields(map[string]*string{"vhost_pattern": &g.VHostPattern, "queue_pattern": &g.QueuePattern, "strategy": &strategy}); err != nil {
+		return nil, err
+	}
+	if g.Even = strategy == "even"; !g.Even && strategy != "all" {
+		return nil, badRequest("strategy must be all or even, not %q", strategy)
+	}
+	return done, unchanged(admin.Grow.All(r.Context(), r.node(), g))
+}
+
+func (r *request) shrink() (any, error) {
+	return accepted, unchanged(admin.Shrink.All(r.Context(), r.node(), admin.Named{Name: r.path["node"]}))
+}
+
+// unchanged makes an error of the queues that grow or shrink could not change: a script must not take a node for empty that is not.
+func unchanged(queues []admin.Resized, err error) error {
+	failed := slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	var named []string
+	for _, q := range failed[:min(len(failed), 10)] {
+		named = append(named, fmt.Sprintf("queue '%s' in vhost '%s': %s", q.Name, q.VHost, q.Error))
+	}
+	return unavailable(fmt.Sprintf("%d queues stay as they are; %s", len(failed), strings.Join(named, "; ")))
+}
+
+func (r *request) checkQuorumCritical() (any, error) {
+	queues, _, err := health.Critical(r.Context(), r.node(), admin.QuorumCritical)
+	if err != nil || len(queues) == 0 {
+		return healthyUnless(err)
+	}
+	return unhealthy("There are quorum queues that would lose their quorum if the target node is shut down", map[string]any{"queues": queues})
+}

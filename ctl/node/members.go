@@ -1,0 +1,182 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+func (a *adapter) memberHandlers() []admin.Handler {
+	change := func(do func(context.Context, *state.Queue, string) error) func(context.Context, admin.Membership) error {
+		return func(ctx context.Context, t admin.Membership) error {
+			q, err := a.queueOfType(t)
+			if err != nil {
+				return err
+			}
+			return memberRefusal(do(ctx, q, t.Node))
+		}
+	}
+	return []admin.Handler{
+		admin.MemberStatus.From(a.memberStatus), admin.Grow.From(a.grow), admin.Shrink.From(a.shrink),
+		admin.AddMember.By(change(a.addMember)), admin.DeleteMember.By(change(a.deleteMember)),
+		admin.QuorumCritical.By(a.quorumCritical), admin.PolicyPassedOver.By(a.policyPassedOver),
+	}
+}
+
+func (a *adapter) addMember(ctx context.Context, q *state.Queue, node string) error {
+	return a.n.Masters.AddMember(ctx, q, node)
+}
+
+func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, node string) error {
+	if _, has := q.Member(node); !has && !a.hasNode(node) {
+		return errors.New("node " + node + " is not a member of the cluster")
+	}
+	return a.n.Masters.DeleteMember(ctx, q, node)
+}
+
+func (a *adapter) hasNode(name string) (known bool) {
+	a.n.View(func(s *state.State) { _, known = s.Node(name) })
+	return known
+}
+
+// memberRefusal gives the reason alone where the metadata have one: the operator has named the queue.
+func memberRefusal(err error) error {
+	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" && e.Code != state.CodeFeature {
+		return admin.Errorf(admin.CodeRefused, "%s", e.Detail)
+	}
+	return byHand(err)
+}
+
+func (a *adapter) queueOfType(t admin.Membership) (*state.Queue, error) {
+	q, err := a.queue(t.VHost, t.Name)
+	if err == nil && q.DeclaredType().String() != t.Type {
+		return nil, admin.Errorf(admin.CodeQueueType, "%s", q.DeclaredType())
+	}
+	return q, err
+}
+
+func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []admin.MemberState, _ error) {
+	q, err := a.queueOfType(t)
+	if err != nil {
+		return nil, err
+	}
+	marks, committed := a.n.Masters.Watermarks(ctx, q), uint64(math.MaxUint64)
+	for _, mark := range marks {
+		committed = min(committed, mark.Persisted)
+	}
+	for _, m := range q.Members {
+		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
+		if mark, ok := marks[m.Node]; ok {
+			one.Answered, one.Received, one.Persisted, one.Committed = true, mark.Received, mark.Persisted, committed
+		}
+		switch {
+		case m.State == state.MemberUp && m.Node == q.Master:
+			one.Role, one.Membership = "leader", "voter"
+		case m.Synchronised:
+			one.Role, one.Membership = "follower", "voter"
+		case m.State != state.MemberAway:
+			one.Role, one.Membership = "follower", "promotable"
+		}
+		out = append(out, one)
+	}
+	slices.SortFunc(out, func(a, b admin.MemberState) int { return strings.Compare(a.Node, b.Node) })
+	return out, nil
+}
+
+// queuePatterns makes a filter of two regular expressions; "" is every name.
+func queuePatterns(vhostPattern, queuePattern string) (func(*state.Queue) bool, error) {
+	vhosts, err := policy.NewMatcher(vhostPattern)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	queues, err := policy.NewMatcher(queuePattern)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	return func(q *state.Queue) bool {
+		in, err := vhosts.Match(q.Vhost)
+		if err != nil || !in {
+			return false
+		}
+		in, err = queues.Match(q.Name)
+		return err == nil && in
+	}, nil
+}
+
+func (a *adapter) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, error) {
+	matches, err := queuePatterns(g.VHostPattern, g.QueuePattern)
+	if err != nil {
+		return nil, err
+	}
+	return a.resize(ctx, g.Node, 1, a.addMember, func(q *state.Queue, member bool) bool {
+		return !member && (!g.Even || len(q.Members)%2 == 0) && matches(q)
+	})
+}
+
+func (a *adapter) shrink(ctx context.Context, t admin.Named) ([]admin.Resized, error) {
+	return a.resize(ctx, t.Name, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
+}
+
+// resize changes by one member each of the quorum queues that chosen selects. One that cannot change holds up no other.
+func (a *adapter) resize(ctx context.Context, node string, by int, change func(context.Context, *state.Queue, string) error,
+	chosen func(q *state.Queue, member bool) bool) (out []admin.Resized, _ error) {
+	if !a.hasNode(node) {
+		return nil, admin.Errorf(admin.CodeNotFound, "%s", node)
+	}
+	var queues []*state.Queue
+	a.n.View(func(s *state.State) { queues = s.Queues() })
+	for _, q := range queues {
+		if _, member := q.Member(node); q.DeclaredType() != state.Quorum || !chosen(q, member) {
+			continue
+		}
+		one := admin.Resized{VHost: q.Vhost, Name: q.Name, Size: len(q.Members) + by}
+		if err := change(ctx, q, node); ctx.Err() != nil {
+			return out, refusal(ctx.Err())
+		} else if err != nil {
+			one.Size, one.Error = len(q.Members), admin.TextOf(memberRefusal(err))
+		}
+		out = append(out, one)
+	}
+	return out, nil
+}
+
+func (a *adapter) quorumCritical(context.Context, admin.None) (out admin.Critical, _ error) {
+	queues, alone := a.n.Masters.QuorumCritical()
+	return criticalOf(queues, alone), nil
+}
+
+func criticalOf(queues []*state.Queue, alone bool) admin.Critical {
+	out := admin.Critical{Alone: alone}
+	for _, q := range queues {
+		out.Queues = append(out.Queues, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+	}
+	return out
+}
+
+func (a *adapter) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
+	set, err := a.policyCommand(t.Policy, t.Operator)
+	if err != nil {
+		return nil, err
+	}
+	return a.passedOver(&set.Policy), nil
+}
+
+// passedOver says for which queues of its virtual host a policy is passed over.
+func (a *adapter) passedOver(p *state.Policy) []string {
+	var queues []*state.Queue
+	byType := false
+	a.n.View(func(s *state.State) {
+		queues, byType = s.VhostQueues(p.Vhost), s.FeatureEnabled(state.FeatureQueueTypes)
+	})
+	if !byType {
+		return nil
+	}
+	return check.PassedOver(p, queues)
+}

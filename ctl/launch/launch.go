@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/machine"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Recover, Machine and Features are set.
+// Config is what a node is started with. All fields but ConfigFile, Cookies, Recover, Machine and Features are set.
 type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
@@ -21,9 +21,11 @@ type Config struct {
 	Config      *config.Config
 	Cookie      []byte
 	CookieFile  string // absolute
-	Log         *slog.Logger
-	LogLevel    *slog.LevelVar // of Log
-	LogTail     *logtail.Tail  // the end of Log
+	// Cookies returns the secrets that count now, the cookie first; nil: Cookie alone.
+	Cookies  func() [][]byte
+	Log      *slog.Logger
+	LogLevel *slog.LevelVar // of Log
+	LogTail  *logtail.Tail  // the end of Log
 	// LogFile is where Log goes, too, and RotateLog begins a new file; empty and nil: there is none.
 	LogFile   string
 	RotateLog func() error

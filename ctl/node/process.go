@@ -22,8 +22,12 @@ import (
 )
 
 func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error) {
+	cookie := p.cfg.Cookie
+	if p.cfg.Cookies != nil {
+		cookie = p.cfg.Cookies()[0]
+	}
 	out := admin.ProcessInfo{
-		Arguments: os.Args, Environment: environment(os.Environ()), CookieHash: cookieHash(p.cfg.Cookie), Resolver: resolver(),
+		Arguments: os.Args, Environment: environment(os.Environ()), CookieHash: cookieHash(cookie), Resolver: resolver(),
 		Certificates: p.certificates(), CPU: threads(), Waiting: stuck(),
 	}
 	var err error

@@ -21,13 +21,16 @@ import (
 
 // Run runs a node until ctx ends and stops it in good order. It is a launch.Run.
 func Run(ctx context.Context, cfg launch.Config) error {
+	if err := followCookies(&cfg); err != nil {
+		return err
+	}
 	if cfg.Machine == nil { // the node has the process to itself
 		machine.PaceCollector()
 	}
 	cfg.Machine = machine.Or(cfg.Machine)
 	settings := broker.Config{
 		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
-		RecoverCommand: recoverCommand(cfg), Features: cfg.Features,
+		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies,
 	}
 	if cfg.Recover != nil {
 		offlineConfig, err := settings.Offline()

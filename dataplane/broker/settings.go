@@ -28,6 +28,8 @@ type Config struct {
 	Node    string // full name, name@host
 	DataDir string
 	Cookie  []byte
+	// Cookies, if not nil, returns the secrets that count now instead of Cookie; see link.Config.
+	Cookies func() [][]byte
 	Version string
 	Log     *slog.Logger
 	// RecoverCommand is what an operator runs to recover this node without others that are lost; "--lost NODE" follows for each.
@@ -130,7 +132,7 @@ func (c Config) Offline() (offline.Config, error) {
 func (c Config) links() (out link.Config, err error) {
 	m := c.machine()
 	out = link.Config{
-		Addr: c.Internode.Listen.Address(), Node: c.Node, Cookie: c.Cookie, Log: c.Log, Dial: m.Dial,
+		Addr: c.Internode.Listen.Address(), Node: c.Node, Cookie: c.Cookie, Log: c.Log, Dial: m.Dial, Cookies: c.Cookies,
 		Listen: func(network, addr string) (net.Listener, error) {
 			return m.Listen(context.Background(), net.ListenConfig{}, network, addr)
 		},

@@ -41,7 +41,7 @@ type admission struct {
 	running places.Shares // requests, until their answers are sent
 	memory  places.Shares // bytes of large bodies
 	imports places.Shares // of definitions; each may take as much memory as the watermark
-	peeks   places.Shares // that may return more than bounds.Document
+	fetches places.Shares // of more messages than bounds.Document
 	live    places.Shares // clients that follow live answers
 }
 
@@ -51,7 +51,7 @@ func newAdmission(maxBody int64) *admission {
 		running: places.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
 		memory:  places.Shares{Total: 2 * perUser, PerUser: perUser},
 		imports: places.Shares{Total: 1, PerUser: 1},
-		peeks:   places.Shares{Total: 2, PerUser: 1},
+		fetches: places.Shares{Total: 2, PerUser: 1},
 		live:    places.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
 	}
 }

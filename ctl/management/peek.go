@@ -56,7 +56,7 @@ func (r *request) peek() (any, error) {
 		return nil, err
 	}
 	if truncate == 0 || count*truncate > bounds.Document {
-		if err := r.take(&r.api.admission.peeks, 1); err != nil {
+		if err := r.take(&r.api.admission.fetches, 1); err != nil {
 			return nil, err
 		}
 	}
@@ -64,6 +64,7 @@ func (r *request) peek() (any, error) {
 		VHost: r.path["vhost"], Name: r.path["name"], Offset: int(offset), Count: int(count), Truncate: int(truncate),
 	})
 	out := make([]peekedMessage, len(messages))
+	size := 0
 	for i, m := range messages {
 		out[i] = peekedMessage{
 			Position: m.Position, PayloadBytes: m.Size, Redelivered: m.Redelivered, Unacknowledged: m.Unacknowledged, Exchange: m.Exchange,
@@ -79,6 +80,9 @@ func (r *request) peek() (any, error) {
 			}
 		}
 		out[i].Payload, out[i].Encoding = payloadOf(body, encoding, 0)
+		if size += jsonSize(out[i].Payload) + len(m.Properties); size > mostFetchedBytes {
+			return nil, badRequest("the messages have more than %d MiB as JSON, which is the limit; lower count or truncate", mostFetchedBytes>>20)
+		}
 	}
 	return list[peekedMessage]{all: out}, err
 }

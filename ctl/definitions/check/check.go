@@ -31,7 +31,7 @@ type Options struct {
 	Single bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
-	// Memory is each node's memory watermark in bytes; 0: any number of queues may be created.
+	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
 	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
 	Interrupted func() error
@@ -45,6 +45,8 @@ type Result struct {
 	Commands []state.Command
 	// Fault is why the first entry was refused or left out; nil: none was.
 	Fault error
+	// NoRoom: the file needs more than Options.Memory, and nothing of it may be imported.
+	NoRoom bool
 	// Differing names the exchanges and queues that exist with other properties.
 	Differing []string
 }
@@ -57,9 +59,10 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 		if o.Interrupted != nil && o.Interrupted() != nil {
 			return Result{Fault: o.Interrupted()}
 		}
-		c.entry(d)
+		if c.entry(d); o.Memory > 0 && c.memory > o.Memory {
+			return noRoom(o.Memory)
+		}
 	}
-	c.checkRoom()
 	c.notePassedOver()
 	c.finish()
 	if c.out.Report.Refused > 0 && !o.Skip {
@@ -78,6 +81,7 @@ type checker struct {
 	lines []line
 	// homeless is how many entries name no virtual host.
 	homeless int
+	memory   uint64 // that the new objects take on each node
 }
 
 // object is an exchange or a queue.
@@ -155,6 +159,7 @@ func (c *checker) do(cmd state.Command, was bool) error {
 		c.out.Report.Unchanged++
 	} else if !was {
 		c.out.Report.Created++
+		c.memory += c.memoryOf(cmd)
 	}
 	return nil
 }

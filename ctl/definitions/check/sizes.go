@@ -9,8 +9,11 @@ import (
 	"warren/metadata/state"
 )
 
-// memoryPerQueue is the least memory that an empty queue takes on a node, in bytes.
-const memoryPerQueue = 16 << 10
+// The least memory that an empty queue, and a virtual host with its exchanges, take on a node, in bytes.
+const (
+	memoryPerQueue = 16 << 10
+	memoryPerVhost = 4 << 10
+)
 
 // sized turns an error of package bounds into a refusal.
 func sized(err error) error {
@@ -42,21 +45,24 @@ func checkSizes(cmd state.Command) error {
 	return nil
 }
 
-// checkRoom refuses the whole import if its new queues would keep the nodes above their memory watermark even when empty.
-func (c *checker) checkRoom() {
-	var queues uint64
-	for _, cmd := range c.out.Commands {
-		if _, ok := cmd.(*state.DeclareQueue); ok {
-			queues++
-		}
+// memoryOf is the least memory that a new object takes on each node for as long as it exists.
+func (c *checker) memoryOf(cmd state.Command) uint64 {
+	switch cmd.(type) {
+	case *state.DeclareQueue:
+		return memoryPerQueue / uint64(max(len(c.s.Nodes()), 1))
+	case *state.PutVhost, *state.AddVhost:
+		return memoryPerVhost
 	}
-	most := c.o.Memory / memoryPerQueue * uint64(max(len(c.s.Nodes()), 1))
-	if c.o.Memory == 0 || queues <= most {
-		return
+	return 0
+}
+
+// noRoom is the result of an import whose new objects would keep the nodes above their memory watermark even when empty. It is refused
+// whole, also with Options.Skip.
+func noRoom(memory uint64) Result {
+	line := admin.ImportLine{
+		Outcome: admin.ImportRefused, Subject: "the file",
+		Reason: fmt.Sprintf("its new queues and vhosts need more than %d MiB of memory on each node", memory>>20),
+		Cure:   "give the nodes more memory, or raise vm_memory_high_watermark",
 	}
-	c.out.Commands = nil
-	c.out.Report.Created = 0
-	c.out.Report.Refused++
-	c.note(admin.ImportRefused, fmt.Sprintf("%d new queues", queues), fmt.Sprintf("the nodes' memory is enough for %d at most", most),
-		"give the nodes more memory, or raise vm_memory_high_watermark")
+	return Result{Report: admin.ImportReport{Refused: 1, Lines: []admin.ImportLine{line}}, NoRoom: true}
 }

@@ -23,8 +23,18 @@ var (
 	errNotUTF8 = errors.New("Malformed UTF-8 in shortstr") //lint:ignore ST1005 RabbitMQ says it in these words
 )
 
-// maxDepth limits how deep tables and arrays may nest in what is decoded.
-const maxDepth = 32
+// How deep tables and arrays may nest: in what is decoded, such as a message's headers, and in a client's arguments.
+const (
+	maxDepth         = 1000
+	maxArgumentDepth = 32
+)
+
+func (d *decoder) depthLimit() int {
+	if d.arguments {
+		return maxArgumentDepth
+	}
+	return maxDepth
+}
 
 // decoder reads AMQP data types from a buffer. The first fault sticks: later reads give zero values.
 type decoder struct {
@@ -102,8 +112,8 @@ func (d *decoder) table() Table {
 	if d.err != nil {
 		return nil
 	}
-	if d.depth++; d.depth > maxDepth {
-		d.fail(fmt.Errorf("tables nest deeper than %d", maxDepth))
+	if d.depth++; d.depth > d.depthLimit() {
+		d.fail(fmt.Errorf("tables nest deeper than %d", d.depthLimit()))
 		return nil
 	}
 	in := decoder{b: content, depth: d.depth, arguments: d.arguments, values: d.values}
@@ -122,8 +132,8 @@ func (d *decoder) table() Table {
 
 func (d *decoder) array() []any {
 	content := d.take(uint64(d.long()))
-	if d.depth++; d.depth > maxDepth {
-		d.fail(fmt.Errorf("arrays nest deeper than %d", maxDepth))
+	if d.depth++; d.depth > d.depthLimit() {
+		d.fail(fmt.Errorf("arrays nest deeper than %d", d.depthLimit()))
 		return nil
 	}
 	in := decoder{b: content, depth: d.depth, arguments: d.arguments, values: d.values}

@@ -225,7 +225,9 @@ func (c *conn) tune() error {
 		return err
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
-	c.fr.max = ok.FrameMax
+	if c.fr.max = ok.FrameMax; c.local != nil && c.info.Resends() { // it carries what another broker has accepted
+		c.fr.max = max(c.fr.max, maxOutboundFrame)
+	}
 	return nil
 }
 

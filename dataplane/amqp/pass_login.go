@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -28,12 +27,17 @@ func (c *conn) openFar() (err error) {
 	case c.info.Mechanism == external:
 		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}
+	answered := true
+	if c.ticket.Passed != nil {
+		defer func() { c.ticket.Passed(answered) }()
+	}
 	for _, dial := range c.ticket.Elsewhere {
 		var refused *Error
 		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != InternalError && refused.Code != ConnectionForced {
 			return err
 		}
 	}
+	answered = c.ctx.Err() != nil // a client that has left says nothing about the other broker
 	c.log.Warn("cannot pass a connection through", "vhost", c.info.VHost, "error", err)
 	return Errorf(ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
@@ -83,23 +87,9 @@ func (f *far) logIn(login connectionStartOk, client *ConnectionInfo) error {
 
 // call sends methods and reads the answer into want. A refusal is an *Error.
 func (f *far) call(want method, send ...method) error {
-	for _, m := range send {
-		if _, err := f.Write(appendMethodFrame(nil, 0, m)); err != nil {
-			return fmt.Errorf("send %s: %w", m.name(), err)
-		}
+	err := exchangeMethods(f, &f.fr, want, send...)
+	if refusal, ok := err.(*Error); ok {
+		return Errorf(refusal.Code, "the old cluster says: %v", refusal)
 	}
-	for {
-		p, err := readPacket(&f.fr)
-		var refusal connectionClose
-		switch {
-		case err != nil:
-			return fmt.Errorf("wait for %s: %w", want.name(), err)
-		case p.is(want):
-			return nil
-		case p.is(&refusal):
-			return Errorf(refusal.ReplyCode, "the old cluster says: %s", refusal.ReplyText)
-		case p.typ != frameHeartbeat:
-			return fmt.Errorf("wait for %s: unexpected frame", want.name())
-		}
-	}
+	return err
 }

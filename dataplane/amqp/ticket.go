@@ -24,6 +24,8 @@ func (c *ConnectionInfo) Mover() bool {
 type Ticket struct {
 	// Elsewhere connect to the nodes of another broker. The connection is passed through to the first that answers.
 	Elsewhere []func(context.Context) (net.Conn, error)
+	// Passed, if not nil, is told whether one of them has answered.
+	Passed func(answered bool)
 	// Adopted: the virtual host is being taken over from another broker, wherever it is served now.
 	Adopted bool
 	// Withheld are queues, sorted, that the client may consume from, but gets nothing from.

@@ -1,0 +1,332 @@
+package amqp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// maxOutboundBody is the largest message that any version of RabbitMQ accepts.
+const maxOutboundBody = 2 << 30
+
+// Content is a message as a client sends or receives it. Properties are the flags and the list, as in message.Message.
+type Content struct {
+	Exchange, RoutingKey string
+	Properties, Body     []byte
+}
+
+// Received is a message that a broker has delivered.
+type Received struct {
+	Content
+	Tag         uint64
+	Redelivered bool
+	// Remaining is how many messages the queue has left; only Get sets it.
+	Remaining uint32
+}
+
+// Verdict is a broker's answer to a publish.
+type Verdict uint8
+
+// Verdicts. A returned message has reached no queue, although the broker confirms it.
+const (
+	undecided Verdict = iota
+	Confirmed
+	Nacked
+	Returned
+)
+
+// unconfirmed is a publish whose verdict has not been read.
+type unconfirmed struct {
+	content  Content // of a mandatory publish, by which its return is recognised
+	returned bool
+	verdict  Verdict
+}
+
+// OutboundChannel is a channel of an Outbound. Its methods may be called from any goroutine. Deliveries and verdicts are kept until they are
+// read, so its user bounds them: by a prefetch count, and by how much it publishes.
+type OutboundChannel struct {
+	conn    *Outbound
+	id      uint16
+	news    chan struct{} // has room for one
+	done    chan struct{}
+	turn    chan struct{} // holds a token while a call waits for its answer
+	answers chan answer
+
+	// Guarded by conn.mu.
+	err        error
+	closing    bool
+	arriving   *arriving
+	deliveries []Received
+	cancelled  bool
+	confirming bool
+	sent       []unconfirmed
+	read       uint64 // verdicts that were read: sent[0] has the sequence number read+1
+	decided    int    // sent[:decided] all have their verdicts
+}
+
+type answer struct {
+	method  method
+	message Received
+}
+
+// arriving is a message whose frames have begun to come.
+type arriving struct {
+	answer
+	size uint64
+}
+
+// Channel opens a channel.
+func (c *Outbound) Channel() (*OutboundChannel, error) {
+	ch := &OutboundChannel{
+		conn: c, id: 1, news: make(chan struct{}, 1), done: make(chan struct{}), turn: make(chan struct{}, 1), answers: make(chan answer, 1),
+	}
+	c.mu.Lock()
+	for c.channels[ch.id] != nil && ch.id < c.tuned.ChannelMax {
+		ch.id++
+	}
+	err := c.err
+	if err == nil && c.channels[ch.id] != nil {
+		err = fmt.Errorf("all %d channels of the connection are in use: raise channel_max", c.tuned.ChannelMax)
+	}
+	if err == nil {
+		c.channels[ch.id] = ch
+	}
+	c.mu.Unlock()
+	if err == nil {
+		_, err = call[*channelOpenOk](ch, &channelOpen{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ch, nil
+}
+
+// Connection is the one that the channel belongs to.
+func (ch *OutboundChannel) Connection() *Outbound { return ch.conn }
+
+// News has a value when there may be a delivery or a verdict to read, or the state of the channel has changed. One goroutine reads it.
+func (ch *OutboundChannel) News() <-chan struct{} { return ch.news }
+
+// Err is why the channel has ended, an *Error if the broker closed it; nil while it is open.
+func (ch *OutboundChannel) Err() error {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	return ch.usable()
+}
+
+// Close ends the channel, and returns when the broker has taken back what was not acknowledged.
+func (ch *OutboundChannel) Close() {
+	if ch.beginClose() {
+		select {
+		case <-ch.done:
+		case <-ch.conn.late():
+		}
+	}
+}
+
+func (ch *OutboundChannel) beginClose() (first bool) {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	if ch.usable() != nil {
+		return false
+	}
+	ch.closing = true
+	ch.conn.send(ch.id, &channelClose{ReplyCode: ReplySuccess})
+	notify(ch.news)
+	return true
+}
+
+func (c *Outbound) late() <-chan time.Time {
+	if c.timeout == 0 {
+		return nil
+	}
+	return time.After(c.timeout)
+}
+
+// end is called with conn.mu held.
+func (ch *OutboundChannel) end(cause error) {
+	delete(ch.conn.channels, ch.id)
+	ch.err, ch.deliveries = cause, nil
+	close(ch.done)
+	notify(ch.news)
+	ch.conn.drained.Broadcast()
+}
+
+// usable is called with conn.mu held.
+func (ch *OutboundChannel) usable() error {
+	if ch.err == nil && ch.closing {
+		return ErrClosed
+	}
+	return ch.err
+}
+
+// cast sends a method that has no answer.
+func (ch *OutboundChannel) cast(m method) error {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	err := ch.usable()
+	if err == nil {
+		ch.conn.send(ch.id, m)
+	}
+	return err
+}
+
+func (ch *OutboundChannel) ask(m method) (answer, error) {
+	ch.turn <- struct{}{}
+	defer func() { <-ch.turn }()
+	if err := ch.cast(m); err != nil {
+		return answer{}, err
+	}
+	select {
+	case a := <-ch.answers:
+		return a, nil
+	case <-ch.done:
+		return answer{}, ch.Err()
+	case <-ch.conn.late():
+		ch.beginClose()
+		return answer{}, fmt.Errorf("the broker has not answered %s within %v", m.name(), ch.conn.timeout)
+	}
+}
+
+// call sends a method and waits for an answer of type T.
+func call[T method](ch *OutboundChannel, m method) (T, error) {
+	a, err := ch.ask(m)
+	reply, ok := a.method.(T)
+	if err == nil && !ok {
+		err = fmt.Errorf("the broker answered %s with %s", m.name(), a.method.name())
+	}
+	return reply, err
+}
+
+// receive takes a frame. It is called with conn.mu held, and its error ends the connection.
+func (ch *OutboundChannel) receive(p packet) error {
+	if p.typ != frameMethod {
+		return ch.receiveContent(p)
+	}
+	m := newMethod(p.method())
+	if m == nil || !p.is(m) {
+		return fmt.Errorf("the broker sent a method that cannot be read: %#x", p.method())
+	}
+	switch m := m.(type) {
+	case *basicDeliver, *basicGetOk, *basicReturn:
+		ch.arriving = &arriving{answer: answer{method: m}}
+	case *basicAck:
+		ch.decide(m.DeliveryTag, m.Multiple, Confirmed)
+	case *basicNack:
+		ch.decide(m.DeliveryTag, m.Multiple, Nacked)
+	case *basicCancel:
+		ch.cancelled = true
+		notify(ch.news)
+	case *channelFlow:
+		ch.conn.send(ch.id, &channelFlowOk{Active: m.Active})
+	case *channelClose:
+		ch.conn.send(ch.id, &channelCloseOk{})
+		if !ch.closing { // otherwise the number stays in use until the broker has answered the close from here
+			ch.end(remoteError(m.ReplyCode, m.ReplyText))
+		}
+	case *channelCloseOk:
+		if ch.closing {
+			ch.end(ErrClosed)
+		}
+	default:
+		ch.answer(answer{method: m})
+	}
+	return nil
+}
+
+func (ch *OutboundChannel) answer(a answer) {
+	select {
+	case ch.answers <- a:
+	default: // nobody has asked
+	}
+}
+
+func (ch *OutboundChannel) receiveContent(p packet) error {
+	in := ch.arriving
+	switch {
+	case in != nil && p.typ == frameHeader && in.message.Properties == nil && len(p.body) >= headerFixed+2:
+		if in.size = binary.BigEndian.Uint64(p.body[4:]); in.size > maxOutboundBody {
+			return fmt.Errorf("the broker announced a message of %d bytes", in.size)
+		}
+		// The announced size is not trusted with more memory than a large frame takes.
+		in.message.Properties, in.message.Body = slices.Clone(p.body[headerFixed:]), make([]byte, 0, min(in.size, maxOutboundFrame))
+	case in != nil && p.typ == frameBody && in.message.Properties != nil && uint64(len(in.message.Body)+len(p.body)) <= in.size:
+		in.message.Body = append(in.message.Body, p.body...)
+	default:
+		return errors.New("the broker sent a content frame out of turn")
+	}
+	if uint64(len(in.message.Body)) < in.size {
+		return nil
+	}
+	ch.arriving = nil
+	d := &in.message
+	switch m := in.method.(type) {
+	case *basicDeliver:
+		d.Exchange, d.RoutingKey, d.Tag, d.Redelivered = m.Exchange, m.RoutingKey, m.DeliveryTag, m.Redelivered
+		ch.deliveries = append(ch.deliveries, *d)
+		notify(ch.news)
+	case *basicGetOk:
+		d.Exchange, d.RoutingKey, d.Tag, d.Redelivered, d.Remaining = m.Exchange, m.RoutingKey, m.DeliveryTag, m.Redelivered, m.MessageCount
+		ch.answer(in.answer)
+	case *basicReturn:
+		d.Exchange, d.RoutingKey = m.Exchange, m.RoutingKey
+		ch.noteReturn(d.Content)
+	}
+	return nil
+}
+
+// noteReturn marks the publish that came back. A return does not name it, and comes before its confirm. So all that look the same and have
+// no verdict are marked: at worst one is published twice.
+func (ch *OutboundChannel) noteReturn(c Content) {
+	for i := ch.decided; i < len(ch.sent); i++ {
+		s := &ch.sent[i]
+		if s.content.Properties != nil && s.content.RoutingKey == c.RoutingKey && bytes.Equal(s.content.Body, c.Body) {
+			s.returned = true
+		}
+	}
+}
+
+func (ch *OutboundChannel) decide(seq uint64, multiple bool, v Verdict) {
+	if seq <= ch.read || seq-ch.read > uint64(len(ch.sent)) {
+		return
+	}
+	last := int(seq - ch.read - 1)
+	first := last
+	if multiple {
+		first = ch.decided
+	}
+	for i := first; i <= last; i++ {
+		if s := &ch.sent[i]; s.verdict == undecided { // a refusal may overtake a confirm of several
+			if s.content, s.verdict = (Content{}), v; s.returned && v == Confirmed {
+				s.verdict = Returned
+			}
+		}
+	}
+	for ch.decided < len(ch.sent) && ch.sent[ch.decided].verdict != undecided {
+		ch.decided++
+	}
+	notify(ch.news)
+}
+
+// NextVerdict returns the answer to the oldest publish whose answer has not been read, if it has come.
+func (ch *OutboundChannel) NextVerdict() (v Verdict, ok bool) {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	if ch.decided == 0 {
+		return undecided, false
+	}
+	v = ch.sent[0].verdict
+	ch.sent, ch.read, ch.decided = ch.sent[1:], ch.read+1, ch.decided-1
+	return v, true
+}
+
+// Deliveries returns what has come for the channel's consumers since the last call. cancelled: the broker has ended one of them.
+func (ch *OutboundChannel) Deliveries() (all []Received, cancelled bool) {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	all, ch.deliveries = ch.deliveries, nil
+	return all, ch.cancelled
+}

@@ -25,7 +25,7 @@ func (p *Process) exceeded(messages int, bytes int64) bool {
 
 // trim drops the head of a queue that is too long.
 func (p *Process) trim() {
-	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.exceeded(0, 0) {
+	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.exceeded(0, 0) || p.spared == p.limits() {
 		return
 	}
 	var rs []backingqueue.Range
@@ -76,7 +76,11 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return refuse
 	case !p.limited():
 		return accept
+	case o.marked(AdoptMark):
+		p.spared = p.limits()
+		return accept
 	}
+	p.spared = limits{}
 	if p.set.Overflow == DropHead {
 		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile, or two
 		// full queues might wait for each other for ever.
@@ -90,7 +94,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
 		return wait // nobody knows yet what is ready, or it is about to be delivered
-	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter:
+	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(ResendMark):
 		return deadLetter
 	}
 	return refuse

@@ -122,6 +122,8 @@ type Process struct {
 	waiting    bool // held publishes wait for something else than the ring's window
 	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
 	letterbound bool
+	// spared are the limits that adopted messages may exceed, until they change or anybody else publishes.
+	spared limits
 
 	ready        ready
 	later        laterHeap

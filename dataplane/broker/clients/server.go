@@ -286,7 +286,7 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 		MaxConnections: cfg.ConnectionMax, MaxDescriptor: int(Descriptors()),
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
-		Capabilities: []string{"consumer_priorities", "direct_reply_to"},
+		Capabilities: []string{"consumer_priorities", "direct_reply_to", amqp.Resends},
 	}
 	if c.Heartbeat == 0 {
 		c.Heartbeat = -1

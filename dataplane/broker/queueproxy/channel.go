@@ -40,7 +40,8 @@ type Channel struct {
 	mu        sync.Mutex
 	published map[*Proxy]*numbering
 	// votes are the publishes that went to more than one queue, by sequence number.
-	votes map[uint64]*vote
+	votes   map[uint64]*vote
+	resends *resends // nil unless ExpectResends was called
 	// held is the last publish, for the queues whose proxies could not take it yet; room is closed when they all have.
 	held []heldPublish
 	room chan struct{}
@@ -75,10 +76,10 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 // Publish hands a message to all the queues that take it. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish returns. The
 // message has been taken also if wait is not nil, but nothing else may be published until wait is closed.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
-	if seq != 0 && len(targets) > 1 {
-		c.mu.Lock()
-		c.votes[seq] = &vote{missing: len(targets)}
-		c.mu.Unlock()
+	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
+		if targets = c.openVote(targets, seq, m); len(targets) == 0 {
+			c.to.Confirm([]uint64{seq}, true)
+		}
 	}
 	for _, p := range targets {
 		c.used[p] = true

@@ -1,6 +1,9 @@
 package queueproxy
 
-import "warren/dataplane/queue/deque"
+import (
+	"warren/dataplane/message"
+	"warren/dataplane/queue/deque"
+)
 
 // numbering translates the numbers of a channel's publishes to one queue: seqs[i] is the channel's sequence number of publish base+i, 0 if
 // nobody waits for its confirm, or wasAnswered: refusals come before the confirms of what was published earlier.
@@ -16,6 +19,9 @@ const wasAnswered = ^uint64(0)
 type vote struct {
 	missing int
 	refused bool
+	// With resends: the message, and the queues that have it.
+	message *message.Message
+	took    []*Proxy
 }
 
 // notePublished notes, under the proxy's lock, that the proxy took a publish.
@@ -45,7 +51,7 @@ func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
 		if *at = wasAnswered; seq == 0 || seq == wasAnswered {
 			continue
 		}
-		switch complete, all := c.count(seq, ok); {
+		switch complete, all := c.count(p, seq, ok); {
 		case !complete:
 		case all:
 			taken = append(taken, seq)
@@ -68,15 +74,21 @@ func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
 
 // count takes the answer of one queue for a publish: whether all its queues have answered, and whether all have taken it. Called with mu
 // held.
-func (c *Channel) count(seq uint64, ok bool) (complete, all bool) {
+func (c *Channel) count(p *Proxy, seq uint64, ok bool) (complete, all bool) {
 	v := c.votes[seq]
 	if v == nil {
 		return true, ok // it went to one queue
 	}
 	v.missing--
 	v.refused = v.refused || !ok
+	if ok && v.message != nil {
+		v.took = append(v.took, p)
+	}
 	if v.missing > 0 {
 		return false, false
+	}
+	if v.refused && v.message != nil {
+		c.resends.note(v)
 	}
 	delete(c.votes, seq)
 	return true, !v.refused
@@ -85,7 +97,7 @@ func (c *Channel) count(seq uint64, ok bool) (complete, all bool) {
 // skipped counts a queue that was deleted after the message had been routed: the message is confirmed as if it had not gone there.
 func (c *Channel) skipped(seq uint64) {
 	c.mu.Lock()
-	complete, all := c.count(seq, true)
+	complete, all := c.count(nil, seq, true)
 	c.mu.Unlock()
 	if complete {
 		c.to.Confirm([]uint64{seq}, all)

@@ -29,6 +29,7 @@ type channel struct {
 	targets []*queueproxy.Proxy // of one publish
 	scratch exchange.Scratch
 	ids     []uint64 // of one Settle
+	via     string   // the hash exchange that a mover has declared after its queue
 
 	meters meters
 
@@ -57,7 +58,10 @@ func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
 		topology: topology{service: s.service, sess: s, vhost: s.info.VHost, access: s.access}, info: i, sink: sink,
 		consumers: map[string]consumer{}, untaken: map[string]*deque.Deque[untaken]{}, selfAcked: map[string]bool{},
 	}
-	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID}, c)
+	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
+	if s.info.Resends() {
+		c.queues.ExpectResends()
+	}
 	c.replies.init(c)
 	c.meters.open(s.service.cfg.Traffic, c.vhost)
 	return c
@@ -183,7 +187,7 @@ func (c *channel) Flush() { c.queues.Flush() }
 
 // Publish implements amqp.ChannelBackend.
 func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
-	if err := c.replies.name(&p.Message); err != nil {
+	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a mover's message keeps the name that it has
 		return nil, err
 	}
 	targets, err := c.route(&p.Message)
@@ -214,12 +218,7 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 // route finds the queues that a message goes to; the result is good until the next call.
 func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	if c.into != nil {
-		q, err := c.sess.queue(c.into.Name)
-		if err != nil {
-			return nil, err
-		}
-		c.targets = append(c.targets[:0], c.service.proxy(q))
-		return c.targets, nil
+		return c.routeMoved(m)
 	}
 	if err := c.access.exchange("write", m.Exchange); err != nil {
 		return nil, err

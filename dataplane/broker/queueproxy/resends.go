@@ -1,0 +1,72 @@
+package queueproxy
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+
+	"warren/dataplane/message"
+)
+
+// maxPartial is how many partly refused messages a channel remembers: the largest prefetch count of a shovel.
+const maxPartial = math.MaxUint16
+
+// resends lets a publisher repeat a message that some of its queues refused, without a second copy in the others (amqp.Resends). Messages
+// with the same digest are interchangeable, so it does not matter which of them counts as the repeat.
+type resends struct {
+	partial map[[sha256.Size]byte][][]*Proxy // for each such message, the queues that have it
+	count   int
+}
+
+// ExpectResends has the channel remember which queues took a message that others refused. Call it before the first publish.
+func (c *Channel) ExpectResends() {
+	c.resends = &resends{partial: map[[sha256.Size]byte][][]*Proxy{}}
+}
+
+func digest(m *message.Message) (sum [sha256.Size]byte) {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q%q%q", m.Exchange, m.RoutingKey, m.Properties)
+	h.Write(m.Body)
+	h.Sum(sum[:0])
+	return sum
+}
+
+// note is called with the channel's mu held, when a vote has ended with a refusal.
+func (r *resends) note(v *vote) {
+	if len(v.took) > 0 && r.count < maxPartial {
+		key := digest(v.message)
+		r.partial[key] = append(r.partial[key], v.took)
+		r.count++
+	}
+}
+
+// openVote returns the targets that still lack the message, and expects their answers.
+func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := &vote{}
+	if r := c.resends; r != nil {
+		kept := m
+		if v.message = &kept; r.count > 0 {
+			v.took = r.take(digest(&kept))
+			targets = slices.DeleteFunc(slices.Clone(targets), func(p *Proxy) bool { return slices.Contains(v.took, p) })
+		}
+	}
+	if v.missing = len(targets); v.missing > 0 {
+		c.votes[seq] = v
+	}
+	return targets
+}
+
+func (r *resends) take(key [sha256.Size]byte) []*Proxy {
+	all := r.partial[key]
+	if len(all) == 0 {
+		return nil
+	}
+	if r.partial[key] = all[1:]; len(all) == 1 {
+		delete(r.partial, key)
+	}
+	r.count--
+	return all[0]
+}

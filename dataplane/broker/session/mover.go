@@ -1,0 +1,56 @@
+package session
+
+import (
+	"context"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// What is different for the channels of an adoption's mover (adoption.md, Moving messages), and of shovels and links.
+
+// marksOf tells the queues what kind of publisher a connection is.
+func marksOf(c *amqp.ConnectionInfo) (marks uint64) {
+	if c.Resends() {
+		marks |= queue.ResendMark
+	}
+	if c.Mover() {
+		marks |= queue.AdoptMark
+	}
+	return marks
+}
+
+// QueueDeclare implements amqp.ChannelBackend.
+func (c *channel) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.QueueInfo, error) {
+	c.via = ""
+	return c.topology.QueueDeclare(ctx, d)
+}
+
+// ExchangeDeclare implements amqp.ChannelBackend.
+func (c *channel) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) error {
+	if c.into != nil {
+		c.via = d.Name
+	}
+	return c.topology.ExchangeDeclare(ctx, d)
+}
+
+// routeMoved is route for a mover. A message keeps its exchange, and goes where the hash exchange via sends it, or else to the queue into.
+func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
+	if c.targets = c.targets[:0]; c.via != "" {
+		hashed := *m
+		hashed.Exchange = c.via
+		err := c.service.cfg.Routes.Route(c.vhost, &hashed, &c.scratch, func(q *state.Queue) { c.targets = append(c.targets, c.service.proxy(q)) })
+		if err != nil || len(c.targets) > 0 {
+			return c.targets, err
+		}
+	}
+	q, err := c.sess.queue(c.into.Name)
+	if err != nil {
+		return nil, err
+	}
+	c.targets = append(c.targets, c.service.proxy(q))
+	return c.targets, nil
+}

@@ -12,38 +12,35 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestAdoptionThatSticks: a cut that cannot end lets publishers in again, and ends in order when the cause is gone. Without the old cluster,
-// --force has Warren serve.
+// TestAdoptionThatSticks: a queue that cannot move holds up only itself, and follows when the cause is gone. Without the old cluster, --force
+// has Warren serve, and says that the messages could not be counted.
 func TestAdoptionThatSticks(t *testing.T) {
 	old := cluster.Start(t, 1)
 	o := newTakeOver(t, 3, []string{old.URI(1)}, []string{old.HTTPAddress(1)})
 	o.standBeside()
-	onChannel(t, old.URI(1), func(ch *amqp.Channel) error {
-		err := boundQueue(ch, "full", "none")
-		publishNumbers(t, ch, "full", 10)
-		_, consuming := ch.Consume("full", "", false, false, false, false, nil)
-		o.refuses("4. Switch", "--ignore-clients", "consumes from queue 'full'")
-		return firstOf(err, consuming)
+	o.point([]string{"amqp://127.0.0.1:1"}) // --force does not keep the order
+	conn, ch := channelTo(t, old.URI(1))
+	err := boundQueue(ch, "held", "none")
+	publishNumbers(t, ch, "held", 10)
+	if _, consuming := ch.Consume("held", "", false, false, false, false, nil); firstOf(err, consuming) != nil {
+		t.Fatal(err, consuming)
+	}
+	o.refuses("4. Switch", "--ignore-clients", "consumes from queue 'held'")
+	o.refuses("4. Switch", "--force", "queue 'held' (0 left): it still has consumers")
+	o.await("the queue is named", func(a info.Adoption) bool {
+		return a.Home == info.HomeWarren && strings.Contains(a.Problem, "queue 'held'")
 	})
-	o.c.Ctl(1, "set_policy", "full", "^full$", `{"max-length":5,"overflow":"reject-publish"}`)
-	o.refuses("4. Switch", "--timeout 2", "The move continues")
-	o.await("the cut is given up", func(a info.Adoption) bool {
-		return a.Phase == "copying" && a.Old.Passed == 5 && strings.Contains(a.Problem, "queue 'full'") && a.Warren.Messages > 500
-	})
-	o.refuses("The way back", "", "moving the other way")
-	o.c.Ctl(1, "clear_policy", "full")
+	_ = conn.Close()
 	o.forth()
-	o.flows("mending the cause", "short", "long")
-	checkNumbers(t, o.c, "full", 10, 5)
+	checkNumbers(t, o.c, "held", 10, 0)
 
 	o.back()
-	o.point([]string{"amqp://127.0.0.1:1"})
 	old.Kill(1)
 	if _, err := amqp.Dial(o.warren[0]); err == nil {
 		t.Error("Warren serves a virtual host whose home is the old cluster")
 	}
-	o.c.Ctl(2, "adopt", "switch", "--force")
-	onChannel(t, o.warren[0], func(ch *amqp.Channel) error { publishNumbers(t, ch, "full", 1); return nil })
+	o.refuses("4. Switch", "--force", "as far as can be counted")
+	onChannel(t, o.warren[0], func(ch *amqp.Channel) error { publishNumbers(t, ch, "held", 1); return nil })
 	o.refuses("5. Finish", "", "connection refused")
 	o.c.Ctl(3, "adopt", "finish", "--force")
 }

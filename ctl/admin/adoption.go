@@ -12,6 +12,10 @@ const (
 	FinishAdoption Action[AdoptionChange] = "finish_adoption"
 	// ListAdoptions lists them by virtual host.
 	ListAdoptions List[AdoptionQuery, info.Adoption] = "list_adoptions"
+	// AdoptionAccount asks the mover of a virtual host for its account.
+	AdoptionAccount Query[AdoptionQuery, NodeAdoption] = "adoption_account"
+	// AdoptionsSeen lists them as one node sees them, without asking others. Only the mover has figures and a problem.
+	AdoptionsSeen List[None, SeenAdoption] = "adoptions_seen"
 	// AdoptionOfNode is what nodes ask each other.
 	AdoptionOfNode Query[AdoptionVersion, NodeAdoption] = "adoption_of_node"
 )
@@ -39,6 +43,8 @@ type AdoptionChange struct {
 	Back          bool   `msgpack:"back"`
 	Force         bool   `msgpack:"force"`
 	IgnoreClients bool   `msgpack:"ignore_clients"`
+	// Accept names the risks that the operator takes.
+	Accept []string `msgpack:"accept"`
 }
 
 // AdoptionQuery selects a virtual host, or with "" all. Census: both clusters are asked for their figures.
@@ -47,10 +53,23 @@ type AdoptionQuery struct {
 	Census bool   `msgpack:"census"`
 }
 
+// SeenAdoption is a row of AdoptionsSeen.
+type SeenAdoption struct {
+	Adoption info.Adoption `msgpack:"adoption"`
+	// Refusing: the node cannot pass clients through to the old cluster.
+	Refusing bool `msgpack:"refusing"`
+	// Mover: the node is the one that moves the messages.
+	Mover bool `msgpack:"mover"`
+}
+
 // AdoptionVersion names a version of a virtual host's record.
 type AdoptionVersion struct {
 	VHost   string `msgpack:"vhost"`
 	Version uint64 `msgpack:"version"`
+	// Account and Connections ask for those parts of the answer. Retry has the queues that were given up tried again.
+	Account     bool `msgpack:"account"`
+	Connections bool `msgpack:"connections"`
+	Retry       bool `msgpack:"retry"`
 }
 
 // NodeAdoption says whether all of a node's clients follow that version, and how the node fares if it moves the messages.
@@ -58,4 +77,16 @@ type NodeAdoption struct {
 	Obeys   bool   `msgpack:"obeys"`
 	Moved   uint64 `msgpack:"moved"`
 	Problem string `msgpack:"problem"`
+	Left    uint64 `msgpack:"left"`
+
+	// Accounts is false in the answer of an earlier release. Complete: under that version, every queue was found empty or was given up.
+	Accounts bool                `msgpack:"accounts"`
+	Complete bool                `msgpack:"complete"`
+	Queues   []info.QueueAccount `msgpack:"queues"`
+	// Notes say what else was done, and Faults what could not be.
+	Notes  []string `msgpack:"notes"`
+	Faults []string `msgpack:"faults"`
+
+	// Connections are the local addresses of the node's connections to old clusters, with their value of amqp.ViaProperty.
+	Connections map[string]string `msgpack:"connections"`
 }

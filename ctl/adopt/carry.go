@@ -3,111 +3,40 @@ package adopt
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
+	"errors"
 	"fmt"
+	"math"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
 )
 
 const (
-	// lanes is how many queues are worked on at once.
-	lanes = 16
 	// window is how many messages of a queue are under way, and so come twice after a failure; fewer if they are large.
 	window      = 1000
 	windowBytes = 8 << 20
+	// windowsPerRun is after how many windows the window is fitted to the size of the messages again.
+	windowsPerRun = 50
 	// idle is how long a message is waited for that was counted: it may have expired.
 	idle = 250 * time.Millisecond
-	// inletPrefix begins the names of the exchanges through which messages go back to the old cluster.
-	inletPrefix = "warren.adopt."
+	// publishAttempts is how often a message is published before it counts as being in the way.
+	publishAttempts = 3
 )
-
-// eachQueue looks at queues, several at once, and calls f for each. A failure does not keep the others from their turn; the first is returned.
-func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f func(amqp.Queue) error) error {
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	failures := make([]error, len(queues))
-	for range min(lanes, len(queues)) {
-		wg.Go(func() {
-			l := looker{conn: c}
-			defer l.close()
-			for i := int(next.Add(1)) - 1; i < len(queues) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
-				q, err := l.look(queues[i])
-				if err == nil {
-					err = f(q)
-				}
-				if err != nil {
-					failures[i] = fmt.Errorf("queue '%s': %w", queues[i], err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return cmp.Or(ctx.Err(), cmp.Or(failures...))
-}
-
-// looker asks for the sizes of queues on a channel that it opens again after a refusal.
-type looker struct {
-	conn *bridge.Connection
-	ch   *amqp.Channel
-}
-
-func (l *looker) look(name string) (q amqp.Queue, err error) {
-	if l.ch == nil || l.ch.IsClosed() {
-		if l.ch, err = l.conn.Channel(); err != nil {
-			return q, err
-		}
-	}
-	return l.ch.QueueDeclarePassive(name, false, false, false, false, nil)
-}
-
-// open returns a channel whose messages go to one queue; in the old cluster, through the exchange inlet.
-func (l *looker) open(queue, inlet string) (*amqp.Channel, error) {
-	if _, err := l.look(queue); err != nil { // this also tells Warren which queue the channel's messages are for
-		return nil, fmt.Errorf("find it in the other cluster: %w", err)
-	}
-	if l.conn.URI.Local {
-		return l.ch, nil
-	}
-	err := cmp.Or(l.ch.ExchangeDeclare(inlet, "fanout", false, true, false, false, nil), l.ch.QueueBind(queue, "", inlet, false, nil))
-	if err != nil {
-		return nil, fmt.Errorf("bind it to exchange '%s' in the old cluster: %w", inlet, err)
-	}
-	return l.ch, nil
-}
-
-func (l *looker) close() {
-	if l.ch != nil {
-		_ = l.ch.Close() // whatever was not confirmed on it is moved again
-	}
-}
 
 // carrier moves messages between queues of the same name.
 type carrier struct {
 	from, to *bridge.Connection
+	ledger   *Ledger
+	shards   shards
 	// impersonates: the old cluster takes messages with any user_id.
 	impersonates bool
-	moved        func(int)
-	// refused is told why a round does not end, and nil when it goes on. It says whether to keep waiting.
-	refused func(error) (wait bool)
-	windows map[string]int // by queue, where the size of the messages is known
-}
-
-// weigh fits the windows to the average size of each queue's messages.
-func (c *carrier) weigh(ctx context.Context, from side) error {
-	all, err := from.queues(ctx, true)
-	c.windows = map[string]int{}
-	for _, q := range all {
-		if q.Bytes > 0 {
-			c.windows[q.Name] = int(min(max(windowBytes*q.Messages/q.Bytes, 1), window))
-		}
-	}
-	return err
+	// sweeping: the destination serves the clients.
+	sweeping bool
+	moved    func(int)
+	refused  func(error)
 }
 
 func (c *carrier) close() {
@@ -115,62 +44,91 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-// carry moves the messages that were counted in a queue. It goes on through refusals, and tells of them.
-func (c *carrier) carry(ctx context.Context, q amqp.Queue, refused func(error)) (err error) {
-	to := looker{conn: c.to}
+// carry moves count messages of a queue, the first of which may have been got on source already.
+func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name string, count int, got []amqp.Received) error {
+	to := c.addresser(name)
 	defer to.close()
-	inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(q.Name)))
-	flow := bridge.Flow{
-		Reopen: func() (*amqp.Channel, error) { return to.open(q.Name, inlet) }, Window: min(cmp.Or(c.windows[q.Name], window), q.Messages),
-		Mode: transfer.OnConfirm, Count: int64(q.Messages), Idle: idle, Moved: c.moved, Refused: refused,
-		Address: func(d *amqp.Delivery) bridge.Letter {
-			return bridge.Letter{Exchange: d.Exchange, Key: d.RoutingKey, Mandatory: true, Publishing: bridge.Copy(d)}
-		},
-	}
-	if flow.Destination, err = flow.Reopen(); err != nil {
+	most, release, err := c.makeRoom(c.ledger.tally(name), count)
+	if err != nil {
 		return err
 	}
-	if !c.to.URI.Local {
-		defer func() { _ = flow.Destination.ExchangeDelete(inlet, false, false) }() // or the next attempt does
-		flow.Address = func(d *amqp.Delivery) bridge.Letter { return c.backward(d, q.Name, inlet) }
-	}
-	if flow.Source, err = c.from.Channel(); err != nil {
-		return err
-	}
-	defer flow.Source.Close() // returns what was delivered beyond the count
-	if err := flow.Source.Qos(flow.Window, 0, false); err != nil {
-		return err
-	}
-	if flow.Deliveries, err = flow.Source.Consume(q.Name, moverName, false, false, false, false, nil); err != nil {
-		return err
-	}
-	return flow.Run(ctx)
-}
-
-// backward addresses a message to one queue of the old cluster, and keeps its routing key. Its own exchange might lead to other queues, too.
-func (c *carrier) backward(d *amqp.Delivery, queue, inlet string) bridge.Letter {
-	l := bridge.Letter{Key: d.RoutingKey, Mandatory: true, Publishing: bridge.Copy(d)}
-	if d.Exchange != "" || d.RoutingKey != queue || d.Headers["CC"] != nil || d.Headers["BCC"] != nil {
-		if l.Exchange = inlet; d.Exchange != inlet {
-			bridge.SetHeader(&l.Publishing, "x-original-exchange", d.Exchange)
+	defer release()
+	for count > 0 {
+		t := c.ledger.tally(name)
+		started, moved, largest := got != nil, 0, 1
+		flow := bridge.Flow{
+			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
+			Attempts: publishAttempts, Refused: c.refused,
+			Started: func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
+			Moved:   func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
+			Address: func(d *amqp.Received) bridge.Letter {
+				largest = max(largest, len(d.Body)+len(d.Properties))
+				return to.address(d)
+			},
 		}
+		flow.Window, flow.Count = 1, 1 // after a failure, one message is all that may have to go back; and it shows their size
+		if t.attempts == 0 && t.size > 0 {
+			flow.Window = min(max(windowBytes/t.size, 1), most)
+			flow.Count = int64(min(count, flow.Window*windowsPerRun))
+		}
+		err := flow.Run(ctx)
+		c.ledger.update(name, func(t *tally) { t.size = max(largest, t.size/2) })
+		if err != nil && started {
+			c.noteFull(t, err)
+			return attemptError{err}
+		}
+		if err != nil || moved < int(flow.Count) {
+			return err
+		}
+		count, got = count-moved, nil
 	}
-	if l.UserId != "" && l.UserId != c.to.URI.User && !c.impersonates {
-		bridge.SetHeader(&l.Publishing, "x-original-user-id", l.UserId)
-		l.UserId = ""
-	}
-	return l
+	return nil
 }
 
-// keep uses queues in both clusters until ctx ends, so that those with x-expires stay although they have no consumers.
-func (c *carrier) keep(ctx context.Context, queues []string) {
-	for pause(ctx, time.Second/2) {
-		_ = c.find(ctx, queues) // a round reports what is wrong
+// noteFull remembers how many messages a destination holds that has refused one, so that the next are taken only when there is room.
+func (c *carrier) noteFull(t tally, err error) {
+	if !errors.Is(err, bridge.ErrNacked) || !t.rejects() {
+		return
+	}
+	if q, err := c.to.Inspect(t.Name); err == nil {
+		c.ledger.update(t.Name, func(t *tally) { t.capacity = int(q.Messages) })
 	}
 }
 
-// find makes sure that queues answer in both clusters.
-func (c *carrier) find(ctx context.Context, queues []string) error {
-	found := func(amqp.Queue) error { return nil }
-	return cmp.Or(eachQueue(ctx, c.from, queues, found), eachQueue(ctx, c.to, queues, found))
+// makeRoom lets a queue of the old cluster take more than its limit, which counts only ready messages: a consumer holds the excess, and gives
+// it back at the end. It returns the largest window. Warren needs none of this: it exempts its own mover from limits.
+func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err error) {
+	if c.to.URI.Local || c.sweeping || !t.rejects() {
+		return window, func() {}, nil
+	}
+	q, err := c.to.Inspect(t.Name)
+	length, byLength := t.limit("max-length")
+	excess := int(q.Messages) + count - length
+	if t.Type == quorum { // it takes one more, and counts what the consumer gives back
+		excess--
+	}
+	if bytes, byBytes := t.limit("max-length-bytes"); byBytes && (int(q.Messages)+count)*max(t.size, 1) > bytes {
+		excess = math.MaxUint16
+	} else if !byLength {
+		excess = 0
+	}
+	if err != nil || excess <= 0 {
+		return window, func() {}, err
+	}
+	holder, err := c.to.Channel()
+	if err == nil {
+		_, err = holder.Consume(t.Name, "", excess, nil)
+	}
+	if err != nil {
+		return 0, nil, fmt.Errorf("make room in the old cluster: %w", err)
+	}
+	var discarding sync.WaitGroup
+	discarding.Go(func() {
+		for holder.Err() == nil {
+			<-holder.News()
+			holder.Deliveries()
+		}
+	})
+	// The limit is checked before the consumer is served, so a burst must not reach it.
+	return min(cmp.Or(length/2, 1), window), func() { holder.Close(); discarding.Wait() }, nil
 }

@@ -29,16 +29,55 @@ func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
 
 func (h here) queues(ctx context.Context, figures bool) (all []queue, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: figures}, func(q info.Queue) error {
-		if !state.IsHistoryQueue(q.Name) { // it has only copies
-			all = append(all, queue{
-				Name: q.Name, VHost: q.VHost, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive, Arguments: q.Arguments,
-				Messages: q.Messages, Bytes: q.MessageBytes,
-			})
+		if state.IsHistoryQueue(q.Name) { // it has only copies
+			return nil
 		}
+		one := queue{
+			Name: q.Name, VHost: q.VHost, Type: textOf(q.Arguments, "x-queue-type"), Durable: q.Durable, AutoDelete: q.AutoDelete,
+			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
+		}
+		if figures {
+			one.uncounted = q.State == "down"
+			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
+		}
+		all = append(all, one)
 		return nil
 	})
 	return all, err
 }
+
+// named counts the messages of one queue, or with "" of all.
+func (h here) named(ctx context.Context, name string) ([]queue, error) {
+	if name == "" {
+		return h.queues(ctx, true)
+	}
+	c, err := h.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	q, err := c.Inspect(name)
+	if h.View(func(s *state.State) {
+		if _, exists := s.Queue(h.vhost, name); !exists {
+			err = nil
+		}
+	}); err != nil {
+		return nil, err
+	}
+	return []queue{{Name: name, Messages: uint64(q.Messages)}}, nil
+}
+
+func (h here) consumers(ctx context.Context) (all []consumer, known bool, err error) {
+	err = admin.ListConsumers.Each(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost}, func(c info.Consumer) error {
+		all = append(all, consumer{Queue: struct{ Name string }{c.Queue}, Acks: c.Ack})
+		return nil
+	})
+	return all, true, err
+}
+
+func (h here) links(context.Context) ([]link, error) { return h.Service.links(h.vhost), nil }
+
+func (here) exchangeTypes(context.Context) ([]string, error) { return nil, nil }
 
 func (h here) topology(ctx context.Context) (t topology, err error) {
 	if t.Queues, err = h.queues(ctx, false); err != nil {

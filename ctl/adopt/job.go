@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/ctl/admin"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
@@ -27,6 +25,8 @@ const (
 	// cutPatience is how long a cut may keep failing before publishers are let in again; cutLimit, how long one attempt may take.
 	cutPatience = 5 * time.Second
 	cutLimit    = 30 * time.Second
+	// returnPatience is how long a move that was called off may stand still before it is dropped, at the price of order.
+	returnPatience = 15 * time.Second
 	// obeyLimit is how long nodes have to close their clients' connections.
 	obeyLimit = 10 * time.Second
 )
@@ -37,15 +37,17 @@ type job struct {
 	vhost    string
 	term     uint64
 	progress *bridge.Progress
+	ledger   *Ledger
 	version  uint64    // of the record in the last step
 	since    time.Time // when the first step with that version began
 }
 
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
 func (s *Service) Job(p *state.Parameter) bridge.Job {
-	j := &job{Service: s, vhost: p.Vhost, term: p.Term}
+	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: newLedger()}
 	return bridge.Job{
 		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10), Retry: glance, Run: j.run,
+		About: j.ledger,
 	}
 }
 
@@ -76,35 +78,45 @@ func (j *job) run(ctx context.Context, progress *bridge.Progress) error {
 	return ctx.Err()
 }
 
+var errStandstill = errors.New("the move that was called off makes no progress")
+
 // step does what a version of the record asks for, until there is another version.
 func (j *job) step(ctx context.Context, r record) error {
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watching.Go(func() {
-		for pause(ctx, glance) {
-			if p := j.parameter(j.vhost); p == nil || p.Version != r.version {
-				cancel()
-			}
-		}
-	})
 	if r.version != j.version {
 		j.version, j.since = r.version, time.Now()
+		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
 		j.Log.Info("adoption phase begins", "vhost", j.vhost, "home", r.home(), "phase", r.Phase, "withheld", len(r.Withheld))
 	} else if r.Phase != parameter.Cutting {
 		pause(ctx, rest)
 	}
-	next, err := j.work(ctx, r)
-	if err != nil && ctx.Err() == nil && j.overdue(r) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	current, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watching.Go(func() {
+		for pause(current, glance) {
+			if p := j.parameter(j.vhost); p == nil || p.Version != r.version {
+				cancel(nil)
+			} else if r.Return && j.ledger.idleFor() > returnPatience {
+				cancel(errStandstill)
+			}
+		}
+	})
+	next, err := j.work(current, r)
+	switch {
+	case err != nil && r.Return && (errors.Is(context.Cause(current), errStandstill) || j.ledger.idleFor() > returnPatience):
+		j.Log.Warn("move dropped; its messages return out of order", "vhost", j.vhost, "error", err)
+		next = r.SettledAt(r.Here)
+	case err != nil && current.Err() != nil:
+		return nil
+	case err != nil && j.overdue(r):
 		return errors.Join(err, j.retreat(ctx, r))
+	case err != nil:
+		return err
 	}
-	if err == nil {
-		j.progress.Connected("", "")
-		r.Adoption = next
-		_, err = j.Propose(ctx, r.update())
-	}
-	if ctx.Err() != nil {
+	j.progress.Connected("", "")
+	r.Adoption = next
+	if _, err = j.Propose(ctx, r.update()); errors.Is(err, state.ErrStale) {
 		return nil
 	}
 	return err
@@ -134,33 +146,60 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	defer c.close()
-	c.refused = func(why error) bool {
-		j.progress.Refused(why)
-		return !j.overdue(r)
-	}
 	if err := j.obeyed(ctx, r); err != nil {
 		return next, err
 	}
 	if r.Phase == parameter.Settled {
-		return next, j.sweep(ctx, c, from)
+		r.Handover, err = false, j.sweep(ctx, c, from, r)
+		return r.Adoption, err
 	}
-	queues, err := align(ctx, from, to)
+	if r.Split() && r.Handover && !r.Here {
+		if err := j.takeLinks(ctx, r); err != nil {
+			return next, err
+		}
+	}
+	t, err := align(ctx, from, to)
 	if err != nil {
 		return next, err
 	}
+	c.shards = t.shards()
+	queues := names(t.Queues, queue.moves)
+	if r.Return && c.nothingArrived(ctx, queues) {
+		return r.SettledAt(r.Here), nil
+	}
+	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole {
+		if _, err := c.weigh(ctx, from); err != nil {
+			return next, err
+		}
+	}
 	switch r.Phase {
 	case parameter.Cutting:
-		return r.SettledAt(!r.Here), drain(ctx, c, queues)
+		if next = r.SettledAt(!r.Here); r.Return {
+			next.Phase = parameter.Preparing
+		}
+		for _, q := range t.Queues { // some may be new
+			j.ledger.update(q.Name, func(t *tally) { t.Type, t.Arguments = q.Type, q.Arguments })
+		}
+		return next, drain(ctx, c, queues)
 	case parameter.Copying:
-		if err := copyAhead(ctx, c, from, queues, r.Withheld); err != nil {
+		if err := copyAhead(ctx, c, queues, r.Withheld); err != nil {
 			return next, err
 		}
 	}
 	return prepare(ctx, c, from, queues, r.Adoption)
 }
 
+// weigh lists the source's queues with their sizes and policies.
+func (c *carrier) weigh(ctx context.Context, from side) ([]queue, error) {
+	all, err := from.queues(ctx, true)
+	if err == nil {
+		c.ledger.list(all, true)
+	}
+	return all, err
+}
+
 func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error) {
-	c = &carrier{moved: j.progress.Moved}
+	c = &carrier{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused}
 	if o, back := to.(old); back {
 		if c.impersonates, err = o.impersonates(ctx); err != nil {
 			return nil, err
@@ -199,66 +238,76 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 	return nil
 }
 
-// sweep brings home what arrives in the other cluster, such as delayed messages. It returns only with an error.
-func (j *job) sweep(ctx context.Context, c *carrier, from side) error {
-	if err := c.weigh(ctx, from); err != nil {
-		return err
-	}
+// sweep brings home what arrives in the other cluster, such as delayed messages, and what the move has left there. It returns nil only when it
+// has handed the links over.
+func (j *job) sweep(ctx context.Context, c *carrier, from side, r record) error {
+	c.sweeping = true
 	for {
 		began := time.Now()
-		all, err := from.queues(ctx, false)
+		awaited, done := j.ledger.open(r.version)
+		if awaited && r.Handover {
+			if all, err := j.handOver(ctx, r); all || err != nil {
+				return err
+			}
+		}
+		found, err := j.sweepOnce(ctx, c, from, awaited)
 		if err != nil {
 			return err
 		}
-		found, err := c.round(ctx, names(all, queue.moves))
-		if err != nil {
-			return err
-		}
+		done()
 		j.progress.Connected("", "")
 		wait := rest
 		if found == 0 { // looking at many queues must not keep a cluster busy
 			wait = min(max(rest, 10*time.Since(began)), time.Minute)
 		}
-		if !pause(ctx, wait) {
+		select {
+		case <-time.After(wait):
+		case <-j.ledger.wake:
+		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
+func (j *job) sweepOnce(ctx context.Context, c *carrier, from side, thorough bool) (int64, error) {
+	if thorough || c.shards.hashes == nil {
+		t, err := here{Service: j.Service, vhost: j.vhost}.topology(ctx)
+		if err != nil {
+			return 0, err
+		}
+		c.shards = t.shards()
+	}
+	all, err := from.queues(ctx, thorough)
+	if err != nil {
+		return 0, err
+	}
+	j.ledger.list(all, thorough)
+	return c.round(ctx, names(all, queue.moves), thorough)
+}
+
 // prepare finds what would make a cut fail, before any client notices, and chooses the queues that are copied ahead. Others may have
 // grown when that is done.
 func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
-	all, err := home.queues(ctx, true)
-	if err != nil {
-		return a, err
+	all, err := c.weigh(ctx, home)
+	if err == nil {
+		err = c.count(ctx, queues)
 	}
-	ready := make([]uint64, len(queues)) // the listed figures include what is unacknowledged, but are seconds old
-	err = eachQueue(ctx, c.from, queues, func(q amqp.Queue) error {
-		if i, ok := slices.BinarySearch(queues, q.Name); ok {
-			ready[i] = uint64(q.Messages)
-		}
-		return nil
+	for i, q := range all { // the listed figures include what is unacknowledged, but may be old or missing
+		all[i].Messages = max(q.Messages, c.ledger.tally(q.Name).left)
+	}
+	all = except(all, func(q queue) bool {
+		_, withheld := slices.BinarySearch(a.Withheld, q.Name)
+		return withheld || c.ledger.tally(q.Name).skipped
 	})
-	if err != nil {
-		return a, err
-	}
-	for n, q := range all {
-		if i, ok := slices.BinarySearch(queues, q.Name); ok {
-			all[n].Messages = max(q.Messages, ready[i])
-		}
-	}
 	a.Phase = parameter.Cutting
-	if more := long(except(all, func(q queue) bool { _, ok := slices.BinarySearch(a.Withheld, q.Name); return ok })); len(more) > 0 {
+	if more := long(all); len(more) > 0 {
 		a.Phase, a.Withheld = parameter.Copying, slices.Sorted(slices.Values(slices.Concat(a.Withheld, more)))
 	}
-	return a, c.find(ctx, queues)
+	return a, err
 }
 
 // copyAhead empties the withheld queues, as far as their publishers let it.
-func copyAhead(ctx context.Context, c *carrier, from side, queues, withheld []string) error {
-	if err := c.weigh(ctx, from); err != nil {
-		return err
-	}
+func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error {
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
 	var keeping sync.WaitGroup
 	defer keeping.Wait()
@@ -266,7 +315,7 @@ func copyAhead(ctx context.Context, c *carrier, from side, queues, withheld []st
 	defer cancel()
 	keeping.Go(func() { c.keep(ctx, queues) })
 	for range copyRounds {
-		if found, err := c.round(ctx, queues); err != nil || found <= cutMessages {
+		if found, err := c.round(ctx, queues, false); err != nil || found <= cutMessages {
 			return err
 		}
 	}
@@ -275,20 +324,25 @@ func copyAhead(ctx context.Context, c *carrier, from side, queues, withheld []st
 
 // drain empties queues that no client uses. Only a round that finds nothing ends it: dead letters go from queue to queue meanwhile.
 func drain(ctx context.Context, c *carrier, queues []string) error {
-	for {
-		if found, err := c.round(ctx, queues); err != nil || found == 0 {
+	for verify := false; ; verify = true {
+		if found, err := c.round(ctx, queues, verify); err != nil || found == 0 && verify {
 			return err
 		}
 	}
 }
 
-// retreat lets publishers in again when a cut keeps failing. Any queue may have lost its oldest messages to the other cluster by then, and
-// each such queue exists in this one.
+// retreat lets clients in again when a cut keeps failing, and withholds the queues that have lost their oldest messages to the other cluster.
+// If another node began the move, that may be any queue, and each such queue exists in this cluster.
 func (j *job) retreat(ctx context.Context, r record) error {
-	all, err := j.here(r).queues(ctx, false)
-	if err == nil {
-		r.Phase, r.Withheld = parameter.Copying, names(all, queue.moves)
-		_, err = j.Propose(ctx, r.update())
+	split, known := j.ledger.split()
+	if !known {
+		all, err := j.here(r).queues(ctx, false)
+		if err != nil {
+			return err
+		}
+		split = names(all, queue.moves)
 	}
+	r.Phase, r.Withheld = parameter.Copying, slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withheld, split))))
+	_, err := j.Propose(ctx, r.update())
 	return err
 }

@@ -10,12 +10,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
@@ -27,7 +27,9 @@ import (
 const (
 	connectTimeout = 2 * time.Second
 	requestTimeout = time.Minute
-	moverName      = "warren adopt"
+	// callTimeout is how long one queue may keep the mover waiting for an answer.
+	callTimeout = 15 * time.Second
+	moverName   = "warren adopt"
 )
 
 // old is a virtual host of the old cluster, through AMQP and the management plugin's HTTP API.
@@ -36,6 +38,10 @@ type old struct {
 	record parameter.Adoption
 	dialer bridge.Dialer
 	last   *answered
+	// outgoing returns the kinds of Warren's own connections by their local addresses.
+	outgoing func(context.Context) map[string]string
+	// takesLinks: a switch clears the cluster's shovels and upstreams.
+	takesLinks bool
 }
 
 // answered are the addresses that worked last, and are tried first.
@@ -64,12 +70,14 @@ func managementOf(uris, given []string) (usual []string, err error) {
 		return nil, errors.New("name the old cluster: amqp://USER:PASSWORD@HOST")
 	}
 	for _, text := range uris {
-		own, err := parameter.ParseURI(text)
-		u, other := amqp.ParseURI(text)
-		if err != nil || other != nil || own.Local || own.VHost != "" {
+		u, err := parameter.ParseURI(text)
+		if err != nil || u.Local || u.VHost != "" {
 			return nil, fmt.Errorf("%s is not of the form amqp://USER:PASSWORD@HOST:PORT; name a virtual host with --vhost", parameter.Redact(text))
 		}
-		if u.Scheme == "amqps" {
+		if err := u.CheckOptions(); err != nil {
+			return nil, fmt.Errorf("%s: %w", u.Redacted(), err)
+		}
+		if u.Secure {
 			usual = append(usual, "https://"+net.JoinHostPort(u.Host, "15671"))
 		} else {
 			usual = append(usual, "http://"+net.JoinHostPort(u.Host, "15672"))
@@ -98,25 +106,35 @@ func (o old) dial(ctx context.Context) (c *bridge.Connection, err error) {
 	return c, err
 }
 
+func (o old) firstURI() parameter.URI {
+	u, _ := parameter.ParseURI(o.record.URIs[0]) // managementOf has accepted it
+	return u
+}
+
 // request asks the HTTP API, with the login and the certificates of the first URI. answer may be nil.
 func (o old) request(ctx context.Context, method, path string, body []byte, answer any) error {
-	login, _ := amqp.ParseURI(o.record.URIs[0]) // managementOf has accepted it
-	secure, err := bridge.TLSConfig(login)
-	if err != nil {
-		return err
-	}
-	web := http.Client{Timeout: requestTimeout, Transport: &http.Transport{
-		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: secure, DisableKeepAlives: true,
-	}}
+	first := o.firstURI()
+	user, password := first.Credentials()
 	return anyOf(o.record.Management, &o.last.http, func(base string) error {
 		r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(base, "/")+"/api/"+path, bytes.NewReader(body))
 		if err != nil {
 			return err
 		}
 		if r.URL.User == nil {
-			r.SetBasicAuth(login.Username, login.Password)
+			r.SetBasicAuth(user, password)
 		}
 		r.Header.Set("Content-Type", "application/json")
+		options := first.Options()
+		if options.ServerName == first.Host { // the URI has named no other
+			options.ServerName = r.URL.Hostname()
+		}
+		secure, err := bridge.TLSConfig(options)
+		if err != nil {
+			return err
+		}
+		web := http.Client{Timeout: requestTimeout, Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: secure, DisableKeepAlives: true,
+		}}
 		response, err := web.Do(r)
 		if err != nil {
 			return fmt.Errorf("ask the old cluster's HTTP API (--management): %w", err)
@@ -132,7 +150,12 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 func readAnswer(r *http.Response, answer any) error {
 	switch {
 	case r.StatusCode == http.StatusUnauthorized:
-		return errors.New("the login is refused: the user needs the tag administrator, and permissions in the virtual host")
+		var refusal struct{ Reason string }
+		_ = json.NewDecoder(io.LimitReader(r.Body, 500)).Decode(&refusal) // without a reason, the login has failed
+		if reason := strings.ToLower(refusal.Reason); reason == "" || reason == "not_authorized" || strings.Contains(reason, "login failed") {
+			return errors.New("the user name or the password is wrong")
+		}
+		return fmt.Errorf("the user needs the tag administrator, and permissions in the virtual host (%s)", refusal.Reason)
 	case r.StatusCode >= http.StatusMultipleChoices:
 		text, _ := io.ReadAll(io.LimitReader(r.Body, 500)) // the status says enough
 		return fmt.Errorf("%s %s", r.Status, text)
@@ -146,12 +169,67 @@ func (o old) get(ctx context.Context, path string, answer any) error {
 	return o.request(ctx, http.MethodGet, path, nil, answer)
 }
 
+var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
+
+// withoutURIs takes the addresses, which may hold passwords, out of a refusal that quotes a parameter.
+func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "amqp://…") }
+
 func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
-	query := "?disable_stats=true&columns=name,vhost,type,durable,auto_delete,exclusive,arguments"
-	if figures {
-		query = "?columns=name,type,auto_delete,exclusive,arguments,effective_policy_definition,messages,message_bytes"
+	const columns = "columns=name,vhost,type,durable,auto_delete,exclusive,arguments"
+	path := "queues/" + url.PathEscape(o.vhost)
+	if !figures {
+		err = o.get(ctx, path+"?disable_stats=true&"+columns, &all)
+		return all, err
 	}
-	err = o.get(ctx, "queues/"+url.PathEscape(o.vhost)+query, &all)
+	// The totals are up to date, and are there without statistics, too. Only the statistics have bytes.
+	var totals []struct {
+		queue
+		Count          *uint64 `json:"messages"`
+		PolicyName     string  `json:"policy"`
+		OperatorPolicy string  `json:"operator_policy"`
+	}
+	var statistics []queue
+	var policies, operators []struct {
+		Name       string
+		Definition info.Arguments
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for path, answer := range map[string]any{
+		path + "?disable_stats=true&enable_queue_totals=true&" + columns + ",messages,messages_unacknowledged,policy,operator_policy": &totals,
+		path + "?columns=name,messages,message_bytes":  &statistics,
+		"policies/" + url.PathEscape(o.vhost):          &policies,
+		"operator-policies/" + url.PathEscape(o.vhost): &operators,
+	} {
+		g.Go(func() error { return o.get(ctx, path, answer) })
+	}
+	err = g.Wait()
+	measured := map[string]queue{}
+	for _, q := range statistics {
+		measured[q.Name] = q
+	}
+	for _, t := range totals {
+		q, m := t.queue, measured[t.Name]
+		if q.uncounted = t.Count == nil; t.Count != nil {
+			q.Messages = *t.Count
+		}
+		if m.Messages > 0 {
+			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
+		}
+		for i, p := range slices.Concat(operators, policies) {
+			if i < len(operators) && p.Name == t.OperatorPolicy || i >= len(operators) && p.Name == t.PolicyName {
+				q.Policy = append(q.Policy, p.Definition...)
+			}
+		}
+		all = append(all, q)
+	}
+	return all, err
+}
+
+func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
+	v, err := o.overview(ctx)
+	for _, t := range v.Types {
+		all = append(all, t.Name)
+	}
 	return all, err
 }
 
@@ -165,11 +243,6 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 	g.Go(func() error { return o.get(ctx, "bindings/"+url.PathEscape(o.vhost), &t.Bindings) })
 	err = g.Wait()
 	return t.moving(), err
-}
-
-func (o old) clients(ctx context.Context) (all []client, err error) {
-	err = o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"/connections?columns=name,user,auth_mechanism,client_properties", &all)
-	return all, err
 }
 
 func (o old) declare(ctx context.Context, t topology) error {
@@ -193,34 +266,11 @@ func (o old) unbind(ctx context.Context, all []binding) error {
 
 // impersonates says whether the user may publish messages with the user_id of others.
 func (o old) impersonates(ctx context.Context) (bool, error) {
-	login, _ := amqp.ParseURI(o.record.URIs[0]) // managementOf has accepted it
+	login, _ := o.firstURI().Credentials()
 	var user struct {
 		Name string
 		Tags info.Tags
 	}
 	err := o.get(ctx, "whoami", &user)
-	return user.Name == login.Username && slices.Contains(user.Tags, "impersonator"), err
-}
-
-// noConsumers refuses while a direct client consumes from a queue that moves: a cut would wait for it.
-func (o old) noConsumers(ctx context.Context, theirs stock) error {
-	var all []struct {
-		Queue   struct{ Name string }
-		Channel struct {
-			Connection string `json:"connection_name"`
-		} `json:"channel_details"`
-	}
-	if err := o.get(ctx, "consumers/"+url.PathEscape(o.vhost), &all); err != nil {
-		return err
-	}
-	moving, direct := names(theirs.queues, queue.moves), map[string]bool{}
-	for _, c := range theirs.clients {
-		direct[c.Name] = c.via() == ""
-	}
-	for _, c := range all {
-		if _, moves := slices.BinarySearch(moving, c.Queue.Name); moves && direct[c.Channel.Connection] {
-			return fmt.Errorf("client %s consumes from queue '%s' in the old cluster: point it to Warren", c.Channel.Connection, c.Queue.Name)
-		}
-	}
-	return nil
+	return user.Name == login && slices.Contains(user.Tags, "impersonator"), err
 }

@@ -5,93 +5,176 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
 )
 
-// mostHeld is with how many queues whose messages are held no further one is begun: each has a window in memory.
-const mostHeld = 4 * lanes
+// lanes is how many queues are worked on at once.
+const lanes = 16
 
 var errConsumers = errors.New("it still has consumers in the source cluster: point them to Warren")
 
-// round moves what the queues hold now, and returns how many messages it found. While a destination refuses messages, the round holds them,
-// and passes over the other queues again and again.
-func (c *carrier) round(ctx context.Context, queues []string) (int64, error) {
-	r := &round{carrier: c, held: map[string]error{}}
-	defer r.moves.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for again := false; ; again = true {
-		r.partial.Store(false)
-		err := eachQueue(ctx, c.from, queues, func(q amqp.Queue) error { return r.visit(ctx, q) })
-		why := r.refusal()
-		if why == nil && !r.partial.Load() {
-			if again {
-				c.refused(nil)
-			}
-			return r.found.Load(), err
-		}
-		if why != nil && (c.from.IsClosed() || !c.refused(why)) || !pause(ctx, rest/2) {
-			return r.found.Load(), cmp.Or(err, why, ctx.Err())
-		}
-	}
-}
-
-type round struct {
-	*carrier
-	moves   sync.WaitGroup
-	found   atomic.Int64
-	partial atomic.Bool // this pass has not seen the end of each queue's move
-
-	mu   sync.Mutex
-	held map[string]error // the last refusal of each queue whose move has had one, and goes on
-}
-
-// visit moves a queue's messages. After a refusal that goes on in the background.
-func (r *round) visit(ctx context.Context, q amqp.Queue) error {
-	r.mu.Lock()
-	busy := r.held[q.Name] != nil || len(r.held) >= mostHeld
-	r.mu.Unlock()
-	if busy {
-		r.partial.Store(true)
-		return nil
-	}
-	// A consumer may hold older messages than the ready ones. So does the mover of a node that has died, until the source has noticed.
-	if q.Consumers > 0 {
-		return errConsumers
-	}
-	if r.found.Add(int64(q.Messages)); q.Messages == 0 {
-		return nil
-	}
-	first := make(chan error, 2)
-	leave := sync.OnceFunc(func() { r.partial.Store(true); first <- nil })
-	r.moves.Go(func() {
-		first <- r.carry(ctx, q, func(why error) {
-			if why != nil {
-				r.mu.Lock()
-				defer r.mu.Unlock()
-				r.held[q.Name] = why
-				leave()
+// eachQueue calls f for queues, several at once. A failure does not keep the others from their turn; the first is returned.
+func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f func(l *looker, name string) error) error {
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	failures := make([]error, len(queues))
+	for range min(lanes, len(queues)) {
+		wg.Go(func() {
+			l := &looker{conn: c}
+			defer l.close()
+			for i := int(next.Add(1)) - 1; i < len(queues) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := f(l, queues[i]); err != nil {
+					failures[i] = fmt.Errorf("queue '%s': %w", queues[i], err)
+				}
 			}
 		})
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		delete(r.held, q.Name)
-	})
-	return <-first
+	}
+	wg.Wait()
+	return cmp.Or(ctx.Err(), cmp.Or(failures...))
 }
 
-// refusal is that of the first queue whose messages are held; nil if there is none.
-func (r *round) refusal() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.held) == 0 {
-		return nil
+// looker asks for the sizes of queues on a channel that it opens again after a refusal.
+type looker struct {
+	conn *bridge.Connection
+	ch   *amqp.OutboundChannel
+}
+
+func (l *looker) look(name string) (q amqp.QueueInfo, err error) {
+	if l.ch == nil || l.ch.Err() != nil {
+		if l.ch, err = l.conn.Channel(); err != nil {
+			return q, err
+		}
 	}
-	name := slices.Min(slices.Collect(maps.Keys(r.held)))
-	return fmt.Errorf("queue '%s': %w", name, r.held[name])
+	return l.ch.QueueDeclare(amqp.QueueDeclare{Name: name, Passive: true})
+}
+
+// verify finds out whether a quorum queue is as empty as it is said to be: RabbitMQ says that, too, when the leader is slow or away. Only the
+// leader can answer a get. A message that it gives is on the looker's channel.
+func (l *looker) verify(name string) (q amqp.QueueInfo, got []amqp.Received, err error) {
+	d, ok, err := l.ch.Get(name)
+	switch {
+	case amqp.Refused(err, amqp.ResourceLocked): // the leader has answered that it has a single active consumer
+		q, err = l.look(name)
+	case ok:
+		q.Messages, got = d.Remaining+1, []amqp.Received{d}
+	}
+	return q, got, err
+}
+
+func (l *looker) close() {
+	if l.ch != nil {
+		l.ch.Close()
+	}
+}
+
+// each is eachQueue for the queues that have not been given up. It keeps the ledger of failures.
+func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *looker, name string) error) error {
+	return eachQueue(ctx, conn, queues, func(l *looker, name string) error {
+		t := c.ledger.tally(name)
+		if t.skipped && !c.sweeping {
+			return nil
+		}
+		if time.Now().Before(t.next) && t.problem != nil && !t.skipped {
+			return t.problem
+		}
+		err := f(l, name)
+		// A cluster that is away is not the queue's fault, but an attempt that gave messages back counts whatever its cause.
+		blameless := !errors.As(err, new(attemptError)) && (c.from.Err() != nil || c.to.Err() != nil)
+		if err == nil || errors.Is(ctx.Err(), context.Canceled) || blameless {
+			return err
+		}
+		if c.ledger.failed(name, err) {
+			return cmp.Or(c.from.Err(), c.to.Err())
+		}
+		return err
+	})
+}
+
+// round moves what the queues hold now, and returns how many messages it found in those that are not given up. With verify, it takes no
+// quorum queue's word for being empty.
+func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int64, error) {
+	var found atomic.Int64
+	err := c.each(ctx, c.from, queues, func(l *looker, name string) error {
+		n, err := c.visit(ctx, l, name, verify)
+		found.Add(int64(n))
+		return err
+	})
+	return found.Load(), err
+}
+
+func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
+	q, err := l.look(name)
+	var got []amqp.Received
+	if t := c.ledger.tally(name); err == nil && verify && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
+		q, got, err = l.verify(name)
+	}
+	if err != nil {
+		return 0, err
+	}
+	t := c.ledger.counted(name, q.Messages)
+	switch {
+	case q.Consumers > 0: // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
+		return 0, errConsumers
+	case q.Messages == 0:
+		c.ledger.settled(name)
+		return 0, nil
+	}
+	if found, err = c.allowance(t); err != nil || found == 0 && got == nil {
+		return 0, err
+	}
+	defer l.close() // the source takes back what has not been moved
+	if err = c.carry(ctx, l.ch, name, max(found, 1), got); err == nil && found == int(q.Messages) {
+		c.ledger.settled(name)
+	}
+	return found, err
+}
+
+// allowance is how many of a queue's messages may be taken now without having to give them back.
+func (c *carrier) allowance(t tally) (int, error) {
+	switch {
+	case !t.halted && (t.capacity == 0 || t.attempts > 0):
+		return int(t.left), nil
+	case t.capacity == 0:
+		return 0, nil
+	}
+	q, err := c.to.Inspect(t.Name)
+	return min(max(t.capacity-int(q.Messages), 0), int(t.left)), err
+}
+
+// count notes the lengths of queues, and makes sure that each answers in both clusters.
+func (c *carrier) count(ctx context.Context, queues []string) error {
+	errSource := c.each(ctx, c.from, queues, func(l *looker, name string) error {
+		q, err := l.look(name)
+		if err == nil {
+			c.ledger.counted(name, q.Messages)
+		}
+		return err
+	})
+	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error { _, err := l.look(name); return err }))
+}
+
+// keep uses queues in both clusters until ctx ends, so that those with x-expires stay although they have no consumers.
+func (c *carrier) keep(ctx context.Context, queues []string) {
+	queues = except(queues, func(name string) bool { return !c.ledger.tally(name).has("expires") })
+	for len(queues) > 0 && pause(ctx, time.Second/2) {
+		for _, conn := range []*bridge.Connection{c.from, c.to} {
+			_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { _, err := l.look(name); return err }) // a round reports it
+		}
+	}
+}
+
+// nothingArrived reports whether the destination is known to hold no message of the queues.
+func (c *carrier) nothingArrived(ctx context.Context, queues []string) bool {
+	return eachQueue(ctx, c.to, queues, func(l *looker, name string) error {
+		q, err := l.look(name)
+		if q.Messages > 0 {
+			return errors.New("it has messages")
+		}
+		return err
+	}) == nil
 }

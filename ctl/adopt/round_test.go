@@ -1,63 +1,274 @@
 package adopt
 
 import (
+	"bytes"
+	"context"
 	"fmt"
-	"sync/atomic"
+	"strings"
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
 )
 
-// More queues refuse messages than there are lanes. None gets a message back while the round waits, and the last queue is served meanwhile.
-func TestRoundHoldsWhatIsRefused(t *testing.T) {
-	for _, ending := range []string{"room", "patience", "connection"} {
-		brokertest.Run(t, func(t *testing.T) {
-			from, to := bt.New(t, "from"), bt.New(t, "to")
-			var full []string
-			for i := range lanes + 1 {
-				full = append(full, fmt.Sprint("full", i))
-				from.Declare(full[i], bt.Limited(1))
-				to.Declare(full[i], bt.Full(1))
-				from.Publish("", full[i], "ab")
+// clusters are an old cluster and Warren, with the same queues.
+type clusters struct {
+	t         *testing.T
+	old, here *bt.Broker
+	listed    []queue
+	topology  topology
+	ledger    *Ledger
+}
+
+func withClusters(t *testing.T, test func(*testing.T, *clusters)) {
+	brokertest.Run(t, func(t *testing.T) {
+		test(t, &clusters{t: t, old: bt.NewForeign(t, "old"), here: bt.New(t, "here"), ledger: newLedger()})
+	})
+}
+
+func (c *clusters) declare(name string, args rabbit.Table) {
+	c.old.Declare(name, args)
+	c.here.Declare(name, args)
+	kind, _ := args["x-queue-type"].(string)
+	c.listed = append(c.listed, queue{Name: name, Type: kind, Arguments: amqp.Table(args).Describe()})
+}
+
+// carrier is one to Warren or back, with connections of its own.
+func (c *clusters) carrier(toWarren bool) *carrier {
+	dial := func(b *bt.Broker, properties map[string]any) *bridge.Connection {
+		conn, err := bridge.Dialer{Local: bt.Local(b), Properties: properties}.Dial(c.t.Context(), parameter.URI{Local: true}, "/", "")
+		bt.Check(c.t, err)
+		c.t.Cleanup(conn.Close)
+		return conn
+	}
+	old, here := dial(c.old, nil), dial(c.here, map[string]any{amqp.ViaProperty: amqp.ViaMover})
+	old.URI.Local = false
+	c.ledger.begin(toWarren, false)
+	c.ledger.list(c.listed, true)
+	out := &carrier{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}}
+	if toWarren {
+		out.from, out.to = old, here
+	}
+	return out
+}
+
+// cut drains all queues as the job does: again and again while that fails.
+func (c *clusters) cut(toWarren bool) {
+	c.t.Helper()
+	mover := c.carrier(toWarren)
+	for end := time.Now().Add(time.Minute); ; time.Sleep(glance) {
+		err := drain(c.t.Context(), mover, names(c.listed, queue.moves))
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			c.t.Fatalf("the cut does not end: %v", err)
+		}
+	}
+}
+
+func (c *clusters) account(name string) (row info.QueueAccount) {
+	var answer admin.NodeAdoption
+	c.ledger.Answer(admin.AdoptionVersion{Account: true}, &answer)
+	for _, q := range answer.Queues {
+		if q.Queue == name {
+			row = q
+		}
+	}
+	return row
+}
+
+func TestMessagesGoThereAndBackAsBytes(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		c.old.Bind("q", "x", "#")
+		all := bt.Awkward()[2:]
+		for _, properties := range all {
+			c.old.Send(amqp.Content{Exchange: "x", RoutingKey: "k", Properties: properties})
+		}
+		c.cut(true)
+		c.cut(false)
+		c.cut(true)
+		for i, want := range all {
+			if got := c.here.Take("q"); got.Exchange != "x" || got.RoutingKey != "k" || !bytes.Equal(got.Properties, want) {
+				t.Errorf("message %d: %q, %q, %.80q; want x, k, %.80q", i, got.Exchange, got.RoutingKey, got.Properties, want)
 			}
-			from.Declare("q", nil)
-			to.Declare("q", nil)
-			_, source := from.Channel()
-			_, destination := to.Channel()
-			var problem atomic.Value
-			var impatient atomic.Bool
-			c := &carrier{
-				from: &bridge.Connection{Connection: source}, to: &bridge.Connection{Connection: destination}, moved: func(int) {},
-				refused: func(why error) bool { problem.Store(fmt.Sprint(why)); return !impatient.Load() },
+		}
+		bt.Says(t, c.account("q"), "{q 4 4 0  false}")
+	})
+}
+
+// Unacknowledged messages do not count against a limit, so a queue holds more than that when they return. All of them fit, both ways.
+func TestQueueOverItsLimitFits(t *testing.T) {
+	for _, overflow := range []string{"reject-publish", "reject-publish-dlx"} {
+		withClusters(t, func(t *testing.T, c *clusters) {
+			c.declare("q", rabbit.Table{"x-max-length": int64(2), "x-overflow": overflow, "x-dead-letter-exchange": "amq.fanout"})
+			ch, consumer := c.old.Channel()
+			_, err := ch.Consume("q", "", false, false, false, false, nil)
+			bt.Check(t, err)
+			c.old.Publish("", "q", "abcdefg")
+			bt.Check(t, consumer.Close())
+			c.cut(true)
+			c.here.Holds("q", "abcdefg")
+			c.cut(false)
+			c.old.Holds("q", "abcdefg")
+		})
+	}
+}
+
+func TestNothingIsDroppedOnArrival(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		c.here.Delete("q")
+		c.here.Declare("q", rabbit.Table{"x-max-length": int64(2)})
+		c.old.Publish("", "q", "abcd")
+		c.cut(true)
+		c.here.Holds("q", "abcd")
+		c.here.Publish("", "q", "e")
+		c.here.Holds("q", "de")
+	})
+}
+
+// A queue that cannot move is given up, and the others arrive. Its messages go back to the source once, however long it is swept.
+func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		for _, name := range []string{"blocked", "consumed", "plain"} {
+			c.declare(name, bt.Limited(1))
+		}
+		c.here.Publish("", "plain", "xyz")
+		c.here.Publish("", "blocked", "ab")
+		forged, _ := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropReplyTo | amqp.PropMessageID, ReplyTo: "amq.rabbitmq.reply-to", MessageID: "m7"})
+		mover, err := c.carrier(true).addresser("blocked").open()
+		bt.Check(t, err)
+		bt.Check(t, mover.Publish(amqp.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
+		mover.Close()
+		c.here.Publish("", "blocked", "cd")
+		ch, _ := c.here.Channel()
+		_, err = ch.Consume("consumed", "", false, false, false, false, nil)
+		bt.Check(t, err)
+
+		c.cut(false)
+		sweeper := c.carrier(false)
+		sweeper.sweeping = true
+		for range 30 {
+			_, err := sweeper.round(t.Context(), names(c.listed, queue.moves), true)
+			bt.Check(t, err)
+			bt.Pass(time.Minute)
+		}
+		c.old.Holds("plain", "xyz")
+		c.old.Holds("blocked", "ab")
+		c.here.Holds("blocked", "!cd")
+		bt.Says(t, c.account("blocked"), `{blocked 5 2 3 the oldest message of queue 'blocked' (1 bytes, routing key "blocked", message_id "m7")`)
+		bt.Says(t, c.account("consumed"), errConsumers.Error())
+
+		c.here.Get("blocked")
+		c.ledger.Answer(admin.AdoptionVersion{Retry: true}, new(admin.NodeAdoption))
+		_, err = sweeper.round(t.Context(), []string{"blocked"}, true)
+		bt.Check(t, err)
+		c.old.Holds("blocked", "abcd")
+		if row := c.account("blocked"); row.Left != 0 || row.Problem != "" {
+			t.Errorf("after the cause is gone: %+v", row)
+		}
+	})
+}
+
+// While the destination serves, a full queue gets only as many messages as it has room for.
+func TestSweepWaitsForRoom(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", bt.Full(2))
+		c.here.Delete("q")
+		c.here.Declare("q", bt.Limited(1))
+		c.old.Publish("", "q", "12")
+		c.here.Publish("", "q", "abcde")
+		sweeper := c.carrier(false)
+		sweeper.sweeping = true
+		for _, want := range "12abcde" {
+			for range 3 {
+				_, err := sweeper.round(t.Context(), []string{"q"}, false)
+				bt.Check(t, err)
 			}
-			ended := make(chan error, 1)
-			go func() { _, err := c.round(t.Context(), append(full, "q")); ended <- err }()
-			bt.Pass(10 * time.Second)
-			from.Publish("", "q", "xyz")
-			to.Holds("q", "xyz")
-			bt.Says(t, problem.Load(), "queue 'full0': the destination refused")
-			keeper := from
-			switch ending {
-			case "room":
-				for _, q := range full {
-					to.Get(q)
+			bt.Says(t, string(c.old.Get("q").Body), string(want))
+		}
+	})
+}
+
+// The old cluster here has other weights, and so another mapping. Each key's waiting message is in the queue that its next one reaches.
+func TestKeysOfAHashExchangeKeepTheirOrder(t *testing.T) {
+	for _, toWarren := range []bool{true, false} {
+		withClusters(t, func(t *testing.T, c *clusters) {
+			c.shard("s0", "s1", "s2")
+			from, to := c.here, c.old
+			if toWarren {
+				from, to = to, from
+			}
+			const keys = "abcdefghijklmnopqrstuvwxyz"
+			publish := func(b *bt.Broker, body func(string) string) {
+				for i, key := range strings.Split(keys, "") {
+					b.Publish([]string{"hash", "amq.fanout"}[i%2], key, body(key))
 				}
-				bt.Check(t, <-ended)
-				bt.Says(t, problem.Load(), "<nil>")
-				keeper = to
-			case "patience":
-				impatient.Store(true)
-				bt.Says(t, <-ended, "the destination refused")
-			case "connection":
-				from.Disconnect()
-				bt.Says(t, <-ended, "not open")
 			}
-			for _, q := range full {
-				keeper.Holds(q, "b")
+			publish(from, strings.ToLower)
+			from.Publish("", "s1", "0")
+			c.cut(toWarren)
+			publish(to, strings.ToUpper)
+			for _, name := range []string{"s0", "s1", "s2"} {
+				held := strings.Join(to.Queues.Bodies(to.ID(name)), "")
+				for _, key := range strings.Split(keys, "") {
+					if first, second := strings.Index(held, key), strings.Index(held, strings.ToUpper(key)); first > second || first < 0 && second >= 0 {
+						t.Errorf("to Warren: %t; queue %s holds %s", toWarren, name, held)
+					}
+				}
+				if strings.Contains(held, "0") != (name == "s1") {
+					t.Errorf("queue %s holds %s; what was sent to s1 by name belongs there", name, held)
+				}
 			}
 		})
 	}
+}
+
+// shard binds queues to the exchange "hash", which amq.fanout leads to.
+func (c *clusters) shard(queues ...string) {
+	c.topology.Exchanges = []info.Exchange{{Name: "hash", Type: "x-consistent-hash"}, {Name: "amq.fanout", Type: "fanout"}}
+	c.topology.Bindings = []binding{{Binding: info.Binding{Source: "amq.fanout", Destination: "hash", DestinationKind: "exchange"}}}
+	for i, name := range queues {
+		c.declare(name, nil)
+		c.topology.Bindings = append(c.topology.Bindings, binding{Binding: info.Binding{Source: "hash", Destination: name, DestinationKind: "queue"}})
+		for b, weight := range map[*bt.Broker]int{c.old: 1 + 5*i, c.here: 11 - 5*i} {
+			b.Do(func(ch *rabbit.Channel) error {
+				bt.Check(c.t, ch.ExchangeDeclare("hash", "x-consistent-hash", true, false, false, false, nil))
+				bt.Check(c.t, ch.ExchangeBind("hash", "", "amq.fanout", false, nil))
+				return ch.QueueBind(name, fmt.Sprint(weight), "hash", false, nil)
+			})
+		}
+	}
+}
+
+// Attempts that keep failing stop after three, and only the first takes more than one message.
+func TestFailingAttemptsStop(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", bt.Limited(3))
+		c.listed[0].Messages, c.listed[0].Bytes = 3, 3
+		c.old.Publish("", "q", "abc")
+		c.here.Queues.Hold(c.here.ID("q"))
+		defer c.here.Queues.Release(c.here.ID("q"))
+		for range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), cutLimit)
+			mover := c.carrier(true)
+			_ = drain(ctx, mover, []string{"q"}) // the ledger has it
+			cancel()
+			bt.Pass(time.Minute)
+		}
+		c.old.Holds("q", "abc")
+		for _, want := range []string{"3", "1", "1"} {
+			bt.Says(t, c.old.Get("q").Headers["x-delivery-count"], want)
+		}
+	})
 }

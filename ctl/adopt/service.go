@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
-	amqp091 "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
@@ -77,10 +78,20 @@ func (r record) home() string {
 func (s *Service) dialer() bridge.Dialer {
 	d := s.Dialer
 	d.Properties = map[string]any{amqp.ViaProperty: amqp.ViaMover}
+	d.CallTimeout = callTimeout
 	return d
 }
 
-func (s *Service) old(r record) old   { return old{r.vhost, r.Adoption, s.dialer(), &s.last} }
+// upToDate reports whether every node knows the fields of the record that earlier releases drop.
+func (s *Service) upToDate() (enabled bool) {
+	s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureBridges) })
+	return enabled
+}
+
+func (s *Service) old(r record) old {
+	return old{vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, outgoing: s.outgoing, takesLinks: !r.Here && s.upToDate()}
+}
+
 func (s *Service) here(r record) here { return here{s, r.vhost, r.Skip} }
 
 func (s *Service) sides(r record) (home, other side) {
@@ -111,6 +122,14 @@ func (s *Service) List(ctx context.Context, q admin.AdoptionQuery) ([]info.Adopt
 	return out, g.Wait()
 }
 
+// Describe is an adoption without a census, from its record and the answer of its mover.
+func Describe(p *state.Parameter, a parameter.Adoption, mover admin.NodeAdoption) info.Adoption {
+	return info.Adoption{
+		VHost: p.Vhost, Home: record{Adoption: a}.home(), Phase: string(a.Phase), Node: p.Runner.Node, Withheld: len(a.Withheld),
+		Moved: mover.Moved, Left: mover.Left, Problem: mover.Problem,
+	}
+}
+
 func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (info.Adoption, error) {
 	a, err := parameter.ParseAdoption(p.Value)
 	if err != nil {
@@ -118,9 +137,7 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 	}
 	r := record{Adoption: a, vhost: p.Vhost}
 	runner, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), admin.AdoptionVersion{VHost: p.Vhost})
-	out := info.Adoption{
-		VHost: p.Vhost, Home: r.home(), Phase: string(r.Phase), Node: p.Runner.Node, Withheld: len(r.Withheld), Moved: runner.Moved, Problem: runner.Problem,
-	}
+	out := Describe(p, a, runner)
 	if census {
 		ours, errHere := takeStock(ctx, s.here(r))
 		theirs, errOld := takeStock(ctx, s.old(r))
@@ -132,42 +149,119 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 	return out, nil
 }
 
+// Account answers admin.AdoptionAccount.
+func (s *Service) Account(ctx context.Context, vhost string) (admin.NodeAdoption, error) {
+	return s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Account: true})
+}
+
+func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
+	p := s.parameter(v.VHost)
+	if p == nil {
+		return admin.NodeAdoption{}, errNotAdopted
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	v.Version = p.Version
+	answer, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), v)
+	if err != nil { // another node is about to take over
+		answer = admin.NodeAdoption{Accounts: true, Problem: fmt.Sprintf("node %s does not answer: %v", p.Runner.Node, err)}
+	}
+	return answer, nil
+}
+
 // Move answers admin.MoveAdoption. Before a move to Warren it imports the definitions again.
 func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admin.ImportReport, err error) {
+	for _, name := range c.Accept {
+		if !slices.Contains(risks, name) {
+			return report, fmt.Errorf("--accept takes %s, and not %q", strings.Join(risks, ", "), name)
+		}
+	}
 	r, err := s.record(c.VHost)
+	r.Handover = s.upToDate()
 	switch there := r.Here != c.Back; {
 	case err != nil:
 		return report, err
+	case there && r.Phase == parameter.Settled:
+		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true})
+		return report, err
 	case c.Force, there && r.Phase == parameter.Preparing:
 		r.Adoption = r.SettledAt(!c.Back)
-	case there && r.Split():
-		return report, errors.New("it is moving the other way, and its oldest messages have left. Wait for the move to finish, " +
-			"or reverse it now with --force, which loses the order of messages")
-	case there, r.Phase != parameter.Settled:
+	case there && !s.upToDate():
+		return report, fmt.Errorf("it is moving the other way, and its oldest messages have left. Enable the feature flag %s, "+
+			"or reverse the move with --force, which loses the order of messages", state.FeatureBridges)
+	case r.Phase == parameter.Settled:
+		return s.begin(ctx, r, c)
+	case r.Return == there:
 		return report, nil
 	default:
-		if err := s.noClients(ctx, r, c.IgnoreClients); err != nil {
-			return report, err
-		}
-		if r.Phase = parameter.Preparing; !c.Back {
-			return s.refresh(ctx, r)
-		}
+		r.Return = there
 	}
 	_, err = s.Propose(ctx, r.update())
 	return report, err
 }
 
+// begin starts a move unless clients are left, or it has a risk that is not accepted.
+func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
+	var settings []entry
+	if !c.Back {
+		if settings, err = s.old(r).settings(ctx); err != nil {
+			return report, err
+		}
+		if !hasVHost(settings, r.vhost) {
+			if err = s.withdraw(ctx, []withdrawal{{vhost: r.vhost, kind: admin.SectionVHosts}}, false, &report); err == nil && report.Changed == 0 {
+				err = errors.New("it was deleted in the old cluster, and has messages in Warren: delete it, or switch with --force")
+			}
+			return report, err
+		}
+	}
+	has, err := s.noClients(ctx, r, c.IgnoreClients)
+	home, other := s.sides(r)
+	if err == nil && c.Back {
+		has, err = takeStock(ctx, home)
+	}
+	if err != nil {
+		return report, err
+	}
+	e, err := survey(ctx, home, has)
+	if err == nil {
+		e.types, err = other.exchangeTypes(ctx)
+	}
+	if err = cmp.Or(err, e.accepted(c.Accept)); err != nil {
+		return report, err
+	}
+	if r.Phase = parameter.Preparing; !c.Back {
+		return s.refresh(ctx, r, settings)
+	}
+	known := e.topology.within(e.types).keys()
+	for _, l := range e.links {
+		known[keyOf(l.Component, l.Name)] = ""
+	}
+	maps.Copy(known, r.Imported)
+	r.Imported = known
+	_, err = s.Propose(ctx, r.update())
+	return report, err
+}
+
+// statisticsLag is how old RabbitMQ's statistics may be.
+const statisticsLag = 6 * time.Second
+
 // noClients refuses while clients use the old cluster directly; with ignore, only while they consume from a queue that moves.
-func (s *Service) noClients(ctx context.Context, r record, ignore bool) error {
+func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, error) {
 	theirs, err := takeStock(ctx, s.old(r))
 	if err == nil && ignore {
-		return s.old(r).noConsumers(ctx, theirs)
+		return theirs, s.old(r).noConsumers(ctx, theirs)
+	}
+	// Behind address translation, a connection that Warren has just opened is recognised only when the statistics have it.
+	unnamed := func(c client) bool { return c.via == "" && len(c.Properties) == 0 }
+	named := func(c client) bool { return c.via == "" && !unnamed(c) }
+	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && pause(ctx, statisticsLag) {
+		theirs, err = takeStock(ctx, s.old(r))
 	}
 	if err == nil && theirs.Clients > 0 {
-		return fmt.Errorf("clients left on the old cluster: %d (%s). Point them to Warren, or leave them behind with --ignore-clients",
+		err = fmt.Errorf("clients left on the old cluster: %d (%s). Point them to Warren, or leave them behind with --ignore-clients",
 			theirs.Clients, strings.Join(theirs.Named, ", "))
 	}
-	return err
+	return theirs, err
 }
 
 // Finish answers admin.FinishAdoption.
@@ -176,6 +270,11 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 	if err == nil && !c.Force {
 		if err = s.nothingLeft(ctx, r, c.IgnoreClients); err != nil {
 			err = fmt.Errorf("%w (--force finishes anyway)", err)
+		}
+	}
+	for _, l := range s.links(r.vhost) { // they would begin to run here, too, and take the old cluster's messages
+		if _, imported := r.Imported[keyOf(l.Component, l.Name)]; err == nil && !r.Here && imported {
+			err = s.remove(ctx, withdrawal{vhost: r.vhost, kind: l.Component, name: l.Name})
 		}
 	}
 	if err == nil {
@@ -192,7 +291,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return errors.New("it is moving: wait for the move to finish")
 	}
 	if r.Here {
-		if err := s.noClients(ctx, r, ignoreClients); err != nil {
+		if _, err := s.noClients(ctx, r, ignoreClients); err != nil {
 			return err
 		}
 	} else if theirs, err := takeStock(ctx, s.old(r)); err != nil || theirs.Passed > 0 {
@@ -203,18 +302,27 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if err != nil {
 		return err
 	}
-	if left := names(all, queue.holdsByQuorum); len(left) > 0 {
-		return fmt.Errorf("messages are left in the cluster being retired, in the quorum queues %s", some(left))
+	// A passive declaration does not count what a client holds. And it calls a quorum queue empty whose leader is slow or away.
+	held := func(q queue) bool {
+		return q.moves() && (q.Type == quorum && q.Messages > 0 || ignoreClients && q.Unacknowledged > 0)
+	}
+	if left := names(all, held); len(left) > 0 {
+		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", some(left))
 	}
 	conn, err := other.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && q.Type != "stream" }), func(q amqp091.Queue) error {
+	replicated := names(all, func(q queue) bool { return q.Type == quorum })
+	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && q.Type != "stream" }), func(l *looker, name string) error {
+		q, err := l.look(name)
+		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
+			q, _, err = l.verify(name)
+		}
 		if q.Messages > 0 || q.Consumers > 0 {
 			return fmt.Errorf("%d messages and %d consumers are left in the cluster being retired", q.Messages, q.Consumers)
 		}
-		return nil
+		return err
 	})
 }

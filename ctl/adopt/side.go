@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
@@ -18,25 +20,12 @@ type side interface {
 	// topology is the part that moves.
 	topology(ctx context.Context) (topology, error)
 	clients(ctx context.Context) ([]client, error)
+	consumers(ctx context.Context) (all []consumer, known bool, err error)
+	links(ctx context.Context) ([]link, error)
+	// exchangeTypes are those that can be declared; nil if the import is left to decide.
+	exchangeTypes(ctx context.Context) ([]string, error)
 	declare(ctx context.Context, t topology) error
 	unbind(ctx context.Context, all []binding) error
-}
-
-// client is a connection as the HTTP API lists it.
-type client struct {
-	Name       string         `json:"name"`
-	User       string         `json:"user"`
-	Mechanism  string         `json:"auth_mechanism"`
-	Properties info.Arguments `json:"client_properties"`
-}
-
-func (c client) via() string {
-	for _, p := range c.Properties {
-		if p.Name == amqp.ViaProperty {
-			return p.Value.Text
-		}
-	}
-	return ""
 }
 
 // mostNamed is how many clients or queues a report names.
@@ -69,8 +58,8 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 		s.Bytes += q.Bytes
 	}
 	for _, c := range s.clients {
-		switch c.via() {
-		case amqp.ViaMover:
+		switch c.via {
+		case amqp.ViaMover, viaLink:
 		case "":
 			if s.Clients++; s.Clients <= mostNamed {
 				s.Named = append(s.Named, fmt.Sprintf("%s (%s)", c.User, c.Name))
@@ -82,14 +71,19 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 	return s, nil
 }
 
-// align has the other side route as the home does, and returns the queues that move. It deletes bindings only.
-func align(ctx context.Context, home, other side) ([]string, error) {
-	want, err := home.topology(ctx)
-	if err != nil {
-		return nil, err
+// align has the other side route as the home does, and returns the part of the home that moves. It deletes bindings only.
+func align(ctx context.Context, home, other side) (want topology, err error) {
+	var have topology
+	var types []string
+	g, both := errgroup.WithContext(ctx)
+	g.Go(func() (err error) { want, err = home.topology(both); return err })
+	g.Go(func() (err error) { have, err = other.topology(both); return err })
+	g.Go(func() (err error) { types, err = other.exchangeTypes(both); return err })
+	if err := g.Wait(); err != nil {
+		return want, err
 	}
-	have, err := other.topology(ctx)
-	if stale := have.stale(want); err == nil && len(stale) > 0 {
+	want = want.within(types)
+	if stale := have.stale(want); len(stale) > 0 {
 		if err = other.unbind(ctx, stale); err == nil {
 			have, err = other.topology(ctx) // an auto-delete exchange goes with its last binding
 		}
@@ -97,5 +91,5 @@ func align(ctx context.Context, home, other side) ([]string, error) {
 	if lacking := want.without(have); err == nil && len(lacking.objects()) > 0 {
 		err = other.declare(ctx, lacking)
 	}
-	return names(want.Queues, queue.moves), err
+	return want, err
 }

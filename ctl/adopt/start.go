@@ -3,9 +3,11 @@ package adopt
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"warren/ctl/admin"
@@ -18,8 +20,27 @@ import (
 
 // entry is an object of the old cluster's definitions.
 type entry struct {
-	definition                   admin.Definition
-	Name, VHost, User, Component string
+	definition                             admin.Definition
+	Name, VHost, User, Component, Exchange string
+}
+
+func (e entry) key() string {
+	if e.definition.Section == admin.SectionTopicPermissions {
+		return keyOf(e.definition.Section, e.User, e.Exchange)
+	}
+	return keyOf(cmp.Or(e.Component, e.definition.Section), cmp.Or(e.User, e.Name))
+}
+
+// digest changes with the definition of a user.
+func (e entry) digest() string {
+	if e.definition.Section != admin.SectionUsers {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(e.definition.JSON)))
+}
+
+func hasVHost(settings []entry, name string) bool {
+	return slices.ContainsFunc(settings, func(e entry) bool { return e.definition.Section == admin.SectionVHosts && e.VHost == name })
 }
 
 // settings are the old cluster's definitions without exchanges, queues and bindings.
@@ -43,32 +64,106 @@ func (o old) settings(ctx context.Context) (out []entry, err error) {
 	return out, err
 }
 
-// definitions are those of some virtual hosts and of their users; with shared, also all other users and the global parameters.
-func (s *Service) definitions(ctx context.Context, settings []entry, of []record, shared bool) (out []admin.Definition, err error) {
-	vhosts, users := map[string]bool{}, map[string]bool{}
+// plan brings Warren's definitions in line with the old cluster's.
+type plan struct {
+	definitions []admin.Definition
+	withdrawn   []withdrawal
+	// imported are the keys that the records listed before, by virtual host.
+	imported map[string]map[string]string
+	// strict: nothing is imported while Warren has an exchange or a queue with other properties.
+	strict bool
+}
+
+// plan covers some virtual hosts and their users; with shared, also all other users and the global parameters. It updates the records'
+// lists of what is imported.
+func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shared bool) (p plan, err error) {
+	p.imported = map[string]map[string]string{}
+	take := make([]bool, len(settings))
+	var objects []admin.Definition
 	for _, r := range of {
-		vhosts[r.vhost] = true
-	}
-	for _, e := range settings {
-		users[e.User] = users[e.User] || vhosts[e.VHost]
-	}
-	for _, e := range settings {
-		if vhosts[e.VHost] || e.VHost == "" && shared || e.definition.Section == admin.SectionUsers && users[e.Name] {
-			out = append(out, e.definition)
-		}
-	}
-	for _, r := range of {
-		t, err := s.old(r).topology(ctx)
+		t, err := s.old(*r).topology(ctx)
 		if err != nil {
-			return nil, err
+			return p, err
 		}
 		more, err := t.without(topology{}).entries()
 		if err != nil {
-			return nil, err
+			return p, err
 		}
-		out = append(out, more...)
+		now := t.keys()
+		s.choose(*r, settings, shared, take, now)
+		objects, p.withdrawn = append(objects, more...), append(p.withdrawn, r.withdrawn(now)...)
+		p.imported[r.vhost], r.Imported = r.Imported, now
 	}
-	return out, nil
+	for i, e := range settings {
+		if take[i] {
+			p.definitions = append(p.definitions, e.definition)
+		}
+	}
+	p.definitions = append(p.definitions, objects...)
+	return p, nil
+}
+
+// choose marks the settings that a virtual host needs imported, and adds all that it has from the old cluster to now. A user is imported again
+// only after a change in the old cluster: another virtual host may have switched, and the user been changed or deleted in Warren since.
+func (s *Service) choose(r record, settings []entry, shared bool, take []bool, now map[string]string) {
+	users := map[string]bool{}
+	for _, e := range settings {
+		users[e.User] = users[e.User] || e.VHost == r.vhost
+	}
+	deleted := map[string]bool{}
+	for i, e := range settings { // users come first
+		before, known := r.Imported[e.key()]
+		user := e.definition.Section == admin.SectionUsers
+		if e.VHost != r.vhost && (e.VHost != "" || !shared && !known && !(user && users[e.Name])) {
+			continue
+		}
+		now[e.key()] = e.digest()
+		switch {
+		case user && known && before == e.digest():
+			s.View(func(st *state.State) { _, exists := st.User(e.Name); deleted[e.Name] = !exists })
+		case deleted[e.User], e.VHost == "" && !user && !shared:
+		default:
+			take[i] = true
+		}
+	}
+}
+
+// apply deletes and imports, and writes records with the import. It does nothing if the import would be refused. What the old cluster has
+// declared anew with other properties is replaced; differing names what Warren has with other properties for another reason.
+func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
+	trial, err := s.Import(ctx, p.definitions, true, o)
+	if err != nil || trial.Report.Refused > 0 && !o.Skip {
+		return trial.Report, nil, err
+	}
+	for _, vhost := range slices.Sorted(maps.Keys(p.imported)) {
+		for key := range p.imported[vhost] {
+			if w := withdrawalOf(vhost, key); len(trial.Differing) > 0 && slices.Contains(trial.Differing, w.String()) {
+				p.withdrawn = append(p.withdrawn, w)
+			}
+		}
+	}
+	if dryRun {
+		err = s.withdraw(ctx, p.withdrawn, true, &trial.Report)
+		return trial.Report, trial.Differing, err
+	}
+	var deletions admin.ImportReport
+	if err = s.withdraw(ctx, p.withdrawn, false, &deletions); err == nil && len(trial.Differing) > 0 {
+		trial, err = s.Import(ctx, p.definitions, true, o)
+	}
+	var updates []state.Command
+	for _, r := range records {
+		if updates = append(updates, r.update()); len(trial.Differing) > 0 && p.strict {
+			return deletions, trial.Differing, err
+		}
+	}
+	if err != nil {
+		return deletions, nil, err
+	}
+	result, err := s.Import(ctx, p.definitions, false, o, updates...)
+	report := result.Report
+	report.Lines, report.More = append(report.Lines, deletions.Lines...), report.More+deletions.More
+	report.Changed, report.Ignored = report.Changed+deletions.Changed, report.Ignored+deletions.Ignored
+	return report, result.Differing, err
 }
 
 // Start answers admin.StartAdoption. A virtual host that has left the old cluster, or is moving, only gets the new addresses and options.
@@ -81,8 +176,7 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if err != nil {
 		return report, err
 	}
-	var imported []record
-	var updates []state.Command
+	var all, imported []*record
 	for _, e := range settings {
 		if e.definition.Section != admin.SectionVHosts || q.VHost != "" && e.VHost != q.VHost {
 			continue
@@ -91,20 +185,38 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 		if err != nil {
 			return report, fmt.Errorf("vhost '%s': %w", e.VHost, err)
 		}
-		if updates = append(updates, r.update()); !r.Here && r.Phase == parameter.Settled {
-			imported = append(imported, r)
+		if all = append(all, &r); !r.Here && r.Phase == parameter.Settled {
+			imported = append(imported, &r)
 		}
 	}
-	if len(updates) == 0 {
+	if len(all) == 0 {
 		return report, fmt.Errorf("the old cluster has no vhost '%s'", q.VHost)
 	}
-	all, err := s.definitions(ctx, settings, imported, q.VHost == "" && len(imported) == len(updates))
+	p, err := s.plan(ctx, settings, imported, q.VHost == "" && len(imported) == len(all))
 	if err != nil {
 		return report, err
 	}
-	result, err := s.Import(ctx, all, q.DryRun, check.Options{MapNodes: a.MapNodes, Skip: a.Skip}, updates...)
-	report.Import = result.Report
+	if q.VHost == "" {
+		p.withdrawn = append(p.withdrawn, s.deletedVHosts(settings, q.URIs)...)
+	}
+	report.Import, _, err = s.apply(ctx, p, q.DryRun, check.Options{MapNodes: a.MapNodes, Skip: a.Skip}, all)
 	return report, err
+}
+
+// deletedVHosts are those that stand beside the old cluster at one of these addresses, and that it does not have any more.
+func (s *Service) deletedVHosts(settings []entry, uris []string) (all []withdrawal) {
+	var vhosts []*state.Vhost
+	s.View(func(st *state.State) { vhosts = st.Vhosts() })
+	for _, v := range vhosts {
+		r, err := s.record(v.Name)
+		sameCluster := slices.ContainsFunc(r.URIs, func(ours string) bool {
+			return slices.ContainsFunc(uris, func(given string) bool { return parameter.Redact(given) == parameter.Redact(ours) })
+		})
+		if err == nil && sameCluster && !r.Here && r.Phase == parameter.Settled && !hasVHost(settings, v.Name) {
+			all = append(all, withdrawal{vhost: v.Name, kind: admin.SectionVHosts})
+		}
+	}
+	return all
 }
 
 // look adds a virtual host to the report, and returns its record with the addresses and options of a.
@@ -115,7 +227,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		if err != nil {
 			return r, err
 		}
-		a.Here, a.Phase, a.Withheld = r.Here, r.Phase, r.Withheld
+		a.Here, a.Phase, a.Withheld, a.Return, a.Handover, a.Imported = r.Here, r.Phase, r.Withheld, r.Return, r.Handover, r.Imported
 	}
 	r.Adoption = a
 	conn, err := s.old(r).dial(ctx)
@@ -135,101 +247,33 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	if err != nil {
 		return r, err
 	}
-	t, err := s.old(r).topology(ctx)
+	e, err := survey(ctx, s.old(r), theirs)
 	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
-	report.Notes = append(report.Notes, notes(vhost, theirs, t, settings)...)
+	for _, f := range e.findings() {
+		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))
+	}
 	if !r.Here {
 		s.View(func(st *state.State) {
-			report.Notes = append(report.Notes, surplus(vhost, settings, st.Permissions(vhost), st.Policies(vhost, false), st.Policies(vhost, true))...)
+			report.Notes = append(report.Notes, surplus(r, settings, st.Permissions(vhost), st.Policies(vhost, false), st.Policies(vhost, true))...)
 		})
 	}
 	return r, err
 }
 
-// notes say what a move does not carry over as it is (docs/moving.md).
-func notes(vhost string, theirs stock, t topology, settings []entry) (out []string) {
-	note := func(text string, about []string) {
-		if len(about) > 0 {
-			out = append(out, fmt.Sprintf("vhost '%s': %s: %s", vhost, text, some(about)))
-		}
-	}
-	var certified, jobs []string
-	for _, c := range theirs.clients {
-		if c.Mechanism == "EXTERNAL" {
-			certified = append(certified, c.Name)
-		}
-	}
-	for _, e := range settings {
-		if e.VHost == vhost && slices.Contains(parameter.Components(), e.Component) {
-			jobs = append(jobs, e.Name)
-		}
-	}
-	byType := map[string][]string{}
-	for _, x := range t.Exchanges {
-		byType[x.Type] = append(byType[x.Type], x.Name)
-	}
-	ahead := long(theirs.queues)
-	note("streams stay behind", names(theirs.queues, func(q queue) bool { return q.Type == "stream" }))
-	note("exclusive and auto-delete queues do not move; their clients declare them again",
-		names(theirs.queues, func(q queue) bool { return q.Exclusive || q.AutoDelete }))
-	note("consumers of long queues wait while these are copied", ahead)
-	note("length limits and TTLs still apply while consumers wait; drain these queues first",
-		names(theirs.queues, func(q queue) bool { return q.limited() && slices.Contains(ahead, q.Name) }))
-	note("a move that is interrupted counts towards the delivery limit of the messages under way; raise a low limit first",
-		names(theirs.queues, func(q queue) bool { return q.Type == "quorum" }))
-	note("delayed messages come over when they are due; finish after the longest delay", byType[state.DelayedExchange])
-	note("the history of exchanges starts empty", byType[state.HistoryExchange])
-	note("logins by certificate cannot be passed through; stop these clients for the switch", certified)
-	note("shovels and federation begin in Warren at the switch; clear them in the old cluster before it", jobs)
-	return out
-}
-
-// surplus notes the permissions and policies that only Warren has. An import removes nothing, so what was withdrawn in the old cluster would apply
-// again after the switch. They may as well be meant for Warren: the operator decides.
-func surplus(vhost string, settings []entry, permissions []*state.Permission, policies, operators []*state.Policy) (out []string) {
-	theirs := map[object]bool{}
-	for _, e := range settings {
-		if e.VHost == vhost {
-			theirs[object{cmp.Or(e.Component, e.definition.Section), cmp.Or(e.User, e.Name)}] = true
-		}
-	}
-	note := func(kind, text, name string) {
-		if !theirs[object{kind, name}] {
-			out = append(out, fmt.Sprintf("vhost '%s': only Warren has %s '%s'; clear it unless it should apply after the switch", vhost, text, name))
-		}
-	}
-	for _, p := range permissions {
-		note(admin.SectionPermissions, "permissions of user", p.User)
-	}
-	for _, p := range policies {
-		note(admin.SectionPolicies, "policy", p.Name)
-	}
-	for _, p := range operators {
-		note(check.ComponentOperator, "operator policy", p.Name)
-	}
-	return out
-}
-
-// refresh imports what has changed in the old cluster, and writes the record with it.
-func (s *Service) refresh(ctx context.Context, r record) (report admin.ImportReport, err error) {
-	settings, err := s.old(r).settings(ctx)
+// refresh brings Warren's definitions in line with the old cluster's, and writes the record with them.
+func (s *Service) refresh(ctx context.Context, r record, settings []entry) (report admin.ImportReport, err error) {
+	p, err := s.plan(ctx, settings, []*record{&r}, false)
 	if err != nil {
 		return report, err
 	}
-	all, err := s.definitions(ctx, settings, []record{r}, false)
-	if err != nil {
-		return report, err
+	p.strict = true
+	report, differing, err := s.apply(ctx, p, false, check.Options{MapNodes: r.MapNodes, Skip: r.Skip}, []*record{&r})
+	switch {
+	case err != nil || report.Imported:
+	case len(differing) > 0:
+		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren: %s", some(differing))
+	default:
+		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}
-	o := check.Options{MapNodes: r.MapNodes, Skip: r.Skip}
-	result, err := s.Import(ctx, all, true, o)
-	if err == nil && len(result.Differing) > 0 {
-		return report, fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren: %s", some(result.Differing))
-	}
-	if err == nil {
-		result, err = s.Import(ctx, all, false, o, r.update())
-	}
-	if err == nil && !result.Report.Imported {
-		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", result.Report.Refusals())
-	}
-	return result.Report, err
+	return report, err
 }

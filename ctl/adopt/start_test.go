@@ -1,52 +1,115 @@
 package adopt
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"warren/dataplane/amqp"
+	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
-// listing is the record of an old cluster whose HTTP API has these answers, and otherwise empty lists.
-func listing(t *testing.T, answers map[string]string) record {
+// listing is an old cluster whose HTTP API has these answers, and otherwise empty lists.
+func listing(t *testing.T, answers map[string]string) old {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, ok := answers[r.URL.Path]
-		if !ok {
+		path := r.URL.Path
+		if r.URL.Query().Has("enable_queue_totals") {
+			path += "?totals"
+		}
+		text, ok := answers[path]
+		if !ok && path == "/api/overview" {
+			text = "{}"
+		} else if !ok {
 			text = "[]"
+		}
+		if reason, refused := strings.CutPrefix(text, "401 "); refused {
+			w.WriteHeader(http.StatusUnauthorized)
+			text = reason
 		}
 		_, _ = io.WriteString(w, text)
 	}))
 	t.Cleanup(web.Close)
-	return record{vhost: "v", Adoption: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}.SettledAt(true)}
+	return old{
+		vhost: "v", record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(answered),
+		takesLinks: true,
+		outgoing: func(context.Context) map[string]string {
+			return map[string]string{"w:1": "client", "w:2": amqp.ViaMover}
+		},
+	}
 }
 
-func TestWhatWasWithdrawnIsNoted(t *testing.T) {
-	settings, err := new(Service).old(listing(t, map[string]string{"/api/definitions": `{
+func TestWhatOnlyWarrenHasIsNoted(t *testing.T) {
+	settings, err := listing(t, map[string]string{"/api/definitions": `{
 		"permissions":[{"vhost":"v","user":"stays"},{"vhost":"other","user":"left"}], "policies":[{"vhost":"v","name":"ha"}],
-		"parameters":[{"vhost":"v","component":"operator_policy","name":"cap"}]}`})).settings(t.Context())
+		"parameters":[{"vhost":"v","component":"operator_policy","name":"cap"}]}`}).settings(t.Context())
 	policies := []*state.Policy{{Name: "ha"}, {Name: "cap"}}
-	got := surplus("v", settings, []*state.Permission{{User: "stays"}, {User: "left"}}, policies, policies)
+	got := surplus(record{vhost: "v"}, settings, []*state.Permission{{User: "stays"}, {User: "left"}}, policies, policies)
 	if err != nil || len(got) != 3 {
 		t.Fatalf("%q, %v", got, err)
 	}
 	for i, want := range []string{"user 'left'", "has policy 'cap'", "operator policy 'ha'"} {
-		if !strings.Contains(got[i], want) {
-			t.Errorf("%q lacks %q", got[i], want)
-		}
+		bt.Says(t, got[i], want)
 	}
 }
 
-func TestQuorumQueuesNeedCare(t *testing.T) {
-	s, r := new(Service), listing(t, map[string]string{"/api/queues/v": `[{"name":"q","type":"quorum","messages":3,"arguments":{"x-delivery-limit":2}}]`})
-	if err := s.nothingLeft(t.Context(), r, false); err == nil || !strings.Contains(err.Error(), "quorum queues q") {
-		t.Errorf("finish: %v", err)
+// Without statistics RabbitMQ lists no connections of a virtual host, and no figures. Neither means that there are none.
+func TestCensusWithoutStatistics(t *testing.T) {
+	got, err := takeStock(t.Context(), listing(t, map[string]string{
+		"/api/overview": `{"disable_stats":true}`,
+		"/api/connections": `[{"name":"app:1 -> old:5672","vhost":"v","user":"u"},{"name":"app:2 -> old:5672","vhost":"other"},
+			{"name":"w:1 -> old:5672","vhost":"v"},{"name":"w:2 -> old:5672","vhost":"v"},{"name":"<rabbit@old.1.2.0>","vhost":"v"}]`,
+		"/api/parameters":      `[{"vhost":"v","component":"shovel","name":"s","value":{}}]`,
+		"/api/queues/v?totals": `[{"name":"counted","messages":3},{"name":"silent"}]`,
+	}))
+	bt.Check(t, err)
+	bt.Says(t, fmt.Sprint(got.Named, got.Passed, got.Messages, names(got.queues, queue.mayHold)), "[u (app:1 -> old:5672)] 1 3 [counted silent]")
+}
+
+func TestRefusedLoginsAreToldApart(t *testing.T) {
+	for reason, want := range map[string]string{
+		"Not_Authorized": "password is wrong", "Login failed": "password is wrong", "Not administrator user": "the tag administrator",
+	} {
+		_, err := listing(t, map[string]string{"/api/definitions": `401 {"reason":"` + reason + `"}`}).settings(t.Context())
+		bt.Says(t, err, want)
 	}
-	theirs, err := takeStock(t.Context(), s.old(r))
-	if got := notes("v", theirs, topology{}, nil); err != nil || len(got) != 1 || !strings.Contains(got[0], "delivery limit") {
-		t.Errorf("%q, %v", got, err)
+}
+
+// Each risk is found where it applies and nowhere else, and refuses the move until it is named.
+func TestRisks(t *testing.T) {
+	const totals, exchanges, bindings = "/api/queues/v?totals", "/api/exchanges/v", "/api/bindings/v"
+	for risk, answers := range map[string]map[string]string{
+		"": {
+			totals: `[{"name":"reply","exclusive":true,"messages":0},{"name":"short","messages":9,"arguments":{"x-max-length":9}},
+				{"name":"long","messages":5000,"type":"quorum","arguments":{"x-max-length":5000,"x-overflow":"reject-publish","x-delivery-limit":20}}]`,
+			"/api/parameters": `[{"vhost":"v","component":"shovel","name":"s","value":{"src-queue":"short"}}]`,
+		},
+		"temporary-queues": {totals: `[{"name":"q","auto_delete":true,"messages":1}]`},
+		"streams":          {totals: `[{"name":"q","type":"stream"}]`},
+		"limits":           {totals: `[{"name":"q","messages":5000,"policy":"p"}]`, "/api/policies/v": `[{"name":"p","definition":{"message-ttl":9}}]`},
+		"delivery-limit":   {totals: `[{"name":"q","type":"quorum","messages":3,"arguments":{"x-delivery-limit":2}}]`},
+		"auto-ack":         {totals: `[{"name":"q"}]`, "/api/consumers/v": `[{"queue":{"name":"q"},"ack_required":false}]`},
+		"delayed":          {exchanges: `[{"name":"q","type":"x-delayed-message"}]`},
+		"links":            {"/api/parameters": `[{"vhost":"v","component":"shovel","name":"q","value":{"src-exchange":"x"}}]`},
+		"hash-order": {
+			totals: `[{"name":"s","messages":1}]`, "/api/queues/v": `[{"name":"s"}]`,
+			exchanges: `[{"name":"q","type":"x-consistent-hash"},{"name":"f","type":"fanout"}]`,
+			bindings:  `[{"source":"q","destination":"f","destination_type":"exchange"},{"source":"f","destination":"s","destination_type":"queue"}]`,
+		},
+	} {
+		o := listing(t, answers)
+		has, err := takeStock(t.Context(), o)
+		bt.Check(t, err)
+		e, err := survey(t.Context(), o, has)
+		bt.Check(t, err)
+		if risk != "" {
+			bt.Says(t, e.accepted([]string{"exchange-types"}), ": q (--accept "+risk+")")
+		}
+		bt.Check(t, e.accepted([]string{risk}))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"warren/dataplane/broker/federation"
+	"warren/dataplane/broker/shovel"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -22,18 +24,54 @@ type queue struct {
 	Policy     info.Arguments `json:"effective_policy_definition,omitempty"`
 	Messages   uint64         `json:"messages,omitempty"`
 	Bytes      uint64         `json:"message_bytes,omitempty"`
+	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
+	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
+	uncounted      bool
 }
 
-const federationPrefix = "federation: "
+const quorum = "quorum"
+
+// ofLink reports whether a shovel or a federation link has declared a queue or an exchange for itself.
+func ofLink(name string) bool {
+	return strings.HasPrefix(name, federation.BufferPrefix) || strings.HasPrefix(name, shovel.BufferPrefix) && strings.Contains(name, " -> ")
+}
 
 // moves says whether the queue outlives its clients' connections, and can exist in both clusters.
 func (q queue) moves() bool {
-	return !q.Exclusive && !q.AutoDelete && q.Type != "stream" && !strings.HasPrefix(q.Name, federationPrefix) && !state.IsHoldingQueue(q.Name)
+	return !q.Exclusive && !q.AutoDelete && q.Type != "stream" && !ofLink(q.Name) && !state.IsHoldingQueue(q.Name)
 }
 
-// limited says whether the queue drops or refuses messages when nobody consumes them.
-func (q queue) limited() bool {
-	return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
+func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
+
+// rejects says whether the queue refuses messages when it is full; dropsHead, whether it drops its oldest.
+func (q queue) rejects() bool {
+	return q.has("max-length", "max-length-bytes") && strings.HasPrefix(cmp.Or(textOf(q.Arguments, "x-overflow"), textOf(q.Policy, "overflow")), "reject")
+}
+
+func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
+
+// drops says whether the queue loses messages when nobody consumes them. What expires into a dead letter exchange is not lost.
+func (q queue) drops() bool {
+	return q.dropsHead() || q.has("message-ttl") && !q.has("dead-letter-exchange")
+}
+
+// limit is the smallest number that an argument or a policy gives a key.
+func (q queue) limit(key string) (n int, ok bool) {
+	for _, a := range slices.Concat(q.Arguments, q.Policy) {
+		if v := int(cmp.Or(a.Value.Int, int64(a.Value.Float))); strings.TrimPrefix(a.Name, "x-") == key && (!ok || v < n) {
+			n, ok = v, true
+		}
+	}
+	return n, ok
+}
+
+func textOf(args info.Arguments, name string) string {
+	for _, a := range args {
+		if a.Name == name {
+			return a.Value.Text
+		}
+	}
+	return ""
 }
 
 // has says whether an argument or a policy sets one of keys.
@@ -45,9 +83,6 @@ func (q queue) has(keys ...string) bool {
 	}
 	return false
 }
-
-// holdsByQuorum says whether it is a quorum queue that is listed with messages. Over AMQP, RabbitMQ calls one empty whose leader is slow or away.
-func (q queue) holdsByQuorum() bool { return q.Type == "quorum" && q.Messages > 0 }
 
 // names are those of the queues for which f holds, sorted.
 func names(all []queue, f func(queue) bool) (out []string) {
@@ -66,16 +101,26 @@ const (
 	messageBytes = 16 << 10
 )
 
-// long are the queues, sorted, that have to be copied ahead so that the others together are short.
+// long are the queues, sorted, that have to be copied ahead so that the others together are short. Queues with limits are the last to be
+// chosen: they suffer from waiting.
 func long(all []queue) []string {
 	weight := func(q queue) uint64 { return q.Messages + q.Bytes/messageBytes }
+	rank := func(q queue) uint64 {
+		if q.drops() || q.rejects() {
+			return weight(q)
+		}
+		return weight(q) + cutMessages
+	}
 	var sum uint64
-	return names(slices.SortedFunc(slices.Values(all), func(a, b queue) int { return cmp.Compare(weight(a), weight(b)) }), func(q queue) bool {
-		if !q.moves() {
+	return names(slices.SortedFunc(slices.Values(all), func(a, b queue) int { return cmp.Compare(rank(a), rank(b)) }), func(q queue) bool {
+		if !q.moves() || weight(q) == 0 {
 			return false
 		}
+		if sum+weight(q) > cutMessages {
+			return true
+		}
 		sum += weight(q)
-		return sum > cutMessages
+		return false
 	})
 }
 
@@ -99,6 +144,8 @@ type topology struct {
 	Exchanges []info.Exchange `json:"exchanges,omitempty"`
 	Queues    []queue         `json:"queues,omitempty"`
 	Bindings  []binding       `json:"bindings,omitempty"`
+	// hasExchangePolicy: a policy applies to an exchange, and may federate it.
+	hasExchangePolicy bool
 }
 
 type object struct{ kind, name string }
@@ -123,8 +170,9 @@ func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slice
 func (t topology) moving() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.moves() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
-		return x.Name == "" || strings.HasPrefix(x.Name, inletPrefix) || strings.HasPrefix(x.Name, federationPrefix)
+		return x.Name == "" || strings.HasPrefix(x.Name, inletPrefix) || ofLink(x.Name)
 	})
+	out.hasExchangePolicy = slices.ContainsFunc(out.Exchanges, func(x info.Exchange) bool { return x.Policy != "" })
 	has := out.objects()
 	out.Bindings = except(t.Bindings, func(b binding) bool {
 		return !has[object{"exchange", b.Source}] || !has[object{b.DestinationKind, b.Destination}]
@@ -150,4 +198,12 @@ func (t topology) stale(home topology) []binding {
 	return except(t.without(home).Bindings, func(b binding) bool {
 		return !has[object{"exchange", b.Source}] || b.DestinationKind == "exchange" && !has[object{"exchange", b.Destination}]
 	})
+}
+
+// within is the part whose exchanges are of the given types.
+func (t topology) within(types []string) topology {
+	if len(types) > 0 {
+		t.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { return !slices.Contains(types, x.Type) })
+	}
+	return t.moving()
 }

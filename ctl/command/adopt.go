@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ func adoptCommand() command {
 	return command{
 		name: "adopt", tools: []string{toolCtl}, group: groupDefinitions, summary: "Takes virtual hosts over from a running RabbitMQ cluster, or gives them back",
 		usage: "([start] <uri>... [--management <url,…>] [--skip-unsupported] [--map-node <old=new,…>] | status | " +
-			"(switch | back | finish) [--ignore-clients] [--force]) [--vhost <vhost>]",
+			"(switch | back | finish) [--accept <risk,…>] [--ignore-clients] [--force]) [--vhost <vhost>]",
 		details: []string{
 			"<uri>...", "the old cluster's nodes, as amqp://USER:PASSWORD@HOST. Alone: shows what would carry over, and changes nothing",
 			"start", "imports the definitions; Warren then passes its clients through to the old cluster",
@@ -31,10 +32,12 @@ func adoptCommand() command {
 			"--vhost", "only this virtual host; otherwise all, one after the other",
 			"--management", "the old cluster's HTTP API; otherwise port 15672 of its nodes",
 			"--skip-unsupported, --map-node", "as for import_definitions",
+			"--accept", "moves although these risks apply; the first form of the command names them",
 			"--ignore-clients", "continues even if clients use the old cluster directly, unless they consume from a queue that moves",
 			"--force", "acts at once and without checks. After switch and back the messages follow, out of order",
 		},
-		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
+		flags: append(definitionFlags()[2:], flag{"management", 0, flagText}, flag{"accept", 0, flagText},
+			flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
 		least: 1, most: anyNumber, running: true, limit: admin.MaxTimeout,
 		check: func(c *call) error {
 			alone := len(c.args) == 1
@@ -114,7 +117,8 @@ func whereabouts(a info.Adoption) string {
 	}
 	text := fmt.Sprintf("vhost '%s': served by %s", a.VHost, home)
 	if a.Phase != string(parameter.Settled) {
-		text = fmt.Sprintf("vhost '%s': moving to %s (%s; messages moved: %d, queues whose consumers wait: %d)", a.VHost, other, a.Phase, a.Moved, a.Withheld)
+		text = fmt.Sprintf("vhost '%s': moving to %s (%s; messages moved: %d, left: %d, queues whose consumers wait: %d)",
+			a.VHost, other, a.Phase, a.Moved, a.Left, a.Withheld)
 	}
 	if a.Problem != "" {
 		text += "\n  last failure: " + a.Problem
@@ -161,16 +165,24 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	} else if len(all) == 0 {
 		c.say("Nothing is being adopted.")
 	}
+	var incomplete []string
 	for _, a := range all {
 		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
+		change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
 		if c.args[0] != "finish" {
 			err = moveAdoption(ctx, c, node, change)
 		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
 			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
 		}
-		if err != nil {
+		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
+			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
+		} else if err != nil {
 			return err
 		}
+	}
+	if len(incomplete) > 0 {
+		return errorf(exitUnavailable, "%s\nRemove the cause, and run the command again. What is left then follows behind newer messages",
+			strings.Join(incomplete, "\n"))
 	}
 	return c.done()
 }
@@ -188,6 +200,9 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			return errorf(exitUnavailable, "%v. The move continues; run the command again, on any node, to follow it", err)
 		}
 		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
+		if len(all) == 0 && last == "" && report.Changed > 0 { // the report has said that it was deleted
+			return nil
+		}
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
 			return errorf(exitUnavailable, "The move of vhost '%s' was cancelled", change.VHost)
 		}
@@ -201,7 +216,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			last = now
 		}
 		if settled {
-			return nil
+			return accountFor(ctx, c, node, change.VHost)
 		}
 		select {
 		case <-time.After(time.Second / 2):

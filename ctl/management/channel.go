@@ -1,52 +1,54 @@
 package management
 
 import (
+	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
+// closeTimeout is how long the end of a request's connection is waited for.
+const closeTimeout = 10 * time.Second
+
 // withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
-func (r *request) withChannel(f func(*amqp.Channel) error) error {
+func (r *request) withChannel(f func(*amqp.OutboundChannel) error) error {
+	return r.withChannelAs(amqp.Table{}, f)
+}
+
+func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChannel) error) error {
 	login := r.principal.User()
 	login.Home = r.home
 	nc, err := r.api.node.Dial(login)
 	if err != nil {
 		return err
 	}
+	// A request that never ends would keep the connection.
 	deadline, _ := r.Context().Deadline()
-	conn, err := amqp.Open(nc, amqp.Config{
-		SASL: []amqp.Authentication{&amqp.ExternalAuth{}}, Vhost: r.path["vhost"], Heartbeat: time.Hour,
-		Properties: amqp.Table{"connection_name": "HTTP API", "product": "Warren"},
-	})
+	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
+	defer limit.Stop()
+	properties["connection_name"], properties["product"] = "HTTP API", "Warren"
+	conn, err := amqp.Connect(nc, amqp.Login{VHost: r.path["vhost"], Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: properties})
 	if err != nil {
 		return fmt.Errorf("open a connection to vhost %s for user %s: %w", r.path["vhost"], r.user.Name, err)
 	}
-	// A request that never ends would keep the connection.
-	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
-	defer limit.Stop()
-	defer conn.Close() // what was asked for is answered
+	defer conn.Close(closeTimeout) // what was asked for is answered
 	ch, err := conn.Channel()
-	if err != nil {
-		return err
+	if err == nil {
+		err = f(ch)
 	}
-	err = f(ch)
-	// The client library has no type for it.
-	if err != nil && strings.HasPrefix(err.Error(), "amqp: shortstr") {
-		return badRequest("a name, routing key or property has more than 255 bytes")
+	if errors.Is(err, amqp.ErrUnsendable) {
+		return badRequest("%s", strings.TrimPrefix(err.Error(), amqp.ErrUnsendable.Error()+": "))
 	}
 	return err
 }
 
-// plainTable returns a table of the AMQP client with values that have a form in JSON.
+// plainTable returns a table with values that have a form in JSON.
 func plainTable(t amqp.Table) map[string]any {
-	out := maps.Clone(map[string]any(t))
-	for name, v := range out {
+	out := make(map[string]any, len(t))
+	for name, v := range t {
 		out[name] = plainField(v)
 	}
 	return out
@@ -64,8 +66,6 @@ func plainField(v any) any {
 		return out
 	case []byte:
 		return string(v)
-	case time.Time:
-		return v.Unix()
 	case float32:
 		return info.JSONNumber(v)
 	case float64:

@@ -6,10 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/ctl/admin"
-	"warren/dataplane/broker/bridge"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -113,8 +111,10 @@ func (r *request) putExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(existed), r.withChannel(func(ch *amqp.Channel) error {
-		return ch.ExchangeDeclare(exchangeOf(r.path["name"]), kind, durable, autoDelete, internal, false, bridge.Arguments(args))
+	return changed(existed), r.withChannel(func(ch *amqp.OutboundChannel) error {
+		return ch.ExchangeDeclare(amqp.ExchangeDeclare{
+			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: amqp.TableOf(args),
+		})
 	})
 }
 
@@ -130,7 +130,9 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.Channel) error { return ch.ExchangeDelete(exchangeOf(r.path["name"]), ifUnused, false) })
+	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+		return ch.ExchangeDelete(amqp.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
+	})
 }
 
 // binding is a binding. PropertiesKey tells those between the same two ends apart.
@@ -270,11 +272,11 @@ func (r *request) bind() (any, error) {
 		return nil, err
 	}
 	destination, source := r.path["destination"], exchangeOf(r.path["source"])
-	err = r.withChannel(func(ch *amqp.Channel) error {
+	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
 		if r.path["kind"] == "e" {
-			return ch.ExchangeBind(exchangeOf(destination), key, source, false, bridge.Arguments(args))
+			return ch.ExchangeBind(amqp.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: amqp.TableOf(args)})
 		}
-		return ch.QueueBind(destination, key, source, false, bridge.Arguments(args))
+		return ch.QueueBind(amqp.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: amqp.TableOf(args)}, false)
 	})
 	if err != nil {
 		return nil, err
@@ -311,10 +313,11 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.Channel) error {
+	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+		bound := amqp.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: amqp.TableOf(b.Arguments)}
 		if b.DestinationKind == "exchange" {
-			return ch.ExchangeUnbind(b.Destination, b.RoutingKey, b.Source, false, bridge.Arguments(b.Arguments))
+			return ch.ExchangeUnbind(bound)
 		}
-		return ch.QueueUnbind(b.Destination, b.RoutingKey, b.Source, bridge.Arguments(b.Arguments))
+		return ch.QueueUnbind(bound)
 	})
 }

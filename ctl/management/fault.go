@@ -8,9 +8,8 @@ import (
 	"net/http"
 	"strings"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	"warren/metadata/bounds"
 )
 
@@ -97,10 +96,7 @@ func refusal(e *admin.Error) *fault {
 
 // exceptionFault is the answer for what AMQP refuses: the text without the name of the code.
 func exceptionFault(e *amqp.Error) *fault {
-	_, text, ok := strings.Cut(e.Reason, " - ")
-	if !ok {
-		text = e.Reason
-	}
+	text := e.Text
 	switch e.Code {
 	case amqp.AccessRefused:
 		f := unauthorised("Access refused.")

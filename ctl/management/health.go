@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -204,6 +203,9 @@ func (r *request) checkCertificates() (any, error) {
 func (r *request) checkInService() (any, error) {
 	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil || s.Running && !s.Maintenance {
+		if err == nil && len(r.refusedVHosts()) > 0 {
+			return unhealthy("the node refuses the clients that it passes through: it cannot reach the old cluster (warren adopt status)", nil)
+		}
 		return healthyUnless(err)
 	}
 	return unhealthy("the node does not serve clients: it is "+s.State, nil)
@@ -240,14 +242,17 @@ func (r *request) checkClusterSize() (any, error) {
 // checkAliveness publishes a message to a queue of its own, and gets it.
 func (r *request) checkAliveness() (any, error) {
 	const queue = "aliveness-test"
-	err := r.withChannel(func(ch *amqp.Channel) error {
-		if _, err := ch.QueueDeclare(queue, false, false, false, false, nil); err != nil {
+	err := r.withChannel(func(ch *amqp.OutboundChannel) error {
+		if _, err := ch.QueueDeclare(amqp.QueueDeclare{Name: queue}); err != nil {
 			return err
 		}
-		if err := ch.PublishWithContext(r.Context(), "", queue, false, false, amqp.Publishing{Body: []byte("test_message")}); err != nil {
+		if err := ch.Publish(amqp.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
 			return err
 		}
-		_, ok, err := ch.Get(queue, true)
+		d, ok, err := ch.Get(queue)
+		if ok {
+			err = ch.Ack(d.Tag, false)
+		}
 		if err == nil && !ok {
 			err = errors.New("the message that was published did not arrive")
 		}

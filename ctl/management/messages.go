@@ -2,14 +2,12 @@ package management
 
 import (
 	"encoding/base64"
+	"math"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
-	"warren/dataplane/broker/bridge"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -56,37 +54,44 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	err = r.withChannel(func(ch *amqp.Channel) error {
-		var last amqp.Delivery
+	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
+		var last uint64
 		for range min(count, mostMessages) {
-			d, ok, err := ch.Get(r.path["name"], false)
+			d, ok, err := ch.Get(r.path["name"])
 			if err != nil {
 				return err
 			}
 			if !ok {
 				break
 			}
-			last = d
-			messages = append(messages, describeMessage(d, encoding, int(truncate)))
+			m, err := describeMessage(d, encoding, int(truncate))
+			if err != nil {
+				return err
+			}
+			last, messages = d.Tag, append(messages, m)
 		}
-		if last.DeliveryTag == 0 {
+		if last == 0 {
 			return nil
 		}
 		if mode == "ack_requeue_false" {
-			return last.Ack(true)
+			return ch.Ack(last, true)
 		}
-		return last.Nack(true, strings.HasSuffix(mode, "_requeue_true"))
+		return ch.Nack(last, strings.HasSuffix(mode, "_requeue_true"))
 	})
 	return messages, err
 }
 
-func describeMessage(d amqp.Delivery, encoding string, truncate int) message {
+func describeMessage(d amqp.Received, encoding string, truncate int) (message, error) {
+	p, err := amqp.DecodeProperties(d.Properties)
+	if len(p.Headers) == 0 {
+		p.Present &^= amqp.PropHeaders
+	}
 	m := message{
-		PayloadBytes: len(d.Body), Redelivered: d.Redelivered, Exchange: d.Exchange, RoutingKey: d.RoutingKey, MessageCount: d.MessageCount,
-		Properties: properties(d),
+		PayloadBytes: len(d.Body), Redelivered: d.Redelivered, Exchange: d.Exchange, RoutingKey: d.RoutingKey, MessageCount: d.Remaining,
+		Properties: plainTable(p.Named()),
 	}
 	m.Payload, m.Encoding = payloadOf(d.Body, encoding, truncate)
-	return m
+	return m, err
 }
 
 // payloadOf returns a body, cut if truncate > 0, as text or in base64.
@@ -99,31 +104,6 @@ func payloadOf(body []byte, encoding string, truncate int) (payload, used string
 		return base64.StdEncoding.EncodeToString(cut), "base64"
 	}
 	return strings.ToValidUTF8(string(cut), ""), "string" // it may have been cut within a character
-}
-
-func properties(d amqp.Delivery) map[string]any {
-	p := map[string]any{}
-	for name, text := range map[string]string{
-		"content_type": d.ContentType, "content_encoding": d.ContentEncoding, "correlation_id": d.CorrelationId, "reply_to": d.ReplyTo,
-		"expiration": d.Expiration, "message_id": d.MessageId, "type": d.Type, "user_id": d.UserId, "app_id": d.AppId,
-	} {
-		if text != "" {
-			p[name] = text
-		}
-	}
-	if len(d.Headers) > 0 {
-		p["headers"] = plainTable(d.Headers)
-	}
-	if d.DeliveryMode != 0 {
-		p["delivery_mode"] = d.DeliveryMode
-	}
-	if d.Priority != 0 {
-		p["priority"] = d.Priority
-	}
-	if !d.Timestamp.IsZero() {
-		p["timestamp"] = d.Timestamp.Unix()
-	}
-	return p
 }
 
 // publish answers whether the message reached a queue.
@@ -144,10 +124,10 @@ func (r *request) publish() (any, error) {
 		return nil, err
 	}
 	var routed bool
-	err = r.withChannel(func(ch *amqp.Channel) error {
-		to, err := newPublisher(ch)
-		if err == nil {
-			routed, err = to.publish(r.Context(), exchangeOf(r.path["name"]), key, p)
+	p.Exchange, p.RoutingKey = exchangeOf(r.path["name"]), key
+	err = r.withChannel(func(ch *amqp.OutboundChannel) (err error) {
+		if err = ch.Confirm(); err == nil {
+			routed, err = publishConfirmed(r.Context(), ch, p)
 		}
 		return err
 	})
@@ -162,7 +142,7 @@ func exchangeOf(name string) string {
 	return name
 }
 
-func publishing(b body) (p amqp.Publishing, err error) {
+func publishing(b body) (p amqp.Content, err error) {
 	payload, err := b.text("payload")
 	if err != nil {
 		return p, err
@@ -187,44 +167,47 @@ func publishing(b body) (p amqp.Publishing, err error) {
 			return p, err
 		}
 	}
-	return p, setProperties(&p, given)
+	p.Properties, err = encodeProperties(given)
+	return p, err
 }
 
-func setProperties(p *amqp.Publishing, given body) error {
-	for name, to := range map[string]*string{
-		"content_type": &p.ContentType, "content_encoding": &p.ContentEncoding, "correlation_id": &p.CorrelationId, "reply_to": &p.ReplyTo,
-		"expiration": &p.Expiration, "message_id": &p.MessageId, "type": &p.Type, "user_id": &p.UserId, "app_id": &p.AppId,
-	} {
-		var err error
-		if *to, err = given.text(name); err != nil {
-			return err
+// encodeProperties leaves out empty texts and the delivery mode 0: forms send these for "none".
+func encodeProperties(given body) (_ []byte, err error) {
+	named := amqp.Table{}
+	for name := range (amqp.Properties{Present: math.MaxUint16}).Named() {
+		if !given.has(name) {
+			continue
 		}
-	}
-	mode, err := given.number("delivery_mode")
-	if err != nil {
-		return err
-	}
-	priority, err := given.number("priority")
-	if err != nil {
-		return err
-	}
-	if mode < 0 || mode > 255 || priority < 0 || priority > 255 {
-		return badRequest("delivery_mode and priority must be between 0 and 255")
-	}
-	p.DeliveryMode, p.Priority = uint8(mode), uint8(priority)
-	if given.has("timestamp") {
-		seconds, err := given.number("timestamp")
+		switch name {
+		case "headers":
+			var headers info.Arguments
+			if err = given.read(name, &headers); len(headers) > 0 {
+				named[name] = amqp.TableOf(headers)
+			}
+		case "delivery_mode", "priority", "timestamp":
+			named[name], err = given.number(name)
+		default:
+			named[name], err = given.text(name)
+		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		p.Timestamp = time.Unix(seconds, 0)
+		if named[name] == "" || name == "delivery_mode" && named[name] == int64(0) {
+			delete(named, name)
+		}
 	}
-	var headers info.Arguments
-	if err := given.read("headers", &headers); err != nil {
-		return err
+	for _, name := range []string{"delivery_mode", "priority"} {
+		if n, _ := named[name].(int64); n < 0 || n > math.MaxUint8 {
+			return nil, badRequest("delivery_mode and priority must be between 0 and 255")
+		}
 	}
-	if len(headers) > 0 {
-		p.Headers = bridge.Arguments(headers)
+	p, err := amqp.NamedProperties(named)
+	var encoded []byte
+	if err == nil {
+		encoded, err = amqp.AppendProperties(nil, p)
 	}
-	return nil
+	if err != nil {
+		return nil, badRequest("a name, routing key or property has more than 255 bytes")
+	}
+	return encoded, nil
 }

@@ -2,10 +2,10 @@ package management
 
 import (
 	"context"
-	"maps"
+	"errors"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
+	"warren/dataplane/amqp"
 )
 
 // Limits of a request that moves messages: clients repeat it for more, as fast as they choose.
@@ -14,39 +14,16 @@ const (
 	longestMoved = 10 * time.Second
 )
 
-// publisher publishes on a channel, one message at a time.
-type publisher struct {
-	ch       *amqp.Channel
-	returned chan amqp.Return
-	closed   chan *amqp.Error
-}
-
-func newPublisher(ch *amqp.Channel) (*publisher, error) {
-	p := &publisher{ch, ch.NotifyReturn(make(chan amqp.Return, 1)), ch.NotifyClose(make(chan *amqp.Error, 1))}
-	return p, ch.Confirm(false)
-}
-
-// publish waits until the message is confirmed, and reports whether it reached a queue.
-func (p *publisher) publish(ctx context.Context, exchange, key string, m amqp.Publishing) (routed bool, err error) {
-	confirm, err := p.ch.PublishWithDeferredConfirmWithContext(ctx, exchange, key, true, false, m)
-	if err != nil {
+// publishConfirmed waits until the message is confirmed, and reports whether it reached a queue.
+func publishConfirmed(ctx context.Context, ch *amqp.OutboundChannel, m amqp.Content) (routed bool, err error) {
+	if err := ch.Publish(m, true); err != nil {
 		return false, err
 	}
-	select {
-	case <-confirm.Done():
-	case e := <-p.closed:
-		if e != nil {
-			return false, badRequest("%d %s", e.Code, e.Reason)
-		}
-	case <-ctx.Done():
-		return false, ctx.Err()
+	verdict, err := ch.AwaitVerdict(ctx)
+	if refusal := new(amqp.Error); errors.As(err, &refusal) {
+		err = badRequest("%d %s", refusal.Code, refusal)
 	}
-	select {
-	case <-p.returned: // it precedes the confirm
-		return false, nil
-	default:
-		return confirm.Acked(), nil
-	}
+	return verdict == amqp.Confirmed, err
 }
 
 // moved says how many messages left a queue, and how many stayed because there was no queue for them.
@@ -78,17 +55,17 @@ func (r *request) move() (any, error) {
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
 	var result moved
-	err = r.withChannel(func(ch *amqp.Channel) error {
-		p, err := newPublisher(ch)
-		if err != nil {
+	// A message that is refused stays where it is, so the refusal must not make a dead letter of it.
+	err = r.withChannelAs(amqp.Table{amqp.Resends: true}, func(ch *amqp.OutboundChannel) error {
+		if err := ch.Confirm(); err != nil {
 			return err
 		}
 		for end := time.Now().Add(longestMoved); count > 0 && time.Now().Before(end); count-- {
-			d, ok, err := ch.Get(r.path["name"], false)
+			d, ok, err := ch.Get(r.path["name"])
 			if err != nil || !ok {
 				return err
 			}
-			gone, err := r.moveOne(p, d, to)
+			gone, err := r.moveOne(ch, d, to)
 			if err != nil {
 				return err
 			}
@@ -96,7 +73,7 @@ func (r *request) move() (any, error) {
 				result.Stayed++
 				continue
 			}
-			if err := d.Ack(false); err != nil {
+			if err := ch.Ack(d.Tag, false); err != nil {
 				return err
 			}
 			result.Moved++
@@ -106,23 +83,23 @@ func (r *request) move() (any, error) {
 	return result, err
 }
 
-func (r *request) moveOne(p *publisher, d amqp.Delivery, to string) (bool, error) {
-	if to == "" {
-		to = originOf(d.Headers)
+func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string) (bool, error) {
+	p := amqp.EditProperties(d.Properties)
+	if deaths, _ := p.Header("x-death"); to == "" {
+		to = originOf(amqp.Table{"x-death": deaths})
 	}
 	if to == "" || to == r.path["name"] {
 		return false, nil
 	}
-	m := amqp.Publishing{
-		Headers: maps.Clone(d.Headers), ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: d.DeliveryMode, Priority: d.Priority,
-		CorrelationId: d.CorrelationId, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageId: d.MessageId, Timestamp: d.Timestamp, Type: d.Type,
-		AppId: d.AppId, Body: d.Body,
+	p.DeleteHeader("CC") // it was routed to these queues when it was published
+	if p.Text(amqp.PropUserID) != r.user.Name && !r.principal.User().Impersonator {
+		p.Delete(amqp.PropUserID) // a node refuses those of others
 	}
-	delete(m.Headers, "CC") // it was routed to these queues when it was published
-	if d.UserId == r.user.Name {
-		m.UserId = d.UserId // a node refuses those of others
+	properties, err := p.Bytes()
+	if err != nil {
+		return false, err
 	}
-	return p.publish(r.Context(), "", to, m)
+	return publishConfirmed(r.Context(), ch, amqp.Content{RoutingKey: to, Properties: properties, Body: d.Body})
 }
 
 // originOf returns the queue that a dead letter came from last; "" for other messages.

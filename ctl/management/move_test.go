@@ -3,7 +3,7 @@ package management
 import (
 	"testing"
 
-	amqp "github.com/rabbitmq/amqp091-go"
+	"warren/dataplane/amqp"
 )
 
 func TestOriginOf(t *testing.T) {

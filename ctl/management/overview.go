@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -33,7 +34,8 @@ type overview struct {
 	Listeners         []listener       `json:"listeners"`
 	Contexts          []webContext     `json:"contexts"`
 	Alarms            []info.NodeText  `json:"warren_alarms"`
-	Unconsumed        int              `json:"warren_unconsumed_queues"` // that hold ready messages and have no consumer
+	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
+	Unconsumed        int              `json:"warren_unconsumed_queues"`         // that hold ready messages and have no consumer
 }
 
 type queueTotals struct {
@@ -123,6 +125,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	if err := r.readMonitored(); err != nil {
 		return err
 	}
+	o.Refusing = slices.DeleteFunc(r.refusedVHosts(), func(vhost string) bool { return !r.sees(vhost) })
 	all := has(r.user.Tags, monitoring)
 	err := r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error {
 		o.ObjectTotals.Queues++

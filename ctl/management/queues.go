@@ -6,10 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/ctl/admin"
-	"warren/dataplane/broker/bridge"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -211,8 +209,8 @@ func (r *request) putQueue() (any, error) {
 			return nil, err
 		}
 	}
-	return changed(existed), r.withChannel(func(ch *amqp.Channel) error {
-		_, err := ch.QueueDeclare(r.path["name"], durable, autoDelete, false, false, bridge.Arguments(args))
+	return changed(existed), r.withChannel(func(ch *amqp.OutboundChannel) error {
+		_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: amqp.TableOf(args)})
 		return err
 	})
 }
@@ -251,9 +249,8 @@ func (r *request) deleteQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.Channel) error {
-		_, err := ch.QueueDelete(r.path["name"], ifUnused, ifEmpty, false)
-		return err
+	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+		return ch.QueueDelete(amqp.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }
 
@@ -261,8 +258,7 @@ func (r *request) purgeQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.Channel) error {
-		_, err := ch.QueuePurge(r.path["name"], false)
-		return err
+	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+		return ch.QueuePurge(r.path["name"])
 	})
 }

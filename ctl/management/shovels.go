@@ -95,3 +95,14 @@ func (r *request) restartLink() (any, error) {
 	}
 	return nil, notFound()
 }
+
+// refusedVHosts says for which virtual hosts this node refuses clients because it cannot reach the old cluster.
+func (r *request) refusedVHosts() (all []string) {
+	seen, _ := admin.AdoptionsSeen.All(r.Context(), r.node(), admin.None{}) // a node that cannot answer says so elsewhere
+	for _, a := range seen {
+		if a.Refusing {
+			all = append(all, a.Adoption.VHost)
+		}
+	}
+	return all
+}

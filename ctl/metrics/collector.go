@@ -63,6 +63,7 @@ func (c *collector) collect() error {
 			c.sendAs("warren_"+e.Name+"_total", ofEvents[e.Name], float64(e.Count), reason)
 		}
 	}
+	c.bridges()
 	for _, m := range ofNode {
 		if c.wants(m.family) {
 			c.send(m.name, m.help, m.of(&f), nil)

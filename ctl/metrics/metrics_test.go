@@ -47,6 +47,12 @@ func node() admin.Node {
 			return admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true}}}, nil
 		}),
 		admin.ClientsOfNode.By(func(context.Context, admin.None) (admin.NodeClients, error) { return clients, nil }),
+		admin.ShovelsOfNode.From(func(context.Context, admin.None) ([]info.Shovel, error) {
+			return []info.Shovel{{Name: "s", VHost: "v", State: "blocked", Messages: 8}}, nil
+		}),
+		admin.AdoptionsSeen.From(func(context.Context, admin.None) ([]admin.SeenAdoption, error) {
+			return []admin.SeenAdoption{{Adoption: info.Adoption{VHost: "v", Phase: "copying", Left: 9}, Mover: true}}, nil
+		}),
 		admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
 			return []admin.LoginCount{{Protocol: "amqp091", Failed: 1, Succeeded: 2}}, nil
 		}),

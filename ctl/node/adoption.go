@@ -6,6 +6,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/adopt"
 	"warren/dataplane/info"
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -28,7 +29,11 @@ func (a *adapter) adoptionHandlers() []admin.Handler {
 		admin.ListAdoptions.From(func(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
 			return a.adoptions().List(ctx, q)
 		}),
-		admin.AdoptionOfNode.By(a.adoptionOfNode),
+		admin.AdoptionAccount.By(func(ctx context.Context, q admin.AdoptionQuery) (admin.NodeAdoption, error) {
+			account, err := a.adoptions().Account(ctx, q.VHost)
+			return account, refusedIn(q.VHost, err)
+		}),
+		admin.AdoptionOfNode.By(a.adoptionOfNode), admin.AdoptionsSeen.From(a.adoptionsSeen),
 	}
 }
 
@@ -41,7 +46,7 @@ func refusedIn(vhost string, err error) error {
 
 func (a *adapter) adoptions() *adopt.Service {
 	return &adopt.Service{
-		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.Dialer(), View: a.n.View, Propose: a.n.Propose, Import: a.apply,
+		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.MoverDialer(), View: a.n.View, Propose: a.n.Propose, Import: a.apply,
 		Node: func(name string) admin.Node {
 			if name == a.cfg.Node {
 				return a.node()
@@ -52,13 +57,36 @@ func (a *adapter) adoptions() *adopt.Service {
 }
 
 func (a *adapter) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
-	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version)}
+	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version), Accounts: true}
+	if v.Connections {
+		out.Connections = a.n.Outgoing()
+	}
 	if jobs := a.n.Jobs(); jobs != nil {
 		for _, s := range jobs.Statuses(state.ComponentAdoption) {
-			if s.Key.VHost == v.VHost {
+			if ledger, ok := s.About.(*adopt.Ledger); ok && s.Key.VHost == v.VHost {
 				out.Moved, out.Problem = s.Moved, s.Reason
+				ledger.Answer(v, &out)
 			}
 		}
+	}
+	return out, nil
+}
+
+func (a *adapter) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.SeenAdoption, err error) {
+	var all []*state.Parameter
+	a.n.View(func(s *state.State) { all = s.AllParameters() })
+	for _, p := range all {
+		if p.Component != state.ComponentAdoption {
+			continue
+		}
+		record, err := parameter.ParseAdoption(p.Value)
+		if err != nil {
+			return nil, err
+		}
+		mover, _ := a.adoptionOfNode(ctx, admin.AdoptionVersion{VHost: p.Vhost}) // it never fails
+		out = append(out, admin.SeenAdoption{
+			Adoption: adopt.Describe(p, record, mover), Refusing: a.n.Refuses(ctx, p.Vhost, record), Mover: p.Runner.Node == a.cfg.Node,
+		})
 	}
 	return out, nil
 }

@@ -17,7 +17,7 @@ func (a *adapter) federationLinks() (out []info.FederationLink) {
 	if jobs == nil {
 		return nil
 	}
-	for _, s := range append(jobs.Statuses(federation.QueueLink), jobs.Statuses(federation.ExchangeLink)...) {
+	for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
 		if l, ok := s.About.(federation.Link); ok {
 			out = append(out, a.describeLink(s, l))
 		}
@@ -51,7 +51,7 @@ func linkID(k bridge.Key) string {
 
 func (a *adapter) restartLink(_ context.Context, l admin.Named) error {
 	if jobs := a.n.Jobs(); jobs != nil {
-		for _, s := range append(jobs.Statuses(federation.QueueLink), jobs.Statuses(federation.ExchangeLink)...) {
+		for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
 			if linkID(s.Key) == l.Name && jobs.Restart(s.Key) {
 				return nil
 			}

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/shovel"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -28,25 +30,20 @@ func (a *adapter) shovels() (out []info.Shovel) {
 		return nil
 	}
 	for _, s := range jobs.Statuses(parameter.ComponentShovel) {
+		definition, _ := s.About.(shovel.Definition) // it has none if this version cannot read it
 		one := info.Shovel{
-			Node: a.cfg.Node, Timestamp: rabbitTime(s.Changed), Name: s.Key.Name, VHost: s.Key.VHost, Type: "dynamic", State: s.State,
-			Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
+			Node: a.cfg.Node, Timestamp: rabbitTime(s.Changed), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
+			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
 		}
-		var p *state.Parameter
-		a.n.View(func(st *state.State) { p, _ = st.Parameter(s.Key.VHost, parameter.ComponentShovel, s.Key.Name) })
-		if p != nil && s.From != "" {
-			describeEnds(&one, p.Value)
+		if s.From != "" {
+			describeEnds(&one, definition.Shovel)
 		}
 		out = append(out, one)
 	}
 	return out
 }
 
-func describeEnds(out *info.Shovel, value string) {
-	s, err := parameter.ParseShovel(value)
-	if err != nil {
-		return // the state tells
-	}
+func describeEnds(out *info.Shovel, s parameter.Shovel) {
 	out.SrcProtocol, out.DestProtocol = "amqp091", "amqp091"
 	for to, v := range map[*string]*string{
 		&out.SrcQueue: s.Source.Queue, &out.SrcExchange: s.Source.Exchange, &out.SrcKey: s.Source.Key,

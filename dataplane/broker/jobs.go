@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/federation"
@@ -42,6 +43,10 @@ func (inc *incarnation) assignJobs() {
 func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
+		Find: inc.shovel, Buffered: s.FeatureEnabled(state.FeatureBridges),
+	}
+	for _, static := range inc.node.cfg.Shovels {
+		all = append(all, cfg.StaticJob(static))
 	}
 	self := state.Place{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
@@ -53,7 +58,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	for _, err := range faults {
 		inc.log.Warn("federation upstream skipped", "error", err)
 	}
-	fed := federation.Config{Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: inc.node.meta.View}
+	fed := federation.Config{Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: inc.node.meta.View, RabbitNames: cfg.Buffered}
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
@@ -78,6 +83,37 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 func (inc *incarnation) adoption(vhost string) (p *state.Parameter) {
 	inc.node.meta.View(func(s *state.State) { p = s.Adoption(vhost) })
 	return p
+}
+
+func (inc *incarnation) shovel(vhost, name string) (p *state.Parameter) {
+	inc.node.meta.View(func(s *state.State) { p, _ = s.Parameter(vhost, parameter.ComponentShovel, name) })
+	return p
+}
+
+// Outgoing are this node's connections to the old clusters of adoptions: the kind of each by its local address.
+func (n *Node) Outgoing() map[string]string {
+	if inc := n.current.Load(); inc != nil {
+		return inc.gate.Outgoing()
+	}
+	return nil
+}
+
+// Refuses reports whether this node has to pass the clients of a virtual host through to the old cluster, and cannot.
+func (n *Node) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
+	inc := n.current.Load()
+	return inc != nil && inc.gate.Refuses(ctx, vhost, a)
+}
+
+// MoverDialer is a Dialer whose connections are listed in Outgoing.
+func (n *Node) MoverDialer() bridge.Dialer {
+	d := n.Dialer()
+	d.Opened = func(nc net.Conn) net.Conn {
+		if inc := n.current.Load(); inc != nil {
+			return inc.gate.Track(nc, amqp.ViaMover)
+		}
+		return nc
+	}
+	return d
 }
 
 // Obeys says whether all of this node's clients of a virtual host follow a version of the record of its adoption.

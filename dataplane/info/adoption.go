@@ -8,6 +8,8 @@ type Adoption struct {
 	Node  string `json:"node"`  // that moves the messages
 	// Moved is how many messages that node has moved since the last move began.
 	Moved uint64 `json:"messages_moved"`
+	// Left is how many messages that node knows to be still in the cluster that they are leaving.
+	Left uint64 `json:"messages_left"`
 	// Withheld is how many queues give their consumers nothing until the move has ended.
 	Withheld int `json:"queues_withheld"`
 	// Problem is why the last attempt failed, or why a census is missing.
@@ -32,4 +34,16 @@ type Census struct {
 	Clients int      `json:"clients"`
 	Passed  int      `json:"clients_passed_through"`
 	Named   []string `json:"clients_named"`
+}
+
+// QueueAccount is what has become of a queue's messages in a move. What is neither moved nor left has expired, or was dead-lettered.
+type QueueAccount struct {
+	Queue string `json:"queue"`
+	Found uint64 `json:"found"`
+	Moved uint64 `json:"moved"`
+	Left  uint64 `json:"left"`
+	// Problem is why the queue cannot move, or cannot be counted.
+	Problem string `json:"problem"`
+	// Stays: queues of its kind do not move.
+	Stays bool `json:"stays"`
 }

@@ -30,6 +30,15 @@ type Adoption struct {
 	Phase Phase `json:"phase"`
 	// Withheld are the queues, sorted, whose oldest messages may have left the home. Their consumers get nothing.
 	Withheld []string `json:"withheld,omitempty"`
+
+	// Earlier releases do not know the following, and drop them when they write the record.
+
+	// Return: the move has been called off. It is completed for the sake of order, and then goes the other way.
+	Return bool `json:"return,omitempty"`
+	// Handover: shovels and federation upstreams are still to be given to the home.
+	Handover bool `json:"handover,omitempty"`
+	// Imported are the definitions that Warren has from the old cluster, by kind and name. A user's value is a digest of the definition.
+	Imported map[string]string `json:"imported,omitempty"`
 }
 
 // ParseAdoption reads what JSON wrote.
@@ -51,6 +60,6 @@ func (a Adoption) Split() bool { return a.Phase == Copying || a.Phase == Cutting
 
 // SettledAt is the record with a home that stays.
 func (a Adoption) SettledAt(here bool) Adoption {
-	a.Here, a.Phase, a.Withheld = here, Settled, nil
+	a.Here, a.Phase, a.Withheld, a.Return = here, Settled, nil, false
 	return a
 }

@@ -105,11 +105,11 @@ func checkSet(name string, v any) []string {
 func sharedFields() []field {
 	words := oneOf("no-ack", "on-publish", "on-confirm")
 	return []field{
-		{"exchange", false, text}, {"queue", false, text}, {"consumer-tag", false, text}, {"prefetch-count", false, number},
+		{"exchange", false, short}, {"queue", false, short}, {"consumer-tag", false, short}, {"prefetch-count", false, number},
 		{"reconnect-delay", false, number}, {"max-hops", false, number}, {"expires", false, number}, {"message-ttl", false, number},
-		{"trust-user-id", false, boolean}, {"ack-mode", false, words}, {"resource-cleanup-mode", false, text},
-		{"ha-policy", false, text}, {"bind-nowait", false, boolean}, {"queue-type", false, text},
-		{"channel-use-mode", false, text},
+		{"trust-user-id", false, boolean}, {"ack-mode", false, words}, {"resource-cleanup-mode", false, oneOf("default", "never")},
+		{"ha-policy", false, text}, {"bind-nowait", false, boolean}, {"queue-type", false, oneOf("classic", "quorum")},
+		{"channel-use-mode", false, oneOf("multiple", "single")},
 	}
 }
 
@@ -122,12 +122,12 @@ func shovelFields() []field {
 		{"reconnect-delay", false, number}, {"ack-mode", false, oneOf("no-ack", "on-publish", "on-confirm")},
 		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol},
 
-		{"src-uri", true, uris}, {"src-exchange", false, text}, {"src-exchange-key", false, text}, {"src-queue", false, text},
+		{"src-uri", true, uris}, {"src-exchange", false, short}, {"src-exchange-key", false, short}, {"src-queue", false, short},
 		{"src-queue-args", false, table}, {"src-consumer-args", false, table}, {"prefetch-count", false, number},
 		{"src-prefetch-count", false, number}, {"delete-after", false, deleteAfter}, {"src-delete-after", false, deleteAfter},
 		{"src-predeclared", false, boolean},
 
-		{"dest-uri", true, uris}, {"dest-exchange", false, text}, {"dest-exchange-key", false, text}, {"dest-queue", false, text},
+		{"dest-uri", true, uris}, {"dest-exchange", false, short}, {"dest-exchange-key", false, short}, {"dest-queue", false, short},
 		{"dest-queue-args", false, table}, {"add-forward-headers", false, boolean}, {"add-timestamp-header", false, boolean},
 		{"dest-add-forward-headers", false, boolean}, {"dest-add-timestamp-header", false, boolean},
 		{"publish-properties", false, properties}, {"dest-publish-properties", false, properties}, {"dest-predeclared", false, boolean},

@@ -56,9 +56,10 @@ func TestPasswordsStayHidden(t *testing.T) {
 		t.Errorf("%+v, %v, %s", u, err, u.Redacted())
 	}
 	for address, want := range map[string]URI{
-		"amqp://": {Local: true}, "amqp:///v": {Local: true, VHost: "v", HasVHost: true}, "amqp://h/": {HasVHost: true}, "amqp://h": {},
+		"amqp://": {Local: true}, "amqp:///v": {Local: true, VHost: "v", HasVHost: true},
+		"amqp://h/": {HasVHost: true, Host: "h"}, "amqp://h": {Host: "h"},
 	} {
-		want.text = address
+		want.text, want.Port = address, "5672"
 		if got, err := ParseURI(address); got != want || err != nil {
 			t.Errorf("%s: %+v, %v", address, got, err)
 		}

@@ -102,9 +102,13 @@ func uris(name string, v any) string {
 		if !ok {
 			return should(name, "binary", one)
 		}
-		if _, err := ParseURI(address); err != nil {
-			hidden := Redact(address)
+		u, err := ParseURI(address)
+		hidden := Redact(address)
+		if err != nil {
 			return fmt.Sprintf(`"%s" not a valid URI: {%v,%q}`, hidden, err, hidden)
+		}
+		if err := u.CheckOptions(); err != nil {
+			return fmt.Sprintf(`"%s" not a valid URI: %v`, hidden, err)
 		}
 	}
 	return ""
@@ -112,9 +116,26 @@ func uris(name string, v any) string {
 
 // PublishProperties are the properties that a shovel may give its messages, with the type of each.
 var publishProperties = map[string]func(string, any) string{
-	"content_type": text, "content_encoding": text, "headers": table, "delivery_mode": mode, "priority": octet, "correlation_id": text,
-	"reply_to": text, "expiration": text, "message_id": text, "timestamp": number, "type": text, "user_id": text, "app_id": text,
-	"cluster_id": text,
+	"content_type": short, "content_encoding": short, "headers": table, "delivery_mode": mode, "priority": octet, "correlation_id": short,
+	"reply_to": short, "expiration": short, "message_id": short, "timestamp": whole, "type": short, "user_id": short, "app_id": short,
+	"cluster_id": short,
+}
+
+// short is a name, a key or a property, for which AMQP has 255 bytes.
+func short(name string, v any) string {
+	if s, _ := v.(string); len(s) > 255 {
+		return fmt.Sprintf("%s should have at most 255 bytes, actually has %d", name, len(s))
+	}
+	return text(name, v)
+}
+
+func whole(name string, v any) string {
+	if n, ok := v.(json.Number); ok {
+		if _, err := n.Int64(); err != nil {
+			return should(name, "a whole number", v)
+		}
+	}
+	return number(name, v)
 }
 
 func mode(name string, v any) string {

@@ -41,6 +41,21 @@ type End struct {
 	Exchange    *string
 	Key         *string
 	Predeclared bool
+	// Declarations are made on each new connection. Only static shovels have them.
+	Declarations []Declaration
+}
+
+// Declaration is an AMQP method: queue.declare, exchange.declare, queue.bind or exchange.bind. A binding leads from Source to Name.
+type Declaration struct {
+	Method, Name, Type, Source, Key                   string
+	Passive, Durable, Exclusive, AutoDelete, Internal bool
+	Arguments                                         map[string]any
+}
+
+// StaticShovel is a shovel of a node's configuration file.
+type StaticShovel struct {
+	Name string
+	Shovel
 }
 
 type shovelJSON struct {

@@ -16,11 +16,14 @@ type Upstream struct {
 	Prefetch       int
 	ReconnectDelay time.Duration
 	MaxHops        int
-	// Expires and MessageTTL are what the queue of a federated exchange has at the upstream, in milliseconds; 0: none.
-	Expires, MessageTTL int64
-	TrustUserID         bool
-	AckMode             string
-	ConsumerTag         string
+	// QueueArgs are those of a federated exchange's queue at the upstream. KeepQueue: it stays when the link is removed.
+	QueueArgs   map[string]any
+	KeepQueue   bool
+	TrustUserID bool
+	AckMode     string
+	ConsumerTag string
+	// BindNoWait: bindings are sent without waiting for the answers. SingleChannel: they share the channel of the messages.
+	BindNoWait, SingleChannel bool
 }
 
 type upstreamJSON struct {
@@ -31,7 +34,12 @@ type upstreamJSON struct {
 	ReconnectDelay *float64        `json:"reconnect-delay"`
 	MaxHops        *float64        `json:"max-hops"`
 	Expires        float64         `json:"expires"`
-	MessageTTL     float64         `json:"message-ttl"`
+	MessageTTL     *float64        `json:"message-ttl"`
+	QueueType      string          `json:"queue-type"`
+	HAPolicy       string          `json:"ha-policy"`
+	Cleanup        string          `json:"resource-cleanup-mode"`
+	BindNoWait     bool            `json:"bind-nowait"`
+	ChannelUse     string          `json:"channel-use-mode"`
 	TrustUserID    bool            `json:"trust-user-id"`
 	AckMode        string          `json:"ack-mode"`
 	ConsumerTag    string          `json:"consumer-tag"`
@@ -50,7 +58,8 @@ func ParseUpstream(name, value, over string) (Upstream, error) {
 	}
 	u := Upstream{
 		Name: name, Queue: j.Queue, Exchange: j.Exchange, Prefetch: prefetch(j.Prefetch), ReconnectDelay: delay(j.ReconnectDelay), MaxHops: 1,
-		Expires: int64(j.Expires), MessageTTL: int64(j.MessageTTL), TrustUserID: j.TrustUserID, AckMode: j.AckMode, ConsumerTag: j.ConsumerTag,
+		QueueArgs: j.queueArgs(), KeepQueue: j.Cleanup == "never", TrustUserID: j.TrustUserID, AckMode: j.AckMode, ConsumerTag: j.ConsumerTag,
+		BindNoWait: j.BindNoWait, SingleChannel: j.ChannelUse == "single",
 	}
 	if j.MaxHops != nil {
 		u.MaxHops = int(*j.MaxHops)
@@ -63,6 +72,23 @@ func ParseUpstream(name, value, over string) (Upstream, error) {
 		return u, fmt.Errorf("uri of upstream %s: %w", name, err)
 	}
 	return u, nil
+}
+
+func (j *upstreamJSON) queueArgs() map[string]any {
+	args := map[string]any{"x-internal-purpose": "federation"}
+	if j.Expires > 0 {
+		args["x-expires"] = int64(j.Expires)
+	}
+	if j.MessageTTL != nil {
+		args["x-message-ttl"] = int64(*j.MessageTTL)
+	}
+	if j.QueueType == "classic" || j.QueueType == "quorum" { // earlier releases have stored any text
+		args["x-queue-type"] = j.QueueType
+	}
+	if j.HAPolicy != "" {
+		args["x-ha-policy"] = j.HAPolicy
+	}
+	return args
 }
 
 // Member is one entry of a set of upstreams: its name, and the JSON that overrides the upstream's own.

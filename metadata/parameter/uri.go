@@ -1,6 +1,7 @@
 package parameter
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ type URI struct {
 	// VHost is the virtual host. HasVHost is false where the URI leaves it out, which means "/" elsewhere, and the parameter's own here.
 	VHost    string
 	HasVHost bool
+	// Host and Port are the broker's, unless the URI is local. Secure: the scheme is amqps.
+	Host, Port string
+	Secure     bool
 }
 
 // errNoScheme is worded as the term that RabbitMQ prints.
@@ -43,6 +47,9 @@ func ParseURI(text string) (URI, error) {
 	}
 	out := URI{text: text, Local: u.Hostname() == "", User: u.User.Username()}
 	out.password, _ = u.User.Password()
+	if out.Host, out.Port, out.Secure = u.Hostname(), cmp.Or(u.Port(), "5672"), scheme == "amqps"; out.Secure {
+		out.Port = cmp.Or(u.Port(), "5671")
+	}
 	if out.Local && u.Port() != "" {
 		return URI{}, errors.New(`{unable_to_parse_uri,"a port without a host"}`)
 	}
@@ -60,6 +67,19 @@ func (u URI) Secret() string { return u.text }
 
 // Password is the one in it, "" if there is none.
 func (u URI) Password() string { return u.password }
+
+// Credentials are the user and the password for another broker: guest for what the URI leaves out.
+func (u URI) Credentials() (user, password string) {
+	parsed, err := url.Parse(u.text)
+	if err != nil || parsed.User == nil {
+		return "guest", "guest"
+	}
+	password, given := parsed.User.Password()
+	if !given {
+		password = "guest"
+	}
+	return u.User, password
+}
 
 // Redacted is the address without user, password and options, as statuses and logs show it.
 func (u URI) Redacted() string { return Redact(u.text) }

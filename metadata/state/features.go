@@ -35,6 +35,9 @@ const (
 	FeatureBatches = "warren_batches"
 	// FeatureZones: nodes have zones, over which copies and voters are spread.
 	FeatureZones = "warren_zones"
+	// FeatureBridges: queues at federation upstreams have RabbitMQ's names, shovels from an exchange have durable queues, and the record of
+	// an adoption has more fields.
+	FeatureBridges = "warren_bridges"
 	// FeatureIncarnations: the highest incarnation of the nodes that were forgotten is remembered.
 	FeatureIncarnations = "warren_incarnations"
 )
@@ -44,6 +47,7 @@ func SupportedFeatures() []string {
 	return []string{
 		FeatureAdoption,
 		FeatureBatches,
+		FeatureBridges,
 		FeatureIdentity,
 		FeatureImport,
 		FeatureIncarnations,

@@ -71,6 +71,27 @@ groups:
         annotations:
           summary: One node has far more masters than the others
           todo: Spread them with "rabbitmq-queues rebalance all".
+      - alert: WarrenBridgeDown
+        expr: warren_bridge_running == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} in vhost {{ $labels.vhost }} moves no messages"
+          todo: '"rabbitmqctl shovel_status" or "federation_status" on {{ $labels.instance }} says why.'
+      - alert: WarrenAdoptionFailing
+        expr: warren_adoption_failing == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Messages of vhost {{ $labels.vhost }} cannot be moved between the old cluster and Warren
+          todo: '"warren adopt status" says why.'
+      - alert: WarrenAdoptionRefusesClients
+        expr: warren_adoption_refusing_clients == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses the clients of vhost {{ $labels.vhost }}: it cannot reach the old cluster"
+          todo: Bring the old cluster back, name its nodes with "warren adopt start", or switch with --force.
       - alert: WarrenMemoryAlarm
         expr: rabbitmq_alarms_memory_used_watermark == 1
         for: 1m

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
+	"warren/metadata/placement"
 	"warren/metadata/state"
 )
 
@@ -123,6 +124,9 @@ func (c *checker) queue(d admin.Definition) error {
 	_, _ = seed.Write([]byte(o.String())) // it never fails
 	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, node, seed.Sum64())
 	if err == nil {
+		if !c.o.Single && cmd.Locator != placement.Random { // a file has no client that its queues could stay with
+			cmd.Locator = placement.MinMasters
+		}
 		err = c.do(cmd, false)
 	}
 	for _, note := range declare.Ineffective(declaration.Arguments) {

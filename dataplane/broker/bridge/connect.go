@@ -7,48 +7,76 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strconv"
+	"slices"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/broker/clienttls"
 	"warren/metadata/parameter"
 )
 
 // Connect opens the transport to the broker of a URI, with TLS for amqps, and says nothing on it.
 func Connect(ctx context.Context, uri string) (net.Conn, error) {
-	u, err := amqp.ParseURI(uri)
-	if err != nil { // its text may hold the password
+	u, err := parameter.ParseURI(uri)
+	if err != nil || u.Local { // its text may hold the password
 		return nil, fmt.Errorf("%s is not a valid AMQP URI", parameter.Redact(uri))
 	}
-	address := net.JoinHostPort(u.Host, strconv.Itoa(u.Port))
-	if u.Scheme != "amqps" {
-		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	o := u.Options()
+	ctx, cancel := context.WithTimeout(ctx, o.ConnectTimeout)
+	defer cancel()
+	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(u.Host, u.Port))
+	if err != nil || !u.Secure {
+		return nc, err
 	}
-	cfg, err := TLSConfig(u)
+	cfg, err := TLSConfig(o)
+	secure := tls.Client(nc, cfg)
+	if err == nil {
+		err = secure.HandshakeContext(ctx)
+	}
 	if err != nil {
+		_ = nc.Close() // the cause is known
 		return nil, err
 	}
-	return (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", address)
+	return secure, nil
 }
 
-// TLSConfig is what the options cacertfile, certfile, keyfile and server_name_indication of a URI say.
-func TLSConfig(u amqp.URI) (*tls.Config, error) {
-	cfg := &tls.Config{ServerName: u.ServerName, MinVersion: tls.VersionTLS12}
-	if u.CACertFile != "" {
-		pem, err := os.ReadFile(u.CACertFile)
+// TLSConfig is what the options of a URI say about TLS.
+func TLSConfig(o parameter.Options) (*tls.Config, error) {
+	// The standard check cannot do without a name, nor limit the depth; verifyChain takes its place.
+	cfg := &tls.Config{ServerName: o.ServerName, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+	var roots *x509.CertPool
+	if o.CACertFile != "" {
+		pem, err := os.ReadFile(o.CACertFile)
 		if err != nil {
 			return nil, fmt.Errorf("read cacertfile: %w", err)
 		}
-		if cfg.RootCAs = x509.NewCertPool(); !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("cacertfile %s holds no certificate", u.CACertFile)
+		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("cacertfile %s holds no certificate", o.CACertFile)
 		}
 	}
-	if u.CertFile != "" {
-		cert, err := tls.LoadX509KeyPair(u.CertFile, u.KeyFile)
+	if !o.SkipVerify {
+		cfg.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, roots, o) }
+	}
+	if o.CertFile != "" {
+		cert, err := clienttls.LoadKeyPair(o.CertFile, o.KeyFile, o.KeyPassword)
 		if err != nil {
-			return nil, fmt.Errorf("read certfile and keyfile: %w", err)
+			return nil, fmt.Errorf("read certfile and keyfile (an encrypted key needs the URI's option password): %w", err)
 		}
 		cfg.Certificates = []tls.Certificate{cert}
 	}
 	return cfg, nil
+}
+
+// verifyChain checks a broker's certificates. The handshake has made sure that there is one.
+func verifyChain(sent []*x509.Certificate, roots *x509.CertPool, o parameter.Options) error {
+	check := x509.VerifyOptions{DNSName: o.ServerName, Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, c := range sent[1:] {
+		check.Intermediates.AddCert(c)
+	}
+	chains, err := sent[0].Verify(check)
+	if err == nil && !slices.ContainsFunc(chains, func(c []*x509.Certificate) bool { return len(c)-2 <= o.Depth }) {
+		err = fmt.Errorf("its chain has more than %d intermediate certificates (option depth)", o.Depth)
+	}
+	if err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: sent, Err: err}
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,15 +12,8 @@ import (
 	"sync"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/metadata/parameter"
-)
-
-const (
-	connectTimeout = 10 * time.Second
-	heartbeat      = 10 * time.Second
-	frameSize      = 131072
 )
 
 // Dialer connects to brokers.
@@ -30,48 +24,56 @@ type Dialer struct {
 	Product, Version string
 	// Properties are further client properties.
 	Properties map[string]any
+	// CallTimeout, if not 0, is how long a channel waits for an answer.
+	CallTimeout time.Duration
+	// Opened, if not nil, may wrap each connection to another broker before the handshake.
+	Opened func(net.Conn) net.Conn
 }
 
 // Dial connects to a broker and logs in; vhost is the virtual host where the address names none. name is shown in the other broker's list of
 // connections. The connection is cut a while after ctx has ended, if it is not closed by then. No error holds a password.
 func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) (*Connection, error) {
-	cfg := amqp.Config{
-		Heartbeat: heartbeat, FrameSize: frameSize, Vhost: vhost, Locale: "en_US",
-		Properties: amqp.Table{"product": d.Product, "version": d.Version, "connection_name": name,
-			"capabilities": amqp.Table{"connection.blocked": true, "consumer_cancel_notify": true, "basic.nack": true,
-				"publisher_confirms": true, "exchange_exchange_bindings": true, "authentication_failure_close": true}},
-	}
-	maps.Copy(cfg.Properties, d.Properties)
-	if to.HasVHost {
-		cfg.Vhost = to.VHost
-	}
-	c := &Connection{URI: to}
-	var err error
-	if to.Local {
-		err = c.open(ctx, d, cfg)
-	} else {
-		cfg.Dial = func(network, address string) (nc net.Conn, err error) {
-			limited, cancel := context.WithTimeout(ctx, connectTimeout)
-			defer cancel()
-			if nc, err = (&net.Dialer{}).DialContext(limited, network, address); err != nil {
-				return nil, err
-			}
-			c.cutAfter(ctx, nc)
-			return nc, nc.SetDeadline(time.Now().Add(connectTimeout)) // the client removes it after the handshake
-		}
-		c.Connection, err = amqp.DialConfig(to.Secret(), cfg)
-	}
-	if err != nil {
+	c := &Connection{URI: to, VHost: vhostOf(to, vhost)}
+	if err := c.open(ctx, d, name); err != nil {
 		c.release()
 		return nil, fmt.Errorf("connect to %s: %w", to.Redacted(), explain(err, to))
 	}
 	return c, nil
 }
 
+// DialAny connects to the first of several addresses that answers, beginning with number first.
+func (d Dialer) DialAny(ctx context.Context, all []parameter.URI, first int, vhost, name string) (c *Connection, err error) {
+	for i := range all {
+		if c, err = d.Dial(ctx, all[(first+i)%len(all)], vhost, name); err == nil {
+			break
+		}
+	}
+	return c, err
+}
+
+// LeadsTo reports whether addresses lead to the same virtual host of the same cluster as c does.
+func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection) (bool, error) {
+	other, err := d.DialAny(ctx, all, 0, vhost, "Warren")
+	if err != nil {
+		return false, err
+	}
+	defer other.Close()
+	return other.VHost == c.VHost && other.Cluster() == c.Cluster(), nil
+}
+
+// vhostOf is the virtual host that Dial opens.
+func vhostOf(to parameter.URI, otherwise string) string {
+	if to.HasVHost {
+		return cmp.Or(to.VHost, "/")
+	}
+	return otherwise
+}
+
 // Connection is a connection to a broker. Close it.
 type Connection struct {
-	*amqp.Connection
-	URI parameter.URI
+	*amqp.Outbound
+	URI   parameter.URI
+	VHost string
 
 	mu    sync.Mutex
 	stop  func() bool // of the wait for the end of the context
@@ -87,18 +89,30 @@ func (c *Connection) cutAfter(ctx context.Context, nc net.Conn) {
 	})
 }
 
-func (c *Connection) open(ctx context.Context, d Dialer, cfg amqp.Config) error {
-	nc, err := d.Local(ctx, c.URI.User, c.URI.Password())
+func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error) {
+	o := c.URI.Options()
+	login := amqp.Login{
+		VHost: c.VHost, Mechanisms: o.Mechanisms, Heartbeat: o.Heartbeat, FrameMax: uint32(o.FrameMax), ChannelMax: uint16(o.ChannelMax),
+		Properties: amqp.Table{"product": d.Product, "version": d.Version, "connection_name": name, amqp.Resends: true}, CallTimeout: d.CallTimeout,
+	}
+	maps.Copy(login.Properties, d.Properties)
+	var nc net.Conn
+	if c.URI.Local {
+		login.Local, login.Mechanisms = true, []string{"EXTERNAL"}
+		nc, err = d.Local(ctx, c.URI.User, c.URI.Password())
+	} else if nc, err = Connect(ctx, c.URI.Secret()); err == nil {
+		login.User, login.Password = c.URI.Credentials()
+		if d.Opened != nil {
+			nc = d.Opened(nc)
+		}
+		_ = nc.SetDeadline(time.Now().Add(o.ConnectTimeout)) // it fails only on a closed connection, and so does the handshake
+	}
 	if err != nil {
 		return err
 	}
 	c.cutAfter(ctx, nc)
-	cfg.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
-	c.Connection, err = amqp.Open(nc, cfg)
-	if err != nil {
-		return errors.Join(err, nc.Close())
-	}
-	return nil
+	c.Outbound, err = amqp.Connect(nc, login)
+	return err
 }
 
 func (c *Connection) release() {
@@ -114,24 +128,29 @@ func (c *Connection) release() {
 
 // Close closes the connection in order: the other broker has read all that was sent when it returns, unless the connection was cut.
 func (c *Connection) Close() {
-	_ = c.Connection.CloseDeadline(time.Now().Add(finishTimeout)) // whatever is lost with it is delivered again
+	c.Outbound.Close(finishTimeout) // whatever is lost with it is delivered again
 	c.release()
+}
+
+// Cluster is the name that the broker gives its cluster.
+func (c *Connection) Cluster() string {
+	name, _ := c.Server["cluster_name"].(string)
+	return name
 }
 
 // explain hides the password in an error, and says what to do where the protocol's text does not.
 func explain(err error, to parameter.URI) error {
-	text := err.Error()
+	text, cause := err.Error(), err
 	for _, secret := range []string{to.Secret(), to.Password(), url.QueryEscape(to.Password())} {
 		if secret != "" && strings.Contains(text, secret) {
 			text = strings.ReplaceAll(text, secret, "…")
 			err = errors.New(text)
 		}
 	}
-	var refused *amqp.Error
 	switch {
-	case errors.As(err, &refused) && refused.Code == amqp.AccessRefused:
+	case amqp.Refused(cause, amqp.AccessRefused):
 		return fmt.Errorf("the user or the password in the URI is refused: %w", err)
-	case errors.As(err, &refused) && refused.Code == amqp.NotAllowed:
+	case amqp.Refused(cause, amqp.NotAllowed):
 		return fmt.Errorf("the virtual host does not exist, or the user has no access to it: %w", err)
 	}
 	return err

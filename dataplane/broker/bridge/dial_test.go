@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -108,15 +109,43 @@ func certificate(t *testing.T) (cert tls.Certificate, certFile, keyFile string) 
 	return cert, write("CERTIFICATE", cert.Certificate[0]), write("PRIVATE KEY", key)
 }
 
+func encrypted(t *testing.T, keyFile, password string) string {
+	text, err := os.ReadFile(keyFile)
+	bt.Check(t, err)
+	block, _ := pem.Decode(text)
+	//lint:ignore SA1019 operators still have such files
+	block, err = x509.EncryptPEMBlock(rand.Reader, block.Type, block.Bytes, []byte(password), x509.PEMCipherAES256)
+	bt.Check(t, err)
+	bt.Check(t, os.WriteFile(keyFile+".locked", pem.EncodeToMemory(block), 0o600))
+	return keyFile + ".locked"
+}
+
+func TestConnectionOptions(t *testing.T) {
+	b, address := listening(t, nil)
+	text := "amqp://guest:" + bt.Password + "@" + address + "?heartbeat=3&frame_max=8192&channel_max=7&auth_mechanism=amqplain"
+	c, err := Dialer{}.Dial(t.Context(), uri(t, text), "/", "")
+	bt.Check(t, err)
+	defer c.Close()
+	brokertest.Until(t, "the connection is listed", func() bool { return len(b.Connections()) > 0 })
+	got := b.Connections()[0]
+	bt.Says(t, fmt.Sprint(got.HeartbeatSeconds, got.FrameMax, got.ChannelMax, " ", got.Mechanism), "3 8192 7 AMQPLAIN")
+}
+
 // Dial and Connect check the broker's certificate and show their own, by the same options.
 func TestTLS(t *testing.T) {
 	cert, certFile, keyFile := certificate(t)
 	// Up to TLS 1.2, a client learns in the handshake that its certificate is missed.
 	_, address := listening(t, &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12})
+	locked := encrypted(t, keyFile, "se same")
 	trust, own := "cacertfile="+certFile, "&certfile="+certFile+"&keyfile="+keyFile
 	for options, want := range map[string]string{
-		trust + own: "<nil>",
-		trust + own + "&server_name_indication=other": "not other",
+		trust + own:                "<nil>",
+		"verify=verify_none" + own: "<nil>",
+		trust + own + "&server_name_indication=disable":                                "<nil>",
+		own + "&server_name_indication=disable":                                        "failed to verify certificate",
+		trust + "&certfile=" + certFile + "&keyfile=" + locked + "&password=se%20same": "<nil>",
+		trust + "&certfile=" + certFile + "&keyfile=" + locked:                         "needs the URI's option password",
+		trust + own + "&server_name_indication=other":                                  "not other",
 		trust:                   "tls:",
 		own:                     "failed to verify certificate",
 		trust + "x":             "read cacertfile",

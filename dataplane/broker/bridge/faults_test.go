@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
+	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
 	"warren/metadata/parameter"
@@ -37,20 +38,11 @@ func (h *history) attempt(ctx context.Context, p *Progress) error {
 		ends = append(ends, c)
 	}
 	f := Flow{
-		Reopen: ends[1].Channel, Window: h.window, Count: -1, Moved: p.Moved, Refused: p.Refused,
-		Address: func(d *amqp.Delivery) Letter { return Letter{Exchange: "x", Mandatory: true, Publishing: Copy(d)} },
+		Queue: "q", Open: ends[1].Channel, Window: h.window, Count: -1, Moved: p.Moved, Refused: p.Refused,
+		Address: func(d *amqp.Received) Letter { d.Exchange = "x"; return Letter{Content: d.Content, Mandatory: true} },
 	}
 	var err error
 	if f.Source, err = ends[0].Channel(); err != nil {
-		return err
-	}
-	if f.Destination, err = f.Reopen(); err != nil {
-		return err
-	}
-	if err := f.Source.Qos(f.Window, 0, false); err != nil {
-		return err
-	}
-	if f.Deliveries, err = f.Source.Consume("q", "", false, false, false, false, nil); err != nil {
 		return err
 	}
 	return f.Run(ctx)
@@ -69,7 +61,7 @@ func (h *history) refuse(random *rand.Rand) {
 	case 0:
 		h.to.Meta.Must(&state.DeleteExchange{Vhost: "/", Name: "x"})
 	case 1:
-		h.to.Do(func(ch *amqp.Channel) error { return ch.QueueUnbind("q", "#", "x", nil) })
+		h.to.Do(func(ch *rabbit.Channel) error { return ch.QueueUnbind("q", "#", "x", nil) })
 	}
 	h.take(random.IntN(4))
 	bt.Pass(time.Duration(random.Int64N(int64(2 * lastRetry))))

@@ -36,6 +36,9 @@ type Job struct {
 	Run func(ctx context.Context, p *Progress) error
 	// Done is called after that; it is repeated until it succeeds.
 	Done func(ctx context.Context) error
+	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
+	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
+	Clean func(ctx context.Context) error
 }
 
 // Status is what operators see of a job.
@@ -80,6 +83,9 @@ func (p *Progress) Refused(why error) {
 	})
 }
 
+// Warn logs something that does not hold the job up.
+func (p *Progress) Warn(event string, cause error) { p.log.Warn(event, "error", cause) }
+
 // Recount has the count of messages begin anew.
 func (p *Progress) Recount() { p.change(func(s *Status) { s.Moved = 0 }) }
 
@@ -111,6 +117,9 @@ type Runner struct {
 	last map[Key]chan struct{} // closed when the newest job of the key has ended, whether it is still among jobs or not
 	end  bool
 	all  sync.WaitGroup
+
+	life context.Context // ends with Close
+	stop context.CancelFunc
 }
 
 type running struct {
@@ -122,7 +131,8 @@ type running struct {
 
 // NewRunner makes a runner without jobs.
 func NewRunner(log *slog.Logger) *Runner {
-	return &Runner{log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}}
+	life, stop := context.WithCancel(context.Background())
+	return &Runner{log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}, life: life, stop: stop}
 }
 
 // Set says which jobs this node has now. Others are stopped, without waiting for them; the same job goes on.
@@ -162,7 +172,6 @@ func (r *Runner) start(j Job) {
 	now.progress.log = r.log.With("component", j.Key.Kind, "vhost", j.Key.VHost, "name", j.Key.Name)
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
-		defer r.ended(j.Key, ended)
 		defer cancel()
 		if before != nil {
 			<-before
@@ -170,7 +179,38 @@ func (r *Runner) start(j Job) {
 		if pause(ctx, j.Wait, nil) {
 			r.work(ctx, now)
 		}
+		if j.Clean == nil {
+			r.ended(j.Key, ended)
+			return
+		}
+		<-ctx.Done()
+		r.clean(now, sync.OnceFunc(func() { r.ended(j.Key, ended) }))
 	})
+}
+
+// A job's Clean has cleanTimeout for each attempt. The waits between them double from a second to a little over an hour.
+const (
+	cleanTimeout  = 5 * time.Second
+	cleanAttempts = 13
+)
+
+// clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
+func (r *Runner) clean(now *running, ended func()) {
+	defer ended()
+	for attempt := 0; r.life.Err() == nil; attempt++ {
+		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
+		err := now.Clean(ctx)
+		cancel()
+		if ended(); err == nil || r.life.Err() != nil {
+			return
+		}
+		if attempt == cleanAttempts {
+			now.progress.log.Error("queue of a removed link stays at the other broker; delete it there", "error", err)
+			return
+		}
+		now.progress.log.Warn("could not delete the queue of a removed link; trying again", "error", err)
+		pause(r.life, time.Second<<attempt, nil)
+	}
 }
 
 func (r *Runner) ended(key Key, ended chan struct{}) {
@@ -274,12 +314,12 @@ func (r *Runner) Restart(key Key) bool {
 	return ok
 }
 
-// Statuses are those of this node's jobs of a kind, by virtual host and name.
-func (r *Runner) Statuses(kind string) (all []Status) {
+// Statuses are those of this node's jobs of some kinds, by virtual host and name.
+func (r *Runner) Statuses(kinds ...string) (all []Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, now := range slices.Collect(maps.Values(r.jobs)) {
-		if now.Key.Kind == kind {
+		if slices.Contains(kinds, now.Key.Kind) {
 			all = append(all, now.progress.read())
 		}
 	}
@@ -293,6 +333,7 @@ func (r *Runner) Statuses(kind string) (all []Status) {
 func (r *Runner) Close() {
 	r.mu.Lock()
 	r.end = true
+	r.stop()
 	for _, now := range r.jobs {
 		now.cancel()
 	}

@@ -158,7 +158,7 @@ func TestNewVersionWaitsForTheOld(t *testing.T) {
 func TestRefusalsAreLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	p := &Progress{log: slog.New(slog.NewTextHandler(&log, nil))}
-	for _, why := range []error{errRefused, errRefused, errUnroutable} {
+	for _, why := range []error{ErrNacked, ErrNacked, errUnroutable} {
 		if p.Refused(why); p.read().State != Blocked || p.read().Reason != why.Error() {
 			t.Errorf("refused: %+v", p.read())
 		}

@@ -4,268 +4,333 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/transfer"
 )
 
-// finishTimeout is how long a run that is to end waits for the confirms of what is under way, so that nothing comes twice.
-const finishTimeout = 5 * time.Second
-
-// The wait before a refused message is published again doubles from firstRetry to lastRetry.
 const (
-	firstRetry = 20 * time.Millisecond
-	lastRetry  = 5 * time.Second
+	// finishTimeout is how long a run that is to end goes on with what it was given, so that nothing comes twice.
+	finishTimeout = 5 * time.Second
+	// ackDelay is how long the last acknowledgements of a count wait for the rest of its messages.
+	ackDelay = 100 * time.Millisecond
+	// maxKinds bounds how many combinations of exchange and user a run remembers.
+	maxKinds = 256
 )
 
 // Letter is a message as it is published.
 type Letter struct {
-	Drop          bool // acknowledge it, and do not publish it
-	Mandatory     bool // it must reach a queue, also through an exchange
-	Exchange, Key string
-	amqp.Publishing
+	amqp.Content
+	Drop      bool // acknowledge it, and do not publish it
+	Mandatory bool // it must reach a queue, also through an exchange
+	// Via is for Flow.Prepare.
+	Via string
+	// Err is why the message cannot be published.
+	Err error
 }
 
-// Flow is a run between two open channels.
+// Flow is a run from a queue to a destination.
 type Flow struct {
-	Source, Destination *amqp.Channel
-	// Reopen makes the next Destination when that was closed or has lost its queue. Its error ends the run.
-	Reopen func() (*amqp.Channel, error)
-	// Deliveries are the source's. At most Window are under way.
-	Deliveries <-chan amqp.Delivery
+	// Source is an open channel. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
+	Source     *amqp.OutboundChannel
+	Queue, Tag string
+	Arguments  amqp.Table
 	Window     int
-	Mode       transfer.Mode
-	Count      int64 // messages to move; negative: no limit
+	// Got are messages that were taken on Source before the run. They come first.
+	Got []amqp.Received
+	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
+	Open func() (*amqp.OutboundChannel, error)
+	// Patient: the run keeps its messages while Open fails.
+	Patient bool
+	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
+	Attempts int
+	// Depth, if not nil, counts the ready messages of the queue that the destination is.
+	Depth func() (int, error)
+
+	Mode  transfer.Mode
+	Count int64 // messages to move; negative: no limit
 	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come for so long.
 	Idle time.Duration
-	// Address makes of a delivery what is published.
-	Address func(*amqp.Delivery) Letter
+	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
+	Pause <-chan struct{}
+
+	// Address makes of a delivery what is published. Prepare, if not nil, is called before each publish.
+	Address func(*amqp.Received) Letter
+	Prepare func(*amqp.OutboundChannel, *Letter) error
+	// Started, if not nil, is called when both ends are open.
+	Started func()
 	// Moved is called with how many more messages the source has been told to forget.
 	Moved func(int)
-	// Refused is called with the reason whenever the run waits to publish a message again, and with nil when that one has arrived.
+	// Refused is called with the reason whenever messages wait for the destination, and with nil when they move again.
 	Refused func(error)
 }
 
-var (
-	errRefused    = errors.New("the destination refused a message: its queue is full, or too few of its mirrors are in sync")
-	errUnroutable = errors.New("the destination queue does not exist any more")
-	errCancelled  = errors.New("the source queue was deleted, or has moved to another node")
-)
+var errCancelled = errors.New("the source queue was deleted, or has moved to another node")
 
-// Run moves messages until the count is reached (nil), ctx ends, or an end fails. When ctx ends, it waits a little for what is under way. The
-// caller closes the channels, and the source delivers again what was not acknowledged.
+// Run moves messages until the count is reached (nil), ctx ends, or an end fails. The caller closes the source's channel, and the source
+// delivers again what was not acknowledged.
 //
-// A refusal is no failure: a source may count how often it gets a message back, and drop it in the end. So the run keeps the message and
-// publishes it again. It does so even if the source loses patience meanwhile, because the next run would take the message in vain.
+// A source may count how often it gets a message back, and drop it in the end. So the run takes no more than it will move, moves what it was
+// given before it ends, and keeps a message that the destination refuses.
 func (f *Flow) Run(ctx context.Context) error {
-	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window), sourceClosed: f.Source.NotifyClose(make(chan *amqp.Error, 1))}
-	err := r.listen()
-	for err == nil && !r.transfer.Done() {
-		if ctx.Err() != nil {
-			return r.finish(ctx)
-		}
-		err = r.step(ctx)
+	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
+	if err := r.open(); err != nil {
+		return err
 	}
-	if errors.Is(err, errIdle) {
-		return nil
+	defer func() { r.to.Close() }()
+	r.take(f.Got)
+	if err := r.subscribe(); err != nil {
+		return err
 	}
-	return err
+	if f.Started != nil {
+		f.Started()
+	}
+	err := r.loop(ctx)
+	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
+		return err
+	}
+	if err := r.unsubscribe(); err != nil {
+		return err
+	}
+	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+	defer cancel()
+	r.ending = true
+	_ = r.loop(late) // whatever has not arrived stays at the source
+	return ctx.Err()
 }
-
-var errIdle = errors.New("no message has arrived")
 
 type run struct {
 	*Flow
-	transfer                        *transfer.Transfer[Letter]
-	returns                         chan amqp.Return
-	sourceClosed, destinationClosed chan *amqp.Error
-	// verdicts are those of the publishes that wait for their confirms, in order. The client's stream of confirms would report a refusal as a
-	// success if it overtakes earlier confirms and an acknowledgement of several messages follows.
-	verdicts []*amqp.DeferredConfirmation
-	refusal  error         // why a message is to be published again, until the wait for that begins
-	broken   bool          // the destination's channel is of no more use
-	wait     time.Duration // before the last retry; 0: that has arrived
+	retries
+	transfer *transfer.Transfer[Letter]
+	to       *amqp.OutboundChannel
+	consumer string // its tag; "" when there is none any more
+	prefetch int
+	acked    int64
+	ending   bool
+	alarm    string // for which the destination blocks publishers
+	// These describe what has been published on the destination's channel.
+	largestBody, largestProperties int
+	kinds                          map[[2]string]bool
 }
 
-// listen prepares the destination's channel.
-func (r *run) listen() error {
-	r.broken, r.destinationClosed = false, r.Destination.NotifyClose(make(chan *amqp.Error, 1))
-	if r.Mode != transfer.OnConfirm {
-		return nil
-	}
-	r.returns = r.Destination.NotifyReturn(make(chan amqp.Return, r.Window+1))
-	if err := r.Destination.Confirm(false); err != nil {
-		return fmt.Errorf("ask the destination for confirms: %w", err)
-	}
-	return nil
-}
-
-// step waits for one thing to happen, and does what follows from it.
-func (r *run) step(ctx context.Context) (err error) {
-	if r.refusal != nil && len(r.verdicts) == 0 {
-		err = r.retry(ctx)
-	} else {
-		err = r.await(ctx)
-	}
-	if err == nil && r.refusal == nil && ctx.Err() == nil {
-		err = r.publish()
-	}
+func (r *run) open() error {
+	ch, err := r.Open()
 	if err != nil {
 		return err
 	}
-	return r.acknowledge()
-}
-
-func (r *run) await(ctx context.Context) error {
-	var idle <-chan time.Time
-	var answered <-chan struct{}
-	deliveries, closed := r.Deliveries, r.destinationClosed
-	if len(r.verdicts) > 0 {
-		answered, closed = r.verdicts[0].Done(), nil // the end of a channel is an answer, too
-	} else if r.Idle > 0 {
-		idle = time.After(r.Idle)
-	}
-	if r.refusal != nil || r.wait > 0 {
-		deliveries = nil
-	}
-	select {
-	case d, open := <-deliveries:
-		if !open {
-			return lost(r.sourceClosed, "source", errCancelled)
+	if r.Mode == transfer.OnConfirm {
+		if err := ch.Confirm(); err != nil {
+			return fmt.Errorf("ask the destination for confirms: %w", err)
 		}
-		if l := r.Address(&d); l.Drop {
-			r.transfer.Skip(d.DeliveryTag)
-		} else {
-			r.transfer.Take(d.DeliveryTag, l)
-		}
-	case <-answered:
-		r.readVerdicts()
-	case why := <-closed:
-		return ended("destination", why, amqp.ErrClosed)
-	case <-idle:
-		return errIdle
-	case <-ctx.Done():
 	}
+	r.to, r.broken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
 	return nil
 }
 
-// retry waits until the oldest message may be published again.
-func (r *run) retry(ctx context.Context) error {
-	why := r.refusal
-	r.Refused(why)
-	r.refusal, r.wait = nil, min(max(2*r.wait, firstRetry), lastRetry)
-	if !pause(ctx, r.wait, nil) || !r.broken {
-		return nil
+// subscribe starts a consumer that is given no more than is left to take. It replaces the one before: an auto-delete queue must not be
+// without one.
+func (r *run) subscribe() error {
+	left := r.transfer.Left()
+	if left == 0 {
+		return r.unsubscribe()
 	}
-	_ = r.Destination.Close() // it may be closed already
-	ch, err := r.Reopen()
+	if r.prefetch = r.Window; left > 0 {
+		r.prefetch = int(min(int64(r.Window), left))
+	}
+	tag := r.Tag
+	if r.consumer == tag {
+		tag = ""
+	}
+	tag, err := r.Source.Consume(r.Queue, tag, r.prefetch, r.Arguments)
 	if err != nil {
-		return fmt.Errorf("%w; open it again: %w", why, err)
+		return fmt.Errorf("consume queue '%s' at the source: %w", r.Queue, err)
 	}
-	r.Destination = ch
-	return r.listen()
+	err = r.unsubscribe()
+	r.consumer = tag
+	return err
 }
 
-// finish waits a little for the answers to what was published.
-func (r *run) finish(ctx context.Context) error {
-	for late := time.After(finishTimeout); len(r.verdicts) > 0; {
-		select {
-		case <-r.verdicts[0].Done():
-			r.readVerdicts()
-		case <-late:
-			return ctx.Err()
+func (r *run) unsubscribe() error {
+	if r.consumer == "" {
+		return nil
+	}
+	err := r.Source.Cancel(r.consumer)
+	r.consumer = ""
+	return closed("source", err)
+}
+
+func closed(end string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("the %s closed the channel: %w", end, err)
+}
+
+func (r *run) loop(ctx context.Context) error {
+	for ctx.Err() == nil {
+		if err := r.advance(); err != nil {
+			return err
 		}
-		if err := r.acknowledge(); err != nil {
+		var err error
+		switch {
+		case r.consumer == "" && r.transfer.UnderWay() == 0:
+			return nil
+		case r.refusal == nil || r.transfer.Unanswered() > 0:
+			err = r.await(ctx)
+		case r.ending:
+			return r.refusal
+		default:
+			err = r.retry(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
+// advance does all that needs no waiting.
+func (r *run) advance() error {
+	r.readVerdicts()
+	deliveries, cancelled := r.Source.Deliveries()
+	r.take(deliveries)
+	if r.transfer.Left() == 0 {
+		if err := r.unsubscribe(); err != nil {
+			return err
+		}
+	}
+	if err := r.acknowledge(); err != nil {
+		return err
+	}
+	// A message that was refused is tried until it arrives, even if the source has lost patience: the next run would take it in vain.
+	if err := r.Source.Err(); err != nil && r.failures == 0 && r.refusal == nil {
+		return closed("source", err)
+	}
+	if cancelled && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
+		return errCancelled
+	}
+	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay() == 0) {
+		return closed("destination", err)
+	}
+	if alarm := r.to.Connection().Blocked(); alarm != r.alarm {
+		if r.alarm = alarm; alarm != "" {
+			r.Refused(fmt.Errorf("the destination blocks publishers: %s", alarm))
+		} else if r.failures == 0 {
+			r.Refused(nil)
+		}
+	}
+	if err := r.publish(); err != nil {
+		return err
+	}
+	return r.acknowledge()
+}
+
+func (r *run) take(deliveries []amqp.Received) {
+	for i := range deliveries {
+		if l := r.Address(&deliveries[i]); l.Drop {
+			r.transfer.Skip(deliveries[i].Tag)
+		} else {
+			r.transfer.Take(deliveries[i].Tag, l)
+		}
+	}
+}
+
+func (r *run) await(ctx context.Context) error {
+	var quiet <-chan time.Time
+	pause, then := r.Pause, r.unsubscribe
+	switch {
+	case r.consumer == "":
+		pause = nil
+	case r.transfer.Unanswered() > 0:
+	case r.Idle > 0:
+		quiet = time.After(r.Idle)
+	case r.transfer.Acknowledgeable():
+		quiet, then = time.After(ackDelay), r.subscribe
+	}
+	select {
+	case <-r.Source.News():
+	case <-r.to.News():
+	case <-quiet:
+		return then()
+	case <-pause:
+		return r.unsubscribe()
+	case <-ctx.Done():
+	}
+	return nil
+}
+
 func (r *run) publish() error {
-	for l, ok := r.transfer.Next(); ok; l, ok = r.transfer.Next() {
-		// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
-		mandatory := l.Mandatory || l.Exchange == ""
-		verdict, err := r.Destination.PublishWithDeferredConfirm(l.Exchange, l.Key, mandatory, false, l.Publishing)
-		switch {
-		case err != nil && r.Mode != transfer.OnConfirm:
-			return lost(r.destinationClosed, "destination", err)
-		case err != nil:
-			if r.readVerdicts(); !r.broken {
-				r.abandon(lost(r.destinationClosed, "destination", err))
-			}
-			r.transfer.Refused()
+	for r.refusal == nil {
+		l, ok := r.transfer.Peek()
+		if !ok || r.novel(l) && r.transfer.Unanswered() > 0 {
 			return nil
-		case verdict != nil:
-			r.verdicts = append(r.verdicts, verdict)
+		}
+		if _, ok = r.transfer.Next(); !ok {
+			return nil
+		}
+		err := r.send(&l)
+		switch {
+		case err == nil:
+		case r.Mode != transfer.OnConfirm && errors.Is(err, amqp.ErrUnsendable):
+			return r.stuck(l, err)
+		case r.Mode != transfer.OnConfirm:
+			return closed("destination", err)
+		default:
+			r.unsent(err)
 		}
 	}
 	return nil
 }
 
-// readVerdicts notes the answers that have come.
-func (r *run) readVerdicts() {
-	for len(r.verdicts) > 0 {
-		select {
-		case <-r.verdicts[0].Done():
-		default:
-			return
-		}
-		switch {
-		case len(r.returns) > 0: // a message is returned before it is confirmed, and does not say which one it is
-			r.abandon(errUnroutable)
-			return
-		case r.verdicts[0].Acked():
-			if r.transfer.Confirmed(); r.wait > 0 {
-				r.wait = 0
-				r.Refused(nil)
-			}
-		case r.Destination.IsClosed():
-			r.abandon(lost(r.destinationClosed, "destination", amqp.ErrClosed))
-			return
-		default:
-			r.transfer.Refused()
-			r.refusal = errRefused
-		}
-		r.verdicts = r.verdicts[1:]
-	}
+// novel reports whether the destination might close the channel for a message because it is unlike those before it. Such a message waits for
+// their confirms: these would be lost with the channel, and the messages would come twice.
+func (r *run) novel(l Letter) bool {
+	return l.Err != nil || len(l.Body) > r.largestBody || len(l.Properties) > r.largestProperties ||
+		len(r.kinds) < maxKinds && !r.kinds[kindOf(l)]
 }
 
-// abandon gives up the destination's channel, and the answers that it owes.
-func (r *run) abandon(why error) {
-	for range r.verdicts {
-		r.transfer.Refused()
-	}
-	r.verdicts, r.refusal, r.broken = nil, why, true
+func kindOf(l Letter) [2]string {
+	return [2]string{l.Exchange, amqp.EditProperties(l.Properties).Text(amqp.PropUserID)}
 }
 
+func (r *run) send(l *Letter) error {
+	if l.Err != nil {
+		return fmt.Errorf("%w: %w", amqp.ErrUnsendable, l.Err)
+	}
+	if r.Prepare != nil {
+		if err := r.Prepare(r.to, l); err != nil {
+			return err
+		}
+	}
+	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
+	if err := r.to.Publish(l.Content, r.Mode == transfer.OnConfirm && (l.Mandatory || l.Exchange == "")); err != nil {
+		return err
+	}
+	r.largestBody, r.largestProperties = max(r.largestBody, len(l.Body)), max(r.largestProperties, len(l.Properties))
+	if len(r.kinds) < maxKinds {
+		r.kinds[kindOf(*l)] = true
+	}
+	return nil
+}
+
+// acknowledge holds back the acknowledgements that would make the source deliver beyond the count. A stream takes nothing back, and would
+// begin at its offset again for a new consumer.
 func (r *run) acknowledge() error {
-	tag, n := r.transfer.Acknowledge()
+	most := int64(math.MaxInt32)
+	if _, stream := r.Arguments["x-stream-offset"]; r.Count >= 0 && r.consumer != "" && !stream {
+		most = min(most, r.Count-int64(r.prefetch)-r.acked)
+	}
+	tag, n := r.transfer.Acknowledge(int(most))
 	if n == 0 {
 		return nil
 	}
 	if err := r.Source.Ack(tag, true); err != nil {
-		return lost(r.sourceClosed, "source", err)
+		return closed("source", err)
 	}
+	r.acked += int64(n)
 	r.Moved(n)
 	return nil
-}
-
-// lost returns why an end was closed, or err if it does not say.
-func lost(closed chan *amqp.Error, end string, err error) error {
-	select {
-	case why := <-closed:
-		return ended(end, why, err)
-	case <-time.After(time.Second): // the reason comes by another way than the end
-		return ended(end, nil, err)
-	}
-}
-
-func ended(end string, why *amqp.Error, err error) error {
-	if why != nil {
-		err = why
-	}
-	return fmt.Errorf("the %s closed the channel: %w", end, err)
 }

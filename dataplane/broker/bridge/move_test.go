@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
+	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/transfer"
@@ -28,18 +29,18 @@ type move struct {
 	refusals []error
 }
 
-func withMove(t *testing.T, destination amqp.Table, test func(*testing.T, *move)) {
+func withMove(t *testing.T, destination rabbit.Table, test func(*testing.T, *move)) {
+	withMoveTo(t, bt.New, destination, test)
+}
+
+func withMoveTo(t *testing.T, broker func(*testing.T, string) *bt.Broker, destination rabbit.Table, test func(*testing.T, *move)) {
 	brokertest.Run(t, func(t *testing.T) {
-		m := &move{t: t, from: bt.New(t, "from"), to: bt.New(t, "to"), ended: make(chan error, 1)}
+		m := &move{t: t, from: bt.New(t, "from"), to: broker(t, "to"), ended: make(chan error, 1)}
 		m.from.Declare("q", bt.Limited(1))
 		m.to.Declare("q", destination)
-		in, _ := m.from.Channel()
-		out, conn := m.to.Channel()
 		m.Flow = Flow{
-			Source: in, Destination: out, Reopen: conn.Channel, Window: 4, Count: -1,
-			Address: func(d *amqp.Delivery) Letter {
-				return Letter{Key: "q", Drop: string(d.Body) == "-", Publishing: Copy(d)}
-			},
+			Source: m.from.Outbound(), Queue: "q", Open: m.to.Outbound().Connection().Channel, Window: 4, Count: -1,
+			Address: func(d *amqp.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
 			Moved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
 			Refused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
 		}
@@ -50,17 +51,13 @@ func withMove(t *testing.T, destination amqp.Table, test func(*testing.T, *move)
 // start begins the run when the source has these messages.
 func (m *move) start(bodies string) {
 	m.from.Publish("", "q", bodies)
-	bt.Check(m.t, m.Source.Qos(m.Window, 0, false))
-	var err error
-	m.Deliveries, err = m.Source.Consume("q", "", false, false, false, false, nil)
-	bt.Check(m.t, err)
 	ctx, cancel := context.WithCancel(m.t.Context())
 	m.stop = cancel
 	var running sync.WaitGroup
 	m.t.Cleanup(running.Wait)
 	running.Go(func() {
 		m.ended <- m.Run(ctx)
-		_ = m.Source.Close()
+		m.Source.Close()
 	})
 	bt.Settle()
 }
@@ -97,7 +94,7 @@ func (m *move) waitsFor(reason string) {
 }
 
 func (m *move) through(exchange string) {
-	m.Address = func(d *amqp.Delivery) Letter { return Letter{Exchange: exchange, Publishing: Copy(d)} }
+	m.Address = func(d *amqp.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
 }
 
 func TestCountIsMovedInOrder(t *testing.T) {
@@ -135,7 +132,7 @@ func TestFullDestination(t *testing.T) {
 		m.start("abcdefgh")
 		bt.Pass(100 * lastRetry)
 		m.hold("cdefgh", "ab")
-		if n, why := m.told(); n < 100 || n > 110 || !errors.Is(why, errRefused) {
+		if n, why := m.told(); n < 100 || n > 110 || !errors.Is(why, ErrNacked) {
 			t.Errorf("%d attempts, the last: %v", n, why)
 		}
 		for _, want := range "abcdefgh" {
@@ -151,13 +148,15 @@ func TestFullDestination(t *testing.T) {
 // A refusal overtakes the confirms of earlier messages, and one confirm for several follows: that does not make the refused one safe. What
 // was taken behind it does not come twice.
 func TestRefusalUnderALaterConfirm(t *testing.T) {
-	withMove(t, amqp.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
-		m.Address = func(d *amqp.Delivery) Letter {
-			d.Body = []byte(strings.ReplaceAll(string(d.Body), "b", "bbbb"))
-			return Letter{Key: "q", Publishing: Copy(d)}
+	withMove(t, rabbit.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
+		m.Address = func(d *amqp.Received) Letter {
+			d.Body = []byte(strings.NewReplacer("b", "bbbb", "0", "0000").Replace(string(d.Body)))
+			return Letter{Content: d.Content}
 		}
+		m.start("0") // so that the size of b is not new
+		m.to.Get("q")
 		m.to.Queues.Hold(m.to.ID("q"))
-		m.start("abcd")
+		m.from.Publish("", "q", "abcd")
 		m.to.Queues.Release(m.to.ID("q"))
 		bt.Settle()
 		m.hold("bcd", "acd")
@@ -198,9 +197,7 @@ func TestRefusalThatClosesTheChannel(t *testing.T) {
 
 func TestMessageThatCannotBeSent(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		m.Address = func(*amqp.Delivery) Letter {
-			return Letter{Key: "q", Publishing: amqp.Publishing{Headers: amqp.Table{"odd": t}}}
-		}
+		m.Address = func(*amqp.Received) Letter { return Letter{Err: errors.New("odd")} }
 		m.start("ab")
 		bt.Pass(time.Minute)
 		m.waitsFor("odd")
@@ -232,7 +229,7 @@ func TestSourceLosesPatience(t *testing.T) {
 		m.start("abc")
 		m.from.Disconnect()
 		bt.Pass(time.Minute)
-		m.waitsFor(errRefused.Error())
+		m.waitsFor(ErrNacked.Error())
 		m.to.Get("q")
 		bt.Pass(lastRetry)
 		bt.Says(t, m.end(), "the source closed")
@@ -314,5 +311,96 @@ func TestIdle(t *testing.T) {
 		bt.Pass(lastRetry)
 		bt.Check(t, m.end())
 		m.hold("", "b")
+	})
+}
+
+// The source delivers nothing beyond a count, so it gets nothing back, whether the messages are there at the start or trickle in.
+func TestCountUsesUpNoDeliveries(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Count = 7
+		m.start("abcde")
+		m.hold("", "abcde")
+		m.from.Publish("", "q", "fghi")
+		bt.Check(t, m.end())
+		if m.hold("hi", "abcdefg"); m.from.Get("q").Redelivered {
+			t.Error("a message beyond the count was delivered")
+		}
+	})
+}
+
+// A message that the destination can never take is named. Those before it do not come twice, and those behind it stay.
+func TestMessageInTheWay(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Attempts, m.Window = 3, 100
+		m.Address = func(d *amqp.Received) Letter {
+			if string(d.Body) == "X" {
+				d.Body = make([]byte, bt.MaxMessageSize+1)
+			}
+			return Letter{Content: d.Content}
+		}
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("abcXde")
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Says(t, m.end(), `queue 'q' (1048577 bytes, routing key "q") is in the way`)
+		m.hold("Xde", "abc")
+	})
+}
+
+// Attempts leave no copies in the other queues of an exchange.
+func TestRefusalsHaveNoSideEffects(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.to.Declare("other", nil)
+		m.to.Bind("q", "x", "#")
+		m.to.Bind("other", "x", "#")
+		m.through("x")
+		m.start("abbc")
+		for _, want := range []string{"a", "b", "b", "c"} {
+			bt.Pass(time.Minute)
+			m.to.Holds("q", want)
+			m.to.Get("q")
+		}
+		m.hold("", "")
+		m.to.Holds("other", "abbc")
+	})
+}
+
+// Where they do, they are few. The message still arrives when its queue has become shorter.
+func TestCostlyRefusalsStop(t *testing.T) {
+	withMoveTo(t, bt.NewForeign, bt.Full(1), func(t *testing.T, m *move) {
+		m.to.Declare("other", nil)
+		m.to.Bind("q", "x", "#")
+		m.to.Bind("other", "x", "#")
+		m.through("x")
+		m.Depth = func() (int, error) { return m.to.Queues.Len(m.to.ID("q")), nil }
+		m.start("ab")
+		bt.Pass(time.Hour)
+		m.waitsFor("stopped after 6 attempts")
+		m.to.Holds("other", "abbbbbb")
+		m.to.Get("q")
+		bt.Settle()
+		m.hold("", "b")
+	})
+}
+
+// A destination that is away for long costs the source no delivery.
+func TestPatientRunKeepsItsMessages(t *testing.T) {
+	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
+		m.Patient, m.Open = true, func() (*amqp.OutboundChannel, error) {
+			if m.to.Away.Load() {
+				return nil, errors.New("it is away")
+			}
+			return m.to.Outbound(), nil
+		}
+		m.start("ab")
+		m.to.Away.Store(true)
+		m.to.Disconnect()
+		m.to.Get("q")
+		bt.Pass(time.Minute)
+		m.waitsFor("it is away")
+		m.to.Away.Store(false)
+		bt.Pass(lastRetry)
+		if m.hold("", "b"); m.to.Get("q").Headers["x-delivery-count"] == int64(1) {
+			t.Error("the source has got the message back")
+		}
 	})
 }

@@ -1,37 +1,66 @@
 package bridge
 
 import (
+	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
+	"math"
+	"strings"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
-	"warren/dataplane/info"
+	"warren/dataplane/amqp"
 )
 
-// EnsureQueue finds a queue, or declares a durable one unless it has to be there already.
-func EnsureQueue(c *amqp.Connection, name string, predeclared bool, args map[string]any) (amqp.Queue, error) {
+// Do runs f on a channel of its own, which a refusal may close.
+func (c *Connection) Do(f func(*amqp.OutboundChannel) error) error {
 	ch, err := c.Channel()
 	if err != nil {
-		return amqp.Queue{}, err
+		return err
 	}
-	q, err := ch.QueueDeclarePassive(name, true, false, false, false, nil)
-	if err == nil {
-		return q, ch.Close()
-	}
-	var refused *amqp.Error
-	if !errors.As(err, &refused) || refused.Code != amqp.NotFound || predeclared {
+	defer ch.Close()
+	return f(ch)
+}
+
+// Declare declares a queue, or finds it.
+func (c *Connection) Declare(d amqp.QueueDeclare) (q amqp.QueueInfo, err error) {
+	err = c.Do(func(ch *amqp.OutboundChannel) (err error) { q, err = ch.QueueDeclare(d); return err })
+	return q, err
+}
+
+// Inspect counts a queue's ready messages and its consumers.
+func (c *Connection) Inspect(name string) (amqp.QueueInfo, error) {
+	q, err := c.Declare(amqp.QueueDeclare{Name: name, Passive: true})
+	if err != nil {
 		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
 	}
-	if ch, err = c.Channel(); err != nil { // the refusal has closed the first one
+	return q, nil
+}
+
+// EnsureQueue finds a queue, or declares a durable one unless it has to be there already.
+func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (amqp.QueueInfo, error) {
+	q, err := c.Inspect(name)
+	if predeclared || !amqp.Refused(err, amqp.NotFound) {
 		return q, err
 	}
-	if q, err = ch.QueueDeclare(name, true, false, false, false, Table(args)); err != nil {
+	if q, err = c.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: Table(args)}); err != nil {
 		return q, fmt.Errorf("declare queue '%s': %w", name, err)
 	}
-	return q, ch.Close()
+	return q, nil
+}
+
+// DeleteQueue deletes a queue with its messages.
+func (c *Connection) DeleteQueue(name string) error {
+	if err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueDelete(amqp.QueueDelete{Name: name}) }); err != nil {
+		return fmt.Errorf("delete queue '%s': %w", name, err)
+	}
+	return nil
+}
+
+// FitName shortens a name that AMQP cannot carry. Different names stay different.
+func FitName(name string) string {
+	if len(name) <= math.MaxUint8 {
+		return name
+	}
+	return fmt.Sprintf("%s %.8x", strings.ToValidUTF8(name[:230], ""), sha256.Sum256([]byte(name)))
 }
 
 // Table makes arguments of a decoded JSON object. Whole numbers become longs, others doubles.
@@ -61,54 +90,4 @@ func field(v any) any {
 		return Table(v)
 	}
 	return v
-}
-
-// Arguments are those of a declaration or a binding as the AMQP client takes them.
-func Arguments(args info.Arguments) amqp.Table {
-	t := amqp.Table{}
-	for _, a := range args {
-		t[a.Name] = argument(a.Value)
-	}
-	return t
-}
-
-func argument(v info.Value) any {
-	switch v.Kind {
-	case info.KindTable:
-		return Arguments(v.Table)
-	case info.KindArray:
-		list := make([]any, len(v.List))
-		for i, e := range v.List {
-			list[i] = argument(e)
-		}
-		return list
-	case info.KindBool:
-		return v.Bool
-	case info.KindDouble:
-		return v.Float
-	case info.KindLongStr:
-		return v.Text
-	case info.KindLong:
-		return v.Int
-	}
-	return nil
-}
-
-// Copy is a delivery as it is published again: the same body and properties.
-func Copy(d *amqp.Delivery) amqp.Publishing {
-	return amqp.Publishing{
-		Headers: d.Headers, ContentType: d.ContentType, ContentEncoding: d.ContentEncoding, DeliveryMode: d.DeliveryMode, Priority: d.Priority,
-		CorrelationId: d.CorrelationId, ReplyTo: d.ReplyTo, Expiration: d.Expiration, MessageId: d.MessageId, Timestamp: d.Timestamp,
-		Type: d.Type, UserId: d.UserId, AppId: d.AppId, Body: d.Body,
-	}
-}
-
-// SetHeader gives a message a header without changing the table that it came with.
-func SetHeader(p *amqp.Publishing, name string, v any) {
-	if p.Headers == nil {
-		p.Headers = amqp.Table{}
-	} else {
-		p.Headers = maps.Clone(p.Headers)
-	}
-	p.Headers[name] = v
 }

@@ -25,6 +25,8 @@ func termLines(f File, p *parser) []line {
 			for _, setting := range value.list {
 				c.rabbit(setting)
 			}
+		case name == "rabbitmq_shovel":
+			c.shovels(value)
 		case pluginGroups[name] != "":
 			c.plugin(pluginGroups[name], value)
 		default:

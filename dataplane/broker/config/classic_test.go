@@ -54,7 +54,7 @@ func TestHandWrittenTerms(t *testing.T) {
 	}, handWritten)
 	want := []string{
 		"kernel", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.date", "log.file.rotation.size",
-		"auth_ldap.other_bind", "auth_ldap.tag_queries.administrator", "rabbitmq_shovel",
+		"auth_ldap.other_bind", "auth_ldap.tag_queries.administrator", "shovel",
 	}
 	if !slices.Equal(warned, want) {
 		t.Errorf("warnings of %q, want %q", warned, want)

@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"time"
+
+	"warren/metadata/parameter"
 )
 
 // Limits of the text. A configuration is written by hand; anything larger is a mistake.
@@ -62,6 +64,8 @@ type Config struct {
 	Peers []Peer
 	// PartitionHandling is always PauseMinority; another value gives a Warning.
 	PartitionHandling string
+
+	Shovels []parameter.StaticShovel
 
 	LogLevel slog.Level
 	Log      Log

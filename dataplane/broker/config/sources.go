@@ -84,6 +84,8 @@ func Read(from Sources) (*Config, []Warning, error) {
 			p.warn("%v", l.err)
 		case l.err != nil:
 			p.fail(l.err)
+		case l.shovel != nil:
+			p.c.Shovels = append(p.c.Shovels, *l.shovel)
 		case l.terms && !p.knows(l.Key):
 			p.warn("%v", &ignoredError{l.Key})
 		default:

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"warren/metadata/parameter"
 )
 
 // Setting is one "key = value" of a file.
@@ -159,6 +161,8 @@ type line struct {
 	terms bool // it is from a file with Erlang's terms
 	// replaces names a list whose earlier entries no longer count. Such a line has nothing else.
 	replaces string
+	// shovel is a static shovel. Such a line has nothing else but its place.
+	shovel *parameter.StaticShovel
 }
 
 // place is a line of a file.

@@ -4,4 +4,5 @@
 //	link.go      what the links of queues and exchanges have in common
 //	queue.go     a federated queue takes messages from its upstreams while it is empty and has consumers
 //	exchange.go  a federated exchange gets what is published to its upstreams, as far as anything is bound to it here
+//	buffer.go    the queue at the upstream of such an exchange: its name, its replacement and its removal
 package federation

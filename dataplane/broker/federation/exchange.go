@@ -3,15 +3,13 @@ package federation
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
-	warren "warren/dataplane/amqp"
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
 )
 
@@ -20,90 +18,85 @@ const bindingsEvery = 250 * time.Millisecond
 
 // followExchange keeps a queue at the upstream with the bindings that the exchange has here, and publishes its messages to the exchange.
 func (l *link) followExchange(ctx context.Context) error {
-	exchange := l.Source()
-	ch, err := l.up.Channel()
+	if err := l.ensureExchange(); err != nil {
+		return fmt.Errorf("upstream: %w", err)
+	}
+	in, err := l.up.Channel()
 	if err != nil {
 		return err
 	}
-	var kind string
-	l.View(func(s *state.State) {
-		if x, ok := s.Exchange(l.VHost, l.Name); ok {
-			kind = x.Type
+	defer in.Close()
+	control := in
+	if !l.Upstream.SingleChannel {
+		if control, err = l.up.Channel(); err != nil {
+			return err
 		}
-	})
-	if err := l.ensureExchange(exchange, kind); err != nil {
-		return fmt.Errorf("upstream: %w", err)
 	}
-	args := amqp.Table{"x-internal-purpose": "federation"}
-	if l.Upstream.Expires > 0 {
-		args["x-expires"] = l.Upstream.Expires
-	}
-	if l.Upstream.MessageTTL > 0 {
-		args["x-message-ttl"] = l.Upstream.MessageTTL
-	}
-	queue := fmt.Sprintf("federation: %s -> %s:%s:%s", exchange, l.Cluster, l.VHost, l.Name)
-	if _, err := ch.QueueDeclare(queue, true, false, false, false, args); err != nil {
-		return fmt.Errorf("declare queue '%s' at the upstream (after a change of expires or message-ttl, delete it there): %w", queue, err)
-	}
-	bound := map[binding]amqp.Table{}
-	if err := l.bind(ch, queue, exchange, bound); err != nil {
+	b, err := l.openBuffer(ctx, control)
+	if err != nil {
 		return err
 	}
-	l.progress.Connected(l.up.URI.Redacted(), l.Name)
 	run, stop := context.WithCancel(ctx)
 	defer stop()
 	following := make(chan error, 1)
 	go func() {
 		defer stop()
-		following <- l.followBindings(run, ch, queue, exchange, bound)
+		following <- l.followBindings(run, b)
 	}()
-	err = l.move(run, queue, nil, l.forward)
+	flow := l.flow(in, b.name, l.forward)
+	flow.Started = func() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
+	err = flow.Run(run)
 	stop()
 	return cmp.Or(<-following, err)
 }
 
 // forward addresses a message to the exchange here, unless it has come far enough or has been here before.
-func (l *link) forward(d *amqp.Delivery) bridge.Letter {
-	visits, _ := d.Headers["x-received-from"].([]any)
+func (l *link) forward(d *amqp.Received) bridge.Letter {
+	p := amqp.EditProperties(d.Properties)
+	header, _ := p.Header(receivedFrom)
+	visits, _ := header.([]any)
 	returns := slices.ContainsFunc(visits, func(v any) bool {
 		visit, _ := v.(amqp.Table)
 		return visit["cluster-name"] == l.Cluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
 	})
-	cluster, _ := l.up.Properties["cluster_name"].(string)
-	return bridge.Letter{
-		Drop: returns || len(visits) >= l.Upstream.MaxHops, Exchange: l.Name, Key: d.RoutingKey,
-		Publishing: l.copy(d, amqp.Table{"exchange": l.Source(), "cluster-name": cluster, "vhost": l.up.Config.Vhost}),
+	if returns || len(visits) >= l.Upstream.MaxHops {
+		return bridge.Letter{Drop: true}
 	}
+	return l.letter(d, p, l.Name, d.RoutingKey, amqp.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost})
 }
 
 // ensureExchange declares an exchange like the one here unless there is one.
-func (l *link) ensureExchange(name, kind string) error {
-	ch, err := l.up.Channel()
+func (l *link) ensureExchange() error {
+	d := amqp.ExchangeDeclare{Name: l.Source(), Durable: true, Passive: true}
+	var args []byte
+	l.View(func(s *state.State) {
+		if x, ok := s.Exchange(l.VHost, l.Name); ok {
+			d.Type, args = x.Type, x.Arguments
+		}
+	})
+	send := func(ch *amqp.OutboundChannel) error { return ch.ExchangeDeclare(d) }
+	err := l.up.Do(send)
+	if !amqp.Refused(err, amqp.NotFound) {
+		return err
+	}
+	d.Passive = false
+	if d.Arguments, err = declare.Arguments(args); err == nil {
+		err = l.up.Do(send)
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("declare exchange '%s': %w", d.Name, err)
 	}
-	var refused *amqp.Error
-	err = ch.ExchangeDeclarePassive(name, kind, true, false, false, false, nil)
-	if !errors.As(err, &refused) || refused.Code != amqp.NotFound {
-		return errors.Join(err, ch.Close())
-	}
-	if ch, err = l.up.Channel(); err != nil {
-		return err
-	}
-	if err := ch.ExchangeDeclare(name, kind, true, false, false, false, nil); err != nil {
-		return fmt.Errorf("declare exchange '%s': %w", name, err)
-	}
-	return ch.Close()
+	return nil
 }
 
-func (l *link) followBindings(ctx context.Context, ch *amqp.Channel, queue, exchange string, bound map[binding]amqp.Table) error {
+func (l *link) followBindings(ctx context.Context, b *buffer) error {
 	for {
 		select {
 		case <-time.After(bindingsEvery):
 		case <-ctx.Done():
 			return nil
 		}
-		if err := l.bind(ch, queue, exchange, bound); err != nil {
+		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err
 		}
 	}
@@ -112,32 +105,45 @@ func (l *link) followBindings(ctx context.Context, ch *amqp.Channel, queue, exch
 // binding is the key and the encoded arguments of one.
 type binding struct{ key, arguments string }
 
-// bind brings the bindings at the upstream in line with those here; bound are those that it made. What an earlier link bound and nobody here
-// wants any more brings messages that the exchange drops.
-func (l *link) bind(ch *amqp.Channel, queue, exchange string, bound map[binding]amqp.Table) error {
+// bindings are those of the exchange here.
+func (l *link) bindings() map[binding]bool {
 	var all []*state.Binding
 	l.View(func(s *state.State) { all = s.BindingsFrom(l.VHost, l.Name) })
 	wanted := map[binding]bool{}
 	for _, b := range all {
-		id := binding{b.RoutingKey, string(b.Arguments)}
-		wanted[id] = true
-		if _, ok := bound[id]; ok {
+		wanted[binding{b.RoutingKey, string(b.Arguments)}] = true
+	}
+	return wanted
+}
+
+// bind gives a buffer the wanted bindings. What an earlier link bound and nobody here wants any more brings messages that the exchange drops.
+func (l *link) bind(b *buffer, wanted map[binding]bool) error {
+	change := func(id binding, verb string, f func(amqp.Binding) error) error {
+		args, err := declare.Arguments([]byte(id.arguments))
+		if err == nil {
+			err = f(amqp.Binding{Source: l.Source(), Destination: b.name, RoutingKey: id.key, Arguments: args})
+		}
+		if err != nil {
+			return fmt.Errorf("%s with key '%s' at the upstream: %w", verb, id.key, err)
+		}
+		return nil
+	}
+	for id := range wanted {
+		if b.bound[id] {
 			continue
 		}
-		args := bridge.Arguments(warren.DescribeTable(b.Arguments))
-		if err := ch.QueueBind(queue, b.RoutingKey, exchange, false, args); err != nil {
-			return fmt.Errorf("bind with key '%s' at the upstream: %w", b.RoutingKey, err)
+		if err := change(id, "bind", func(x amqp.Binding) error { return b.control.QueueBind(x, l.Upstream.BindNoWait) }); err != nil {
+			return err
 		}
-		bound[id] = args
 	}
-	for id, args := range bound {
+	for id := range b.bound {
 		if wanted[id] {
 			continue
 		}
-		if err := ch.QueueUnbind(queue, id.key, exchange, args); err != nil {
-			return fmt.Errorf("unbind key '%s' at the upstream: %w", id.key, err)
+		if err := change(id, "unbind", b.control.QueueUnbind); err != nil {
+			return err
 		}
-		delete(bound, id)
 	}
+	b.bound = wanted
 	return nil
 }

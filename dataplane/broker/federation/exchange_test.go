@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"bytes"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -11,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// buffer is the queue at the upstream for the exchange x.
-const buffer = "federation: x -> here:/:x"
+// bufferName is the queue at the upstream for the exchange x.
+const bufferName = "federation: x -> here"
 
 // Only what somebody here wants leaves the upstream.
 func TestBindingsAreFollowed(t *testing.T) {
@@ -53,29 +54,113 @@ func TestUpstreamKeepsMessagesWhileTheLinkIsDown(t *testing.T) {
 	withSites(t, func(t *testing.T, here, up *site) {
 		here.Bind("q", "x", "#")
 		here.federate("x", `,"expires":900000,"message-ttl":600000`)
-		args := bridge.Arguments(warren.DescribeTable(up.Meta.Queue(up.ID(buffer)).Arguments))
+		args := warren.TableOf(warren.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
 		bt.Says(t, args, "x-expires:900000 x-internal-purpose:federation x-message-ttl:600000")
 		for _, end := range []*site{up, here} {
 			end.Disconnect()
 			here.is(bridge.Starting, "thrown out")
 			up.Publish("x", "k", "ab")
-			up.Holds(buffer, "ab")
+			up.Holds(bufferName, "ab")
 			bt.Pass(retry)
 		}
 		here.Holds("q", "abab")
 	})
 }
 
-// The queue at the upstream cannot be declared with other limits. It may hold messages, so the operator decides.
-func TestChangedLimits(t *testing.T) {
+// waiting declares a queue at the upstream that is bound to its exchange x, and has messages.
+func (s *site) waiting(queue, bodies string) {
+	s.Declare(queue, amqp.Table{"x-internal-purpose": "federation"})
+	s.Bind(queue, "x", "#")
+	s.Publish("x", "k", bodies)
+}
+
+func (s *site) lacks(queues ...string) {
+	s.t.Helper()
+	for _, q := range queues {
+		if s.ID(q) != 0 {
+			s.t.Errorf("queue %q is still there", q)
+		}
+	}
+}
+
+// The queue at the upstream is replaced when its settings change, and its messages arrive.
+func TestChangedSettings(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Bind("q", "x", "#")
+		up.waiting(bufferName, "ab")
+		here.federate("x", `,"message-ttl":600000,"queue-type":"quorum"`)
+		here.is(bridge.Running, "")
+		up.Publish("x", "k", "c")
+		here.federate("x", `,"expires":7200000,"queue-type":"quorum","bind-nowait":true,"channel-use-mode":"single"`)
+		up.Publish("x", "k", "d")
+		here.Holds("q", "abcd")
+		up.lacks(bufferName + " (interim)")
+		args := warren.TableOf(warren.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
+		bt.Says(t, args, "map[x-expires:7200000 x-internal-purpose:federation x-queue-type:quorum]")
+	})
+}
+
+// A link takes the messages that wait for RabbitMQ's link, for that of an earlier release, or in the middle of a replacement.
+func TestWaitingMessagesAreTakenOver(t *testing.T) {
+	for _, queue := range []string{bufferName, bufferName + ":/:x", bufferName + " (interim)"} {
+		withSites(t, func(t *testing.T, here, up *site) {
+			here.Bind("q", "x", "#")
+			up.waiting(queue, "ab")
+			here.federate("x", "")
+			up.Publish("x", "k", "c")
+			here.Holds("q", "abc")
+			up.lacks(bufferName+":/:x", bufferName+" (interim)")
+		})
+	}
+}
+
+func TestBufferNames(t *testing.T) {
+	source := "x"
+	for want, l := range map[string]link{
+		"federation: x -> c":       {Config: Config{RabbitNames: true}, Link: Link{VHost: "/", Name: "x"}},
+		"federation: x -> c:copy":  {Config: Config{RabbitNames: true}, Link: Link{VHost: "/", Name: "copy"}},
+		"federation: x -> c:v:x":   {Config: Config{RabbitNames: true}, Link: Link{VHost: "v", Name: "x"}},
+		"federation: x -> c:/:old": {Link: Link{VHost: "/", Name: "old"}},
+	} {
+		l.Kind, l.Cluster, l.Upstream.Exchange = state.KindExchange, "c", &source
+		if got, _, _ := l.bufferNames("/"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// The queue at the upstream goes with the link, unless the upstream says otherwise. It stays when the link only changes its node or address.
+func TestRemovedLink(t *testing.T) {
+	for settings, stays := range map[string]bool{"": false, `,"resource-cleanup-mode":"never"`: true} {
+		withSites(t, func(t *testing.T, here, up *site) {
+			here.Bind("q", "x", "#")
+			here.federate("x", settings)
+			id := up.ID(bufferName)
+			here.run(here.plan("x", `{"uri":"amqp://up:new@"`+settings+`}`, onlyU))
+			if here.run(nil, nil); up.ID(bufferName) != id {
+				t.Fatal("the queue of a link that is still wanted was deleted")
+			}
+			here.federate("x", settings)
+			if here.run(here.plan("none", `{"uri":"amqp://up@"}`, onlyU)); (up.ID(bufferName) != 0) != stays {
+				t.Errorf("%s: the queue has the id %d", settings, up.ID(bufferName))
+			}
+		})
+	}
+}
+
+// Only the header that says where a message has been is added.
+func TestPropertiesStayBytes(t *testing.T) {
 	withSites(t, func(t *testing.T, here, up *site) {
 		here.Bind("q", "x", "#")
 		here.federate("x", "")
-		here.federate("x", `,"message-ttl":600000`)
-		here.is(bridge.Starting, "delete it there")
-		up.Delete(buffer)
-		bt.Pass(retry)
-		here.is(bridge.Running, "")
+		for i, want := range bt.Awkward()[2:] {
+			up.Send(warren.Content{Exchange: "x", Properties: want})
+			p := warren.EditProperties(here.Take("q").Properties)
+			p.DeleteHeader(receivedFrom)
+			if got, err := p.Bytes(); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("message %d: got %.80q (%v), want %.80q", i, got, err, want)
+			}
+		}
 	})
 }
 
@@ -103,7 +188,7 @@ func TestMaxHops(t *testing.T) {
 			up.Do(func(ch *amqp.Channel) error { return ch.Publish("x", "", false, false, travelled) })
 			bt.Settle()
 			here.Holds("q", want)
-			up.Holds(buffer, "")
+			up.Holds(bufferName, "")
 		})
 	}
 }

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
 	"warren/metadata/parameter"
@@ -28,6 +27,8 @@ type Config struct {
 	Doubt time.Duration
 	// View reads the metadata.
 	View func(func(*state.State))
+	// RabbitNames: queues at upstreams have the names that RabbitMQ gives them. Earlier releases know only their own.
+	RabbitNames bool
 }
 
 // key names a link's job.
@@ -61,6 +62,9 @@ func (c Config) Job(l Link) bridge.Job {
 	if l.Doubt {
 		j.Wait = c.Doubt
 	}
+	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
+		j.Clean = (&link{Config: c, Link: l}).clean
+	}
 	attempts := 0
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
 		r := &link{Config: c, Link: l, progress: p}
@@ -79,13 +83,16 @@ type link struct {
 	up, here *bridge.Connection
 }
 
+func (l *link) name() string {
+	return fmt.Sprintf("Federation link (upstream: %s, policy of %s %s)", l.Upstream.Name, l.Kind, l.Name)
+}
+
 func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
-	name := fmt.Sprintf("Federation link (upstream: %s, policy of %s %s)", l.Upstream.Name, l.Kind, l.Name)
-	if l.up, err = l.Dialer.Dial(ctx, uri, l.VHost, name); err != nil {
+	if l.up, err = l.Dialer.Dial(ctx, uri, l.VHost, l.name()); err != nil {
 		return err
 	}
 	defer l.up.Close()
-	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, name); err != nil {
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
 		return err
 	}
 	defer l.here.Close()
@@ -95,38 +102,24 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 	return l.followQueue(ctx)
 }
 
-// move passes messages of an upstream queue on until ctx ends, and leaves there what has not been passed on.
-func (l *link) move(ctx context.Context, queue string, args amqp.Table, address func(*amqp.Delivery) bridge.Letter) error {
-	in, err := l.up.Channel()
-	if err != nil {
-		return err
+// flow passes the messages of an upstream queue on.
+func (l *link) flow(in *amqp.OutboundChannel, queue string, address func(*amqp.Received) bridge.Letter) *bridge.Flow {
+	return &bridge.Flow{
+		Source: in, Queue: queue, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Open: l.here.Channel,
+		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: l.progress.Moved, Refused: l.progress.Refused,
 	}
-	defer in.Close() // returns what is not acknowledged
-	flow := bridge.Flow{
-		Source: in, Reopen: l.here.Channel, Window: l.Upstream.Prefetch, Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1,
-		Address: address, Moved: l.progress.Moved, Refused: l.progress.Refused,
-	}
-	if flow.Destination, err = l.here.Channel(); err != nil {
-		return err
-	}
-	defer func() { _ = flow.Destination.Close() }() // nothing is under way in it
-	if err := in.Qos(l.Upstream.Prefetch, 0, false); err != nil {
-		return err
-	}
-	if flow.Deliveries, err = in.Consume(queue, l.Upstream.ConsumerTag, false, false, false, false, args); err != nil {
-		return fmt.Errorf("consume queue '%s' at the upstream: %w", queue, err)
-	}
-	return flow.Run(ctx)
 }
 
-// copy is a message with the header that says where it has been; visit is the new entry.
-func (l *link) copy(d *amqp.Delivery, visit amqp.Table) amqp.Publishing {
-	p := bridge.Copy(d)
+const receivedFrom = "x-received-from"
+
+// letter is a message with the header that says where it has been; visit is the new entry.
+func (l *link) letter(d *amqp.Received, p *amqp.PropertyEditor, exchange, key string, visit amqp.Table) bridge.Letter {
 	if !l.Upstream.TrustUserID {
-		p.UserId = ""
+		p.Delete(amqp.PropUserID)
 	}
 	visit["uri"], visit["redelivered"] = l.up.URI.Redacted(), d.Redelivered
-	before, _ := p.Headers["x-received-from"].([]any)
-	bridge.SetHeader(&p, "x-received-from", append([]any{visit}, before...))
-	return p
+	p.PrependHeader(receivedFrom, visit)
+	out := bridge.Letter{Content: amqp.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
+	out.Properties, out.Err = p.Bytes()
+	return out
 }

@@ -34,7 +34,7 @@ func withSites(t *testing.T, test func(t *testing.T, here, up *site)) {
 
 func newSite(t *testing.T, name string, own, other *bt.Broker) *site {
 	s := &site{Broker: own, t: t, jobs: bridge.NewRunner(slog.New(slog.DiscardHandler))}
-	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute}
+	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute, RabbitNames: true}
 	s.Declare("q", nil)
 	t.Cleanup(s.jobs.Close)
 	return s
@@ -137,10 +137,10 @@ func TestAckModes(t *testing.T) {
 			here.Queues.Hold(here.ID("q"))
 			here.federate("x", `,"ack-mode":"`+mode+`"`)
 			up.Publish("x", "k", "abc")
-			up.Holds(buffer, kept)
+			up.Holds(bufferName, kept)
 			here.Queues.Release(here.ID("q"))
 			bt.Settle()
-			up.Holds(buffer, "")
+			up.Holds(bufferName, "")
 			here.Holds("q", "abc")
 		})
 	}

@@ -22,12 +22,7 @@ type Link struct {
 // name upstreams that are not there or cannot be read.
 func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
 	for _, v := range s.Vhosts() {
-		p := planner{state: s, self: self, vhost: v.Name}
-		for _, x := range s.Parameters(v.Name) {
-			if x.Component == parameter.ComponentUpstream {
-				p.upstreams = append(p.upstreams, x)
-			}
-		}
+		p := newPlanner(s, v.Name, func(runner state.Place) bool { return runner == self })
 		if len(p.upstreams) == 0 {
 			continue
 		}
@@ -46,9 +41,28 @@ func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
 	return links, faults
 }
 
+// linksOfExchange returns the links of an exchange on all nodes.
+func linksOfExchange(s *state.State, vhost, name string) []Link {
+	p := newPlanner(s, vhost, func(state.Place) bool { return true })
+	if x, ok := s.Exchange(vhost, name); ok && !x.Internal {
+		p.add(Link{Kind: state.KindExchange, VHost: vhost, Name: name}, x.Effective)
+	}
+	return p.links
+}
+
+func newPlanner(s *state.State, vhost string, counts func(runner state.Place) bool) *planner {
+	p := &planner{state: s, counts: counts, vhost: vhost}
+	for _, x := range s.Parameters(vhost) {
+		if x.Component == parameter.ComponentUpstream {
+			p.upstreams = append(p.upstreams, x)
+		}
+	}
+	return p
+}
+
 type planner struct {
 	state     *state.State
-	self      state.Place
+	counts    func(runner state.Place) bool // whose links of exchanges are planned
 	vhost     string
 	upstreams []*state.Parameter
 	links     []Link
@@ -62,7 +76,7 @@ func (p *planner) add(l Link, d policy.Definition) {
 	}
 	for _, m := range p.members(wanted) {
 		for _, u := range p.upstreams {
-			if u.Name != m.Upstream || l.Kind == state.KindExchange && u.Runner != p.self {
+			if u.Name != m.Upstream || l.Kind == state.KindExchange && !p.counts(u.Runner) {
 				continue
 			}
 			up, err := parameter.ParseUpstream(u.Name, u.Value, m.Value)

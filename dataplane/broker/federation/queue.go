@@ -3,12 +3,10 @@ package federation
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 )
 
@@ -23,8 +21,8 @@ const upstreamPriority = -1
 
 // followQueue takes messages from the upstream while the queue here has consumers and no messages for them.
 func (l *link) followQueue(ctx context.Context) error {
-	queue, closed := l.Source(), l.up.NotifyClose(make(chan *amqp.Error, 1))
-	if _, err := bridge.EnsureQueue(l.up.Connection, queue, false, nil); err != nil {
+	queue := l.Source()
+	if _, err := l.up.EnsureQueue(queue, false, nil); err != nil {
 		return fmt.Errorf("upstream: %w", err)
 	}
 	look, err := l.here.Channel()
@@ -33,7 +31,7 @@ func (l *link) followQueue(ctx context.Context) error {
 	}
 	l.progress.Connected(l.up.URI.Redacted(), l.Name)
 	for wait := soonest; ; wait = min(2*wait, latest) {
-		q, err := look.QueueDeclarePassive(l.Name, true, false, false, false, nil)
+		q, err := look.QueueDeclare(amqp.QueueDeclare{Name: l.Name, Passive: true})
 		if err != nil {
 			return fmt.Errorf("inspect queue '%s': %w", l.Name, err)
 		}
@@ -41,59 +39,63 @@ func (l *link) followQueue(ctx context.Context) error {
 			if err := l.drain(ctx, look, queue); err != nil {
 				return err
 			}
-			l.progress.Refused(nil) // whatever waited is back at the upstream
 			wait = soonest
 		}
 		select {
 		case <-time.After(wait):
-		case why := <-closed:
-			return fmt.Errorf("the upstream closed the connection: %w", cmp.Or(why, amqp.ErrClosed))
+		case <-l.up.Done():
+			return fmt.Errorf("the upstream closed the connection: %w", l.up.Err())
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// drain moves messages until the queue here has no consumers, or these do not keep up. The error is nil then.
-func (l *link) drain(ctx context.Context, look *amqp.Channel, queue string) error {
+// drain takes messages until the queue here has no consumers, or these do not keep up. The error is nil then. What it has taken does not go
+// back to the upstream, which may count that against a delivery limit.
+func (l *link) drain(ctx context.Context, look *amqp.OutboundChannel, queue string) error {
+	in, err := l.up.Channel()
+	if err != nil {
+		return err
+	}
+	defer in.Close()
 	run, stop := context.WithCancel(ctx)
 	defer stop()
-	watched := make(chan error, 1)
+	enough, watched := make(chan struct{}), make(chan error, 1)
 	go func() {
-		defer stop()
-		watched <- l.watch(run, look)
-	}()
-	err := l.move(run, queue, amqp.Table{"x-priority": int32(upstreamPriority)}, func(d *amqp.Delivery) bridge.Letter {
-		p := l.copy(d, amqp.Table{"queue": queue})
-		if _, ok := p.Headers["x-original-exchange"]; !ok {
-			bridge.SetHeader(&p, "x-original-exchange", d.Exchange)
-			bridge.SetHeader(&p, "x-original-routing-key", d.RoutingKey)
+		err := l.watch(run, look)
+		if close(enough); err != nil {
+			stop()
 		}
-		return bridge.Letter{Key: l.Name, Publishing: p}
+		watched <- err
+	}()
+	flow := l.flow(in, queue, func(d *amqp.Received) bridge.Letter {
+		p := amqp.EditProperties(d.Properties)
+		if _, ok := p.Header("x-original-exchange"); !ok {
+			p.SetHeader("x-original-exchange", d.Exchange)
+			p.SetHeader("x-original-routing-key", d.RoutingKey)
+		}
+		return l.letter(d, p, "", l.Name, amqp.Table{"queue": queue})
 	})
+	flow.Arguments, flow.Pause = amqp.Table{"x-priority": int32(upstreamPriority)}, enough
+	err = flow.Run(run)
 	stop()
-	if failed := <-watched; failed != nil {
-		return failed
-	}
-	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-		return nil
-	}
-	return err
+	return cmp.Or(<-watched, err)
 }
 
 // watch returns nil when the queue has enough messages, or nobody to take them.
-func (l *link) watch(ctx context.Context, look *amqp.Channel) error {
+func (l *link) watch(ctx context.Context, look *amqp.OutboundChannel) error {
 	for {
 		select {
 		case <-time.After(soonest * 5):
 		case <-ctx.Done():
 			return nil
 		}
-		q, err := look.QueueDeclarePassive(l.Name, true, false, false, false, nil)
+		q, err := look.QueueDeclare(amqp.QueueDeclare{Name: l.Name, Passive: true})
 		if err != nil {
 			return fmt.Errorf("inspect queue '%s': %w", l.Name, err)
 		}
-		if q.Consumers == 0 || q.Messages > l.Upstream.Prefetch {
+		if q.Consumers == 0 || int(q.Messages) > l.Upstream.Prefetch {
 			return nil
 		}
 	}

@@ -62,7 +62,15 @@ func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 		here.Holds("full", "ef")
 		here.is(bridge.Blocked, "its queue is full")
 		leave()
-		up.Holds("full", "gh")
+		for range 3 { // consumers that come and go send nothing back, either
+			_, leave = here.consume("full", 1)
+			leave()
+		}
+		for range 4 {
+			here.Get("full")
+			bt.Pass(2 * retry)
+		}
+		up.Holds("full", "")
 		here.is(bridge.Running, "")
 	})
 }

@@ -19,8 +19,10 @@ import (
 type Gate struct {
 	record func(vhost string) *state.Parameter
 
-	mu     sync.Mutex
-	vhosts map[string]*vhost // those with connections
+	mu       sync.Mutex
+	vhosts   map[string]*vhost // those with connections
+	outgoing outgoing
+	reach    reach
 }
 
 // vhost is what the gate knows of a virtual host.
@@ -93,7 +95,7 @@ func (g *Gate) Admit(ctx context.Context, name string) (amqp.Ticket, error) {
 		t, record := g.issue(name)
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
-				t.Elsewhere = dialers(record.URIs)
+				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.note(name, answered) }
 			}
 			return t, nil
 		}
@@ -132,9 +134,15 @@ func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
 }
 
 // dialers are in random order, which spreads the clients over the old nodes.
-func dialers(uris []string) (all []func(context.Context) (net.Conn, error)) {
+func (g *Gate) dialers(uris []string) (all []func(context.Context) (net.Conn, error)) {
 	for _, i := range rand.Perm(len(uris)) {
-		all = append(all, func(ctx context.Context) (net.Conn, error) { return bridge.Connect(ctx, uris[i]) })
+		all = append(all, func(ctx context.Context) (net.Conn, error) {
+			nc, err := bridge.Connect(ctx, uris[i])
+			if err != nil {
+				return nil, err
+			}
+			return g.Track(nc, "client"), nil
+		})
 	}
 	return all
 }

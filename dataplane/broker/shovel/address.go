@@ -1,44 +1,49 @@
 package shovel
 
 import (
-	"encoding/json"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 )
 
 // address says where a message goes, and with which properties.
-func (s *shovel) address(d *amqp.Delivery) bridge.Letter {
-	l := bridge.Letter{Exchange: d.Exchange, Key: d.RoutingKey, Publishing: bridge.Copy(d)}
-	switch to := s.Destination; {
-	case to.Queue != nil:
-		l.Exchange, l.Key = "", *to.Queue
-	case to.Exchange != nil:
+func (s *shovel) address(d *amqp.Received) bridge.Letter {
+	l, to := bridge.Letter{Content: d.Content}, s.Destination
+	if to.Exchange != nil {
 		l.Exchange = *to.Exchange
-		if to.Key != nil {
-			l.Key = *to.Key
-		}
 	}
-	setProperties(&l.Publishing, s.Properties)
+	if to.Key != nil {
+		l.RoutingKey = *to.Key
+	}
+	if to.Queue != nil {
+		l.Exchange, l.RoutingKey = "", *to.Queue
+	}
+	if s.properties.Present == 0 && !s.AddForwardHeaders && !s.AddTimestamp {
+		return l
+	}
+	p := amqp.EditProperties(d.Properties)
+	p.Replace(s.properties)
 	if s.AddForwardHeaders {
-		before, _ := l.Headers["x-shovelled"].([]any)
-		bridge.SetHeader(&l.Publishing, "x-shovelled", append([]any{s.forward}, before...))
+		p.PrependHeader("x-shovelled", s.entry())
 	}
 	if s.AddTimestamp {
-		bridge.SetHeader(&l.Publishing, "x-shovelled-timestamp", time.Now().Unix())
+		p.SetHeader("x-shovelled-timestamp", time.Now().Unix())
 	}
+	l.Properties, l.Err = p.Bytes()
 	return l
 }
 
 // entry is what the header x-shovelled says of this shovel.
 func (s *shovel) entry() amqp.Table {
 	t := amqp.Table{
-		"shovelled-by": s.Cluster, "shovel-type": "dynamic", "shovel-name": s.key.Name, "shovel-vhost": s.key.VHost,
-		"src-uri": s.from.URI.Redacted(), "dest-uri": s.to.URI.Redacted(),
+		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": s.from.URI.Redacted(), "dest-uri": s.to.URI.Redacted(),
 	}
+	if s.Type == Static {
+		return t
+	}
+	t["shovel-vhost"] = s.key.VHost
 	for side, end := range map[string]parameter.End{"src": s.Source, "dest": s.Destination} {
 		for name, v := range map[string]*string{"-queue": end.Queue, "-exchange": end.Exchange, "-exchange-key": end.Key} {
 			if v != nil {
@@ -47,35 +52,4 @@ func (s *shovel) entry() amqp.Table {
 		}
 	}
 	return t
-}
-
-// setProperties replaces the properties that the parameter names; Check has seen their types.
-func setProperties(p *amqp.Publishing, all map[string]any) {
-	texts := map[string]*string{
-		"content_type": &p.ContentType, "content_encoding": &p.ContentEncoding, "correlation_id": &p.CorrelationId, "reply_to": &p.ReplyTo,
-		"expiration": &p.Expiration, "message_id": &p.MessageId, "type": &p.Type, "user_id": &p.UserId, "app_id": &p.AppId,
-	}
-	for name, v := range all {
-		switch v := v.(type) {
-		case string:
-			if to := texts[name]; to != nil {
-				*to = v
-			}
-		case json.Number:
-			n, err := v.Int64()
-			if err != nil {
-				continue
-			}
-			switch name {
-			case "delivery_mode":
-				p.DeliveryMode = uint8(n)
-			case "priority":
-				p.Priority = uint8(n)
-			case "timestamp":
-				p.Timestamp = time.Unix(n, 0)
-			}
-		case map[string]any:
-			p.Headers = bridge.Table(v)
-		}
-	}
 }

@@ -1,13 +1,14 @@
 package shovel
 
 import (
+	"bytes"
 	"reflect"
 	"testing"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/metadata/parameter"
 )
 
@@ -18,44 +19,59 @@ func opened(t *testing.T, value string) *shovel {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shovel{Config: Config{Cluster: "warren@here"}, Shovel: settings, key: bridge.Key{VHost: "/", Name: "s"}}
+	s := &shovel{Config: Config{Cluster: "warren@here"}, Definition: Definition{settings, Dynamic}, key: bridge.Key{VHost: "/", Name: "s"}}
 	s.from, s.to = &bridge.Connection{URI: settings.Source.URIs[0]}, &bridge.Connection{URI: settings.Destination.URIs[1]}
-	s.forward = s.entry()
+	s.properties, err = amqp.NamedProperties(bridge.Table(s.Properties))
+	bt.Check(t, err)
 	return s
 }
 
 const ends = `"src-uri":"amqp://u:secret@old","dest-uri":["amqp://one","amqp://u:secret@two"]`
 
+func delivery(t *testing.T, named amqp.Table) *amqp.Received {
+	p, err := amqp.NamedProperties(named)
+	bt.Check(t, err)
+	encoded, err := amqp.AppendProperties(nil, p)
+	bt.Check(t, err)
+	return &amqp.Received{Content: amqp.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
+}
+
 // A message keeps its exchange, its key and its properties as far as the shovel does not name others.
 func TestAddress(t *testing.T) {
-	d := &amqp.Delivery{Exchange: "orders", RoutingKey: "eu.new", Body: []byte("x"), ContentType: "text/plain", Priority: 3, Headers: amqp.Table{"a": "b"}}
+	d := delivery(t, amqp.Table{"content_type": "text/plain", "priority": uint8(3), "headers": amqp.Table{"a": "b"}})
 	for _, c := range []struct{ more, exchange, key string }{
 		{`"src-queue":"q"`, "orders", "eu.new"},
 		{`"src-queue":"q","dest-queue":"there"`, "", "there"},
 		{`"src-queue":"q","dest-exchange":"all"`, "all", "eu.new"},
 		{`"src-queue":"q","dest-exchange":"all","dest-exchange-key":""`, "all", ""},
+		{`"src-queue":"q","dest-exchange-key":"old"`, "orders", "old"},
 	} {
 		l := opened(t, "{"+ends+","+c.more+"}").address(d)
-		if l.Exchange != c.exchange || l.Key != c.key || l.Drop || !reflect.DeepEqual(l.Publishing, bridge.Copy(d)) {
-			t.Errorf("%s: to exchange %q with key %q: %+v", c.more, l.Exchange, l.Key, l.Publishing)
+		if l.Exchange != c.exchange || l.RoutingKey != c.key || l.Drop || !bytes.Equal(l.Properties, d.Properties) {
+			t.Errorf("%s: %+v", c.more, l)
 		}
 	}
-	l := opened(t, "{"+ends+`,"src-queue":"q","dest-queue":"r","dest-publish-properties":{"delivery_mode":2,"priority":5,"timestamp":7,"app_id":"mover","headers":{"n":1}}}`).address(d)
-	want := bridge.Copy(d)
-	want.DeliveryMode, want.Priority, want.Timestamp, want.AppId, want.Headers = 2, 5, time.Unix(7, 0), "mover", amqp.Table{"n": int64(1)}
-	if !reflect.DeepEqual(l.Publishing, want) {
-		t.Errorf("with other properties: %+v\nwant %+v", l.Publishing, want)
+	const replaced = `{"delivery_mode":2,"priority":0,"timestamp":7,"cluster_id":"c","headers":{"n":1}}`
+	l := opened(t, "{"+ends+`,"src-queue":"q","dest-queue":"r","dest-publish-properties":`+replaced+"}").address(d)
+	got, err := amqp.DecodeProperties(l.Properties)
+	want := amqp.Table{
+		"content_type": "text/plain", "delivery_mode": uint8(2), "priority": uint8(0), "timestamp": amqp.Timestamp(7), "cluster_id": "c",
+		"headers": amqp.Table{"n": int64(1)},
+	}
+	if err != nil || !reflect.DeepEqual(got.Named(), want) {
+		t.Errorf("with other properties: %v, %v\nwant %v", got.Named(), err, want)
 	}
 }
 
 // The header x-shovelled names each shovel that a message went through, the last one first, and no password. The delivery's own headers stay.
 func TestForwardHeaders(t *testing.T) {
 	s := opened(t, "{"+ends+`,"src-queue":"q","dest-exchange":"all","dest-add-forward-headers":true,"dest-add-timestamp-header":true}`)
-	d := &amqp.Delivery{Headers: amqp.Table{"x-shovelled": []any{amqp.Table{"shovel-name": "first"}}}}
-	h := s.address(d).Headers
+	d := delivery(t, amqp.Table{"headers": amqp.Table{"x-shovelled": []any{amqp.Table{"shovel-name": "first"}}}})
+	before := bytes.Clone(d.Properties)
+	h, err := amqp.HeadersOf(s.address(d).Properties)
 	visits, _ := h["x-shovelled"].([]any)
-	if len(visits) != 2 || len(d.Headers) != 1 || len(d.Headers["x-shovelled"].([]any)) != 1 {
-		t.Fatalf("headers %v, of the delivery %v", h, d.Headers)
+	if err != nil || len(visits) != 2 || !bytes.Equal(d.Properties, before) {
+		t.Fatalf("headers %v (%v), of the delivery %q", h, err, d.Properties)
 	}
 	visit := visits[0].(amqp.Table)
 	for name, want := range map[string]string{

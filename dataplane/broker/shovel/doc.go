@@ -1,3 +1,3 @@
-// Package shovel runs dynamic shovels: those of the runtime parameters whose runner this node is. Which node runs one is decided by the
-// metadata (state.Parameter); package bridge moves the messages.
+// Package shovel runs shovels: those of the runtime parameters whose runner this node is (state.Parameter), and those of its configuration
+// file. Package bridge moves the messages.
 package shovel

@@ -1,14 +1,13 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
 	"warren/metadata/parameter"
@@ -24,6 +23,22 @@ type Config struct {
 	Remove func(context.Context, *state.Parameter) error
 	// Doubt is for how long a node that was declared down may still be at work.
 	Doubt time.Duration
+	// Find returns the present parameter of a shovel; nil if there is none.
+	Find func(vhost, name string) *state.Parameter
+	// Buffered: a shovel from an exchange may have a durable queue, which the next node takes over. Earlier releases do not know that queue.
+	Buffered bool
+}
+
+// Types of shovels: of a runtime parameter, or of a node's configuration file.
+const (
+	Dynamic = "dynamic"
+	Static  = "static"
+)
+
+// Definition is what the status of a shovel's job is about.
+type Definition struct {
+	parameter.Shovel
+	Type string
 }
 
 // Job is the shovel of a parameter.
@@ -42,11 +57,25 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		}
 		return j
 	}
-	j.Retry = settings.ReconnectDelay
-	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: p.Term > p.Version}
+	if settings.Source.Exchange != nil && c.Buffered {
+		j.Clean = (&shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key}).clean
+	}
+	return c.complete(j, Definition{settings, Dynamic}, p.Term > p.Version)
+}
+
+// StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
+func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
+	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
+	return c.complete(j, Definition{s.Shovel, Static}, false)
+}
+
+// complete gives a job its attempts. takenOver: another node has run it before.
+func (c Config) complete(j bridge.Job, settings Definition, takenOver bool) bridge.Job {
+	j.Retry, j.About = settings.ReconnectDelay, settings
+	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
 	attempts := 0
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
-		s := &shovel{Config: c, Shovel: settings, key: j.Key, progress: progress, attempt: attempts, count: counted}
+		s := &shovel{Config: c, Definition: settings, key: j.Key, progress: progress, attempt: attempts, count: counted}
 		attempts++
 		err := s.run(ctx)
 		if err == nil && settings.WholeQueue && counted.short {
@@ -72,51 +101,42 @@ type count struct {
 // shovel is one attempt.
 type shovel struct {
 	Config
-	parameter.Shovel
-	key      bridge.Key
-	progress *bridge.Progress
-	attempt  int
-	count    *count
-	from, to *bridge.Connection
-	forward  amqp.Table // an entry of x-shovelled
+	Definition
+	key        bridge.Key
+	progress   *bridge.Progress
+	attempt    int
+	count      *count
+	from, to   *bridge.Connection
+	properties amqp.Properties // that replace those of the messages
 }
 
 func (s *shovel) run(ctx context.Context) (err error) {
+	if s.properties, err = amqp.NamedProperties(bridge.Table(s.Properties)); err != nil {
+		return fmt.Errorf("dest-publish-properties: %w", err)
+	}
 	if s.from, err = s.dial(ctx, s.Source.URIs); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer s.from.Close()
-	if s.to, err = s.dial(ctx, s.Destination.URIs); err != nil {
-		return fmt.Errorf("destination: %w", err)
-	}
-	defer s.to.Close()
-	s.forward = s.entry()
-	out, err := s.openDestination()
-	if err != nil {
-		return fmt.Errorf("destination %s: %w", s.to.URI.Redacted(), err)
-	}
 	in, queue, err := s.openSource()
 	if err != nil {
 		return fmt.Errorf("source %s: %w", s.from.URI.Redacted(), err)
 	}
-	if s.count.left == 0 {
-		return nil
+	defer in.Close()
+	defer func() {
+		if s.to != nil {
+			s.to.Close()
+		}
+	}()
+	flow := bridge.Flow{
+		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Mode: transfer.ModeOf(s.AckMode), Count: s.count.left,
+		Open: func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) }, Patient: s.ReconnectDelay > 0,
+		Started: func() { s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted()) },
+		Address: s.address, Moved: s.moved, Refused: s.progress.Refused,
 	}
-	window := s.Prefetch
-	if s.count.left > 0 {
-		window = int(min(int64(window), s.count.left))
+	if name := s.Destination.Queue; name != nil {
+		flow.Depth = func() (int, error) { q, err := s.to.Inspect(*name); return int(q.Messages), err }
 	}
-	if err := in.Qos(window, 0, false); err != nil {
-		return fmt.Errorf("set the prefetch count: %w", err)
-	}
-	deliveries, err := in.Consume(queue, "", false, false, false, false, bridge.Table(s.ConsumerArgs))
-	if err != nil {
-		return fmt.Errorf("consume queue '%s' at the source: %w", queue, err)
-	}
-	s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())
-	defer s.watchAlarms()()
-	flow := bridge.Flow{Source: in, Destination: out, Deliveries: deliveries, Window: window, Mode: transfer.ModeOf(s.AckMode), Count: s.count.left,
-		Address: s.address, Moved: s.moved, Reopen: s.openDestination, Refused: s.progress.Refused}
 	return flow.Run(ctx)
 }
 
@@ -127,71 +147,81 @@ func (s *shovel) moved(n int) {
 	}
 }
 
-// watchAlarms shows when the destination blocks publishers.
-func (s *shovel) watchAlarms() (stop func()) {
-	alarms, ended := s.to.NotifyBlocked(make(chan amqp.Blocking, 1)), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for b := range alarms { // until the connection is closed
-			if b.Active {
-				s.progress.Set(bridge.Blocked)
-			} else {
-				s.progress.Set(bridge.Running)
-			}
-		}
-	}()
-	return func() { s.to.Close(); <-ended }
-}
-
 // dial connects to the first of an end's addresses that answers. Each attempt begins with the next one.
-func (s *shovel) dial(ctx context.Context, all []parameter.URI) (c *bridge.Connection, err error) {
-	for i := range all {
-		if c, err = s.Dialer.Dial(ctx, all[(s.attempt+i)%len(all)], "/", "Shovel "+s.key.Name); err == nil {
-			break
-		}
-	}
-	return c, err
+func (s *shovel) dial(ctx context.Context, all []parameter.URI) (*bridge.Connection, error) {
+	return s.Dialer.DialAny(ctx, all, s.attempt, "/", "Shovel "+s.key.Name)
 }
 
-func (s *shovel) openDestination() (*amqp.Channel, error) {
-	if q := s.Destination.Queue; q != nil {
-		if _, err := bridge.EnsureQueue(s.to.Connection, *q, s.Destination.Predeclared, s.Destination.QueueArgs); err != nil {
-			return nil, err
+// openDestination connects again if the connection was lost. The source keeps its consumer meanwhile, and gets no message back.
+func (s *shovel) openDestination(ctx context.Context) (*amqp.OutboundChannel, error) {
+	if s.to == nil || s.to.Err() != nil {
+		to, err := s.dial(ctx, s.Destination.URIs)
+		if err != nil {
+			return nil, fmt.Errorf("destination: %w", err)
+		}
+		if s.to != nil {
+			s.to.Close()
+		}
+		s.to = to
+	}
+	ch, _, err := declared(s.to, s.Destination.Declarations)
+	if q := s.Destination.Queue; err == nil && q != nil {
+		if _, err = s.to.EnsureQueue(*q, s.Destination.Predeclared, s.Destination.QueueArgs); err != nil {
+			ch.Close()
 		}
 	}
-	return s.to.Channel()
+	if err != nil {
+		return nil, fmt.Errorf("destination %s: %w", s.to.URI.Redacted(), err)
+	}
+	return ch, nil
 }
 
 // openSource returns the queue to consume, and finds out how many messages there are to move.
-func (s *shovel) openSource() (ch *amqp.Channel, queue string, err error) {
-	if s.Source.Queue != nil {
-		queue = *s.Source.Queue
-		q, err := bridge.EnsureQueue(s.from.Connection, queue, s.Source.Predeclared, s.Source.QueueArgs)
-		if err != nil {
-			return nil, "", err
-		}
-		if !s.count.known {
-			s.count.left, s.count.known = min(int64(q.Messages), s.count.most), true
-		}
-		ch, err = s.from.Channel()
-		return ch, queue, err
-	}
-	if s.WholeQueue {
-		return nil, "", errors.New("src-delete-after is queue-length, but the source is an exchange. Name a queue, or a number of messages")
-	}
-	if ch, err = s.from.Channel(); err != nil {
-		return nil, "", err
-	}
-	q, err := ch.QueueDeclare("", false, false, true, false, nil)
+func (s *shovel) openSource() (*amqp.OutboundChannel, string, error) {
+	ch, last, err := declared(s.from, s.Source.Declarations)
 	if err != nil {
 		return nil, "", err
 	}
-	key := ""
-	if s.Source.Key != nil {
-		key = *s.Source.Key
+	var q amqp.QueueInfo
+	if s.Source.Queue == nil {
+		q, err = s.bindBuffer(ch)
+	} else {
+		q, err = s.from.EnsureQueue(cmp.Or(*s.Source.Queue, last), s.Source.Predeclared, s.Source.QueueArgs)
 	}
-	if err := ch.QueueBind(q.Name, key, *s.Source.Exchange, false, nil); err != nil {
-		return nil, "", fmt.Errorf("bind to exchange '%s': %w", *s.Source.Exchange, err)
+	if err == nil && !s.count.known {
+		s.count.left, s.count.known = min(int64(q.Messages), s.count.most), true
 	}
-	return ch, q.Name, nil
+	return ch, q.Name, err
+}
+
+// declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.
+func declared(c *bridge.Connection, all []parameter.Declaration) (ch *amqp.OutboundChannel, last string, err error) {
+	if ch, err = c.Channel(); err != nil {
+		return nil, "", err
+	}
+	for _, d := range all {
+		args := bridge.Table(d.Arguments)
+		binding := amqp.Binding{Source: d.Source, Destination: d.Name, RoutingKey: d.Key, Arguments: args}
+		switch d.Method {
+		case "queue.declare":
+			var q amqp.QueueInfo
+			q, err = ch.QueueDeclare(amqp.QueueDeclare{
+				Name: d.Name, Passive: d.Passive, Durable: d.Durable, Exclusive: d.Exclusive, AutoDelete: d.AutoDelete, Arguments: args,
+			})
+			last = q.Name
+		case "exchange.declare":
+			err = ch.ExchangeDeclare(amqp.ExchangeDeclare{
+				Name: d.Name, Type: d.Type, Passive: d.Passive, Durable: d.Durable, AutoDelete: d.AutoDelete, Internal: d.Internal, Arguments: args,
+			})
+		case "queue.bind":
+			err = ch.QueueBind(binding, false)
+		case "exchange.bind":
+			err = ch.ExchangeBind(binding)
+		}
+		if err != nil {
+			ch.Close()
+			return nil, "", fmt.Errorf("%s of '%s': %w", d.Method, d.Name, err)
+		}
+	}
+	return ch, last, nil
 }

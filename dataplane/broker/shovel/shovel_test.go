@@ -27,6 +27,7 @@ type site struct {
 	jobs      *bridge.Runner
 	record    state.Parameter
 	removed   atomic.Bool
+	present   atomic.Pointer[state.Parameter]
 }
 
 func withSite(t *testing.T, test func(*testing.T, *site)) {
@@ -44,12 +45,15 @@ func withSite(t *testing.T, test func(*testing.T, *site)) {
 }
 
 func (s *site) start(settings string) {
-	s.record.Value = "{" + settings + "}"
+	s.record.Name, s.record.Vhost, s.record.Value = "s", "/", "{"+settings+"}"
+	record := s.record
+	s.present.Store(&record)
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, Doubt: time.Minute,
+		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, Doubt: time.Minute, Cluster: "here", Buffered: true,
+		Find:   func(string, string) *state.Parameter { return s.present.Load() },
 		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
 	}
-	s.jobs.Set([]bridge.Job{cfg.Job(&s.record)})
+	s.jobs.Set([]bridge.Job{cfg.Job(&record)})
 	bt.Settle()
 }
 
@@ -147,7 +151,7 @@ func TestEachEndFindsItsLivingAddress(t *testing.T) {
 func TestTakeOver(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.old.Delete("q")
-		s.old.Declare("q", bt.Limited(2)) // what is delivered beyond a count goes back, too
+		s.old.Declare("q", bt.Limited(1))
 		s.old.Publish("", "q", "abcde")
 		ch, before := s.old.Channel()
 		_, _, err := ch.Get("q", false)
@@ -177,14 +181,67 @@ func TestFromAnExchange(t *testing.T) {
 	})
 }
 
+const fromTopic = uris + `,"src-exchange":"amq.topic","dest-queue":"q","src-exchange-key":`
+
+// What waits for a shovel from an exchange outlasts its node and an edit, and goes when the shovel is cleared.
+func TestBufferOutlastsTheShovelsNode(t *testing.T) {
+	const buffer = "shovel: s -> here:/"
+	withSite(t, func(t *testing.T, s *site) {
+		s.here.Declare("q", bt.Full(1))
+		s.start(fromTopic + `"eu"`)
+		s.old.Publish("amq.topic", "eu", "ab")
+		s.jobs.Set(nil)
+		bt.Settle()
+		s.old.Publish("amq.topic", "eu", "c")
+		s.start(fromTopic + `"eu"`)
+		s.record.Version++
+		s.start(fromTopic + `"us"`)
+		s.old.Publish("amq.topic", "eu", "x")
+		s.old.Publish("amq.topic", "us", "d")
+		for _, want := range []string{"a", "b", "c", "d"} {
+			bt.Says(t, string(s.here.Get("q").Body), want)
+			bt.Pass(retry)
+		}
+		s.old.Holds(buffer, "")
+		s.old.Away.Store(true)
+		s.present.Store(nil)
+		s.jobs.Set(nil)
+		if bt.Pass(time.Minute); s.old.ID(buffer) == 0 {
+			t.Fatalf("there is no queue %q", buffer)
+		}
+		s.old.Away.Store(false)
+		if bt.Pass(2 * time.Minute); s.old.ID(buffer) != 0 {
+			t.Error("the queue of a cleared shovel stays")
+		}
+	})
+}
+
+func TestStaticShovel(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		settings, err := parameter.ParseShovel("{" + uris + `,"src-queue":"","src-predeclared":true,"dest-exchange":"in"}`)
+		bt.Check(t, err)
+		settings.Source.Declarations = []parameter.Declaration{
+			{Method: "queue.declare", Exclusive: true}, {Method: "queue.bind", Source: "amq.direct", Key: "k"},
+		}
+		settings.Destination.Declarations = []parameter.Declaration{
+			{Method: "exchange.declare", Name: "in", Type: "fanout"}, {Method: "exchange.bind", Source: "in", Name: "amq.fanout"},
+			{Method: "queue.declare", Name: "q", Durable: true}, {Method: "queue.bind", Source: "amq.fanout", Name: "q"},
+		}
+		cfg := Config{Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}}
+		s.jobs.Set([]bridge.Job{cfg.StaticJob(parameter.StaticShovel{Name: "s", Shovel: settings})})
+		bt.Settle()
+		s.old.Publish("amq.direct", "k", "xy")
+		s.here.Holds("q", "xy")
+	})
+}
+
 func TestFailuresNameTheirCause(t *testing.T) {
 	for settings, reason := range map[string]string{
-		`"src-queue":"none","src-predeclared":true`:                    "source amqp://: inspect queue 'none'",
-		`"src-queue":"q","dest-queue":"none","dest-predeclared":true`:  "destination amqp://: inspect queue 'none'",
-		`"src-exchange":"none"`:                                        "bind to exchange 'none'",
-		`"src-exchange":"amq.topic","src-delete-after":"queue-length"`: "the source is an exchange",
-		`"src-queue":"q","src-consumer-args":{"x-priority":"high"}`:    "consume queue 'q'",
-		`"src-queue":"q","src-delete-after":"noon"`:                    "this version cannot read",
+		`"src-queue":"none","src-predeclared":true`:                   "source amqp://: inspect queue 'none'",
+		`"src-queue":"q","dest-queue":"none","dest-predeclared":true`: "destination amqp://: inspect queue 'none'",
+		`"src-exchange":"none"`:                                       "bind to exchange 'none'",
+		`"src-queue":"q","src-consumer-args":{"x-priority":"high"}`:   "consume queue 'q'",
+		`"src-queue":"q","src-delete-after":"noon"`:                   "this version cannot read",
 	} {
 		withSite(t, func(t *testing.T, s *site) {
 			s.start(uris + `,"reconnect-delay":0,` + settings)
@@ -199,7 +256,7 @@ func TestAlarmAtTheDestination(t *testing.T) {
 		s.start(queues)
 		s.here.Block("low on memory")
 		s.old.Publish("", "q", "f")
-		s.is(bridge.Blocked, "")
+		s.is(bridge.Blocked, "low on memory")
 		s.here.Unblock()
 		bt.Settle()
 		s.is(bridge.Running, "")

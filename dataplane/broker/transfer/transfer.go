@@ -52,19 +52,36 @@ func (t *Transfer[M]) Take(tag uint64, content M) {
 	t.under = append(t.under, &message[M]{tag: tag, content: content})
 }
 
-// Skip passes over the next delivery: it is acknowledged in its turn, and not published.
+// Skip is Take for a delivery that is acknowledged in its turn, and not published.
 func (t *Transfer[M]) Skip(tag uint64) {
-	if t.left != 0 { // or its acknowledgement would include those that were not taken
-		t.under = append(t.under, &message[M]{tag: tag, safe: true})
+	if t.left == 0 { // its acknowledgement would include those that were not taken
+		return
 	}
+	var none M
+	t.Take(tag, none)
+	t.under[len(t.under)-1].safe = true
+}
+
+// Left is how many messages may still be taken; negative: no limit.
+func (t *Transfer[M]) Left() int64 { return t.left }
+
+// Unanswered is how many publishes wait for Confirmed or Refused.
+func (t *Transfer[M]) Unanswered() int { return len(t.sent) }
+
+// Peek returns the message that is to be published next, if there is one.
+func (t *Transfer[M]) Peek() (content M, ok bool) {
+	for t.next < len(t.under) && t.under[t.next].safe {
+		t.next++
+	}
+	if t.next == len(t.under) {
+		return content, false
+	}
+	return t.under[t.next].content, true
 }
 
 // Next returns what is to be published now, if anything is. With OnConfirm, Confirmed or Refused follows for each, in the same order.
 func (t *Transfer[M]) Next() (content M, ok bool) {
-	for t.next < len(t.under) && t.under[t.next].safe {
-		t.next++
-	}
-	if t.next == len(t.under) || t.careful > 0 && len(t.sent) > 0 {
+	if _, ok := t.Peek(); !ok || t.careful > 0 && len(t.sent) > 0 {
 		return content, false
 	}
 	m := t.under[t.next]
@@ -86,15 +103,18 @@ func (t *Transfer[M]) Refused() {
 	t.sent, t.next, t.careful = t.sent[1:], 0, len(t.sent)+t.window
 }
 
-// Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are.
-func (t *Transfer[M]) Acknowledge() (tag uint64, n int) {
-	for n < len(t.under) && t.under[n].safe {
+// Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are: at most most.
+func (t *Transfer[M]) Acknowledge(most int) (tag uint64, n int) {
+	for n < min(most, len(t.under)) && t.under[n].safe {
 		tag, t.under[n] = t.under[n].tag, nil
 		n++
 	}
 	t.under, t.next = t.under[n:], max(t.next-n, 0)
 	return tag, n
 }
+
+// Acknowledgeable says whether Acknowledge has anything to return.
+func (t *Transfer[M]) Acknowledgeable() bool { return len(t.under) > 0 && t.under[0].safe }
 
 // UnderWay is how many messages were taken and are not acknowledged.
 func (t *Transfer[M]) UnderWay() int { return len(t.under) }

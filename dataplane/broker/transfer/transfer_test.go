@@ -43,7 +43,7 @@ func TestAcknowledgedAfterConfirmed(t *testing.T) {
 				}
 				open = append(open, tag)
 			}
-			for up, _ := run.Acknowledge(); acked < up; acked++ {
+			for up, _ := run.Acknowledge(100); acked < up; acked++ {
 				if !confirmed[acked+1] {
 					t.Fatalf("seed %d: message %d acknowledged before it was confirmed", seed, acked+1)
 				}
@@ -73,7 +73,7 @@ func TestCareAfterRefusal(t *testing.T) {
 }
 
 func TestSkipped(t *testing.T) {
-	run := New[uint64](OnConfirm, 2, 10)
+	run := New[uint64](OnConfirm, 4, 10)
 	run.Skip(1)
 	run.Take(2, 2)
 	run.Skip(3)
@@ -85,7 +85,7 @@ func TestSkipped(t *testing.T) {
 		if i > 0 {
 			run.Confirmed()
 		}
-		if tag, _ := run.Acknowledge(); tag != want {
+		if tag, _ := run.Acknowledge(100); tag != want {
 			t.Errorf("after %d confirms: acknowledged up to %d, want %d", i, tag, want)
 		}
 	}
@@ -97,7 +97,7 @@ func TestOtherModesDoNotWait(t *testing.T) {
 		run.Take(5, 5)
 		run.Take(6, 6)
 		published(run)
-		if tag, n := run.Acknowledge(); tag != 6 || n != 2 || run.UnderWay() != 0 || run.Done() {
+		if tag, n := run.Acknowledge(100); tag != 6 || n != 2 || run.UnderWay() != 0 || run.Done() {
 			t.Errorf("%s: acknowledged %d, up to %d", mode, n, tag)
 		}
 	}

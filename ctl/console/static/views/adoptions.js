@@ -2,14 +2,15 @@
 
 import { h } from '../lib/dom.js';
 import { bytes, count, plural } from '../lib/format.js';
-import { command, empty, head, inside, notice, panel, status, table } from '../lib/parts.js';
+import { command, empty, head, inside, notice, panel, shell, status, table } from '../lib/parts.js';
 import { View } from '../lib/view.js';
 
 function state(a) {
   const [home, other] = a.home === 'warren' ? ['Warren', 'the old cluster'] : ['the old cluster', 'Warren'];
+  if (a.phase === 'settled' && a.problem) return status('bad', `served by ${home}`);
   if (a.phase === 'settled') return status(a.home === 'warren' ? 'ok' : 'off', `served by ${home}`);
   return [status('busy', `moving to ${other}`),
-    h('small', {}, `${a.phase}: ${plural('message', a.messages_moved)} moved, consumers of ${plural('queue', a.queues_withheld)} wait`)];
+    h('small', {}, `${a.phase}: ${plural('message', a.messages_moved)} moved, ${count(a.messages_left)} left, consumers of ${plural('queue', a.queues_withheld)} wait`)];
 }
 
 const messages = (c) => (c.known ? `${count(c.messages)} (${bytes(c.message_bytes)})` : 'unknown');
@@ -17,7 +18,7 @@ const messages = (c) => (c.known ? `${count(c.messages)} (${bytes(c.message_byte
 function next(a) {
   if (a.phase !== 'settled' || !a.old.known) return 'Wait';
   if (a.old.clients > 0) return 'Point the clients to Warren';
-  return h('code', {}, `warren adopt ${a.home === 'warren' ? 'finish' : 'switch'}`);
+  return h('code', {}, `warren adopt ${a.home === 'warren' ? 'finish' : 'switch'} --vhost ${shell(a.vhost)}`);
 }
 
 class Adoptions extends View {

@@ -80,6 +80,7 @@ const unconsumed = (n) => (n > 0 ? `${plural('queue', n)} ${n === 1 ? 'holds' : 
 function troubles(overview, nodes, copies, growing) {
   const all = [];
   for (const { node, text } of overview.warren_alarms) all.push(['bad', `${node}: ${text}`, 'Publishers wait until it is over.', ['nodes', node]]);
+  for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
   for (const n of nodes) {
     if (n.warren_status === 'down') all.push(['bad', `${n.name} is down`, 'Its copies of queues are missing until it is back.', ['nodes', n.name]]);
     else if (n.being_drained) all.push(['warn', `${n.name} is in maintenance`, 'It serves no clients.', ['nodes', n.name]]);

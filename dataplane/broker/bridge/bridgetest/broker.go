@@ -40,8 +40,16 @@ type Broker struct {
 // Password is what guest logs in with.
 const Password = "s3cret"
 
+// MaxMessageSize is that of every Broker.
+const MaxMessageSize = 1 << 20
+
 // New starts a cluster of that name.
-func New(t *testing.T, name string) *Broker {
+func New(t *testing.T, name string) *Broker { return start(t, name, amqp.Resends) }
+
+// NewForeign starts one that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
+func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
+
+func start(t *testing.T, name string, capabilities ...string) *Broker {
 	b := &Broker{t: t, name: name, Meta: brokertest.NewMetadata(t)}
 	log, self := slog.New(slog.DiscardHandler), protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -66,7 +74,10 @@ func New(t *testing.T, name string) *Broker {
 		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegister(),
 		Declare: declare.Node{Name: self.Name, Types: declare.TypeSettings{QuorumAsMirrored: true}},
 	})
-	b.Server = amqp.NewServer(amqp.Config{Logger: log, RefusalDelay: time.Millisecond, ClusterName: func() string { return name }}, backend{sessions})
+	b.Server = amqp.NewServer(amqp.Config{
+		Logger: log, RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
+		MaxMessageSize: MaxMessageSize,
+	}, backend{sessions, capabilities == nil})
 	t.Cleanup(func() {
 		Check(t, b.Shutdown(ctx, "the test is over"))
 		cancel()
@@ -101,7 +112,10 @@ func (b *Broker) Disconnect() {
 	Settle()
 }
 
-type backend struct{ sessions *session.Service }
+type backend struct {
+	sessions *session.Service
+	foreign  bool
+}
 
 func (backend) Authenticate(_ context.Context, c amqp.Credentials) (amqp.User, error) {
 	if c.Password != Password {
@@ -111,6 +125,9 @@ func (backend) Authenticate(_ context.Context, c amqp.Credentials) (amqp.User, e
 }
 
 func (b backend) Open(_ context.Context, c amqp.ConnectionInfo) (amqp.Session, error) {
+	if b.foreign {
+		c.ClientProperties = nil
+	}
 	s, err := b.sessions.Open(c)
 	return connection{s}, err
 }

@@ -1,0 +1,118 @@
+package adopt
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+)
+
+const (
+	// inletPrefix begins the names of the exchanges through which messages go back to the old cluster.
+	inletPrefix = "warren.adopt."
+	// originalExchange is the header in which such a message has its own exchange.
+	originalExchange = "x-original-exchange"
+)
+
+// addresser says how the messages of one queue are published in the other cluster (adoption.md, Moving messages).
+type addresser struct {
+	*carrier
+	queue  queue
+	hashes map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
+	via    string            // the hash exchange that Warren's channel is set to
+	inlets map[string]bool   // that have been declared in the old cluster
+}
+
+func (c *carrier) addresser(name string) *addresser {
+	hashes, _ := c.shards.hashesOf(name)
+	return &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}}
+}
+
+// open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
+func (a *addresser) open() (*amqp.OutboundChannel, error) {
+	l := looker{conn: a.to}
+	if _, err := l.look(a.queue.Name); err != nil {
+		return nil, fmt.Errorf("find it in the other cluster: %w", err)
+	}
+	for name := range a.inlets { // they are lost with a node of the old cluster
+		a.inlets[name] = false
+	}
+	a.via = ""
+	return l.ch, nil
+}
+
+func (a *addresser) close() {
+	for _, name := range slices.Sorted(maps.Keys(a.inlets)) {
+		_ = a.to.Do(func(ch *amqp.OutboundChannel) error { return ch.ExchangeDelete(amqp.ExchangeDelete{Name: name}) }) // or the next attempt does
+	}
+}
+
+func (a *addresser) address(d *amqp.Received) bridge.Letter {
+	l := bridge.Letter{Content: d.Content, Mandatory: true}
+	p := amqp.EditProperties(d.Properties)
+	// A quorum queue adds this header to each delivery. Its destination counts anew.
+	if count, counted := p.Header("x-delivery-count"); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
+		p.DeleteHeader("x-delivery-count")
+	}
+	if strings.HasPrefix(l.Exchange, inletPrefix) && !strings.HasSuffix(l.Exchange, foreignHeader) {
+		if own, _ := p.Header(originalExchange); own != nil {
+			l.Exchange = fmt.Sprint(own)
+			p.DeleteHeader(originalExchange)
+		}
+	}
+	if l.Via = a.hashes[l.Exchange]; !a.to.URI.Local {
+		a.backward(&l, p)
+	}
+	l.Properties, l.Err = p.Bytes()
+	return l
+}
+
+// foreignHeader ends the name of an inlet whose messages had the header originalExchange before, from federation. It stays as it is.
+const foreignHeader = ".federated"
+
+// backward addresses a message to one queue of the old cluster, or to the hash exchange that chooses it, and keeps its routing key. Its own
+// exchange might lead to other queues, too.
+func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
+	_, cc := p.Header("CC")
+	_, bcc := p.Header("BCC")
+	direct := l.Exchange == "" && l.RoutingKey == a.queue.Name && !cc && !bcc
+	if hashed := l.Via != "" && l.Via == l.Exchange && !a.shards.internal[l.Via]; !direct && !hashed {
+		inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(a.queue.Name+l.Via)))
+		if _, federated := p.Header(originalExchange); federated {
+			inlet += foreignHeader
+		} else {
+			p.SetHeader(originalExchange, l.Exchange)
+		}
+		l.Exchange = inlet
+	}
+	if user, _ := a.to.URI.Credentials(); cmp.Or(p.Text(amqp.PropUserID), user) != user && !a.impersonates {
+		p.SetHeader("x-original-user-id", p.Text(amqp.PropUserID))
+		p.Delete(amqp.PropUserID)
+	}
+}
+
+// prepare sets Warren's channel to a letter's hash exchange, or declares its inlet in the old cluster.
+func (a *addresser) prepare(ch *amqp.OutboundChannel, l *bridge.Letter) (err error) {
+	switch {
+	case !a.to.URI.Local && strings.HasPrefix(l.Exchange, inletPrefix) && !a.inlets[l.Exchange]:
+		err = ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
+		if err == nil && l.Via != "" {
+			err = ch.ExchangeBind(amqp.Binding{Source: l.Exchange, Destination: l.Via})
+		} else if err == nil {
+			err = ch.QueueBind(amqp.Binding{Source: l.Exchange, Destination: a.queue.Name}, false)
+		}
+		a.inlets[l.Exchange] = err == nil
+	case !a.to.URI.Local, l.Via == a.via:
+	case l.Via == "":
+		_, err = ch.QueueDeclare(amqp.QueueDeclare{Name: a.queue.Name, Passive: true})
+	default:
+		err = ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: l.Via, Passive: true})
+	}
+	a.via = l.Via
+	return err
+}

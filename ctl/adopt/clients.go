@@ -1,0 +1,141 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/dataplane/amqp"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// viaLink marks a connection of one of the old cluster's own shovels or federation links, which the switch ends.
+const viaLink = "link"
+
+// client is a connection as the HTTP API lists it.
+type client struct {
+	Name       string         `json:"name"`
+	VHost      string         `json:"vhost"`
+	User       string         `json:"user"`
+	Mechanism  string         `json:"auth_mechanism"`
+	Properties info.Arguments `json:"client_properties"`
+	// via is "" for a client of its own; otherwise amqp.ViaMover, viaLink, or anything else for one that Warren passes through.
+	via string
+}
+
+// overview is what the old cluster says of itself.
+type overview struct {
+	NoStatistics bool                    `json:"disable_stats"`
+	Types        []struct{ Name string } `json:"exchange_types"`
+}
+
+func (o old) overview(ctx context.Context) (v overview, err error) {
+	err = o.get(ctx, "overview?columns=disable_stats,exchange_types", &v)
+	return v, err
+}
+
+// clients joins two lists. RabbitMQ's statistics have the client properties, but are seconds old and may be switched off. Its register of
+// connections is always up to date, and has only names and users.
+func (o old) clients(ctx context.Context) (all []client, err error) {
+	v, err := o.overview(ctx)
+	if err == nil && !v.NoStatistics {
+		err = o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"/connections?columns=name,user,auth_mechanism,client_properties", &all)
+	}
+	var registered []client
+	if err == nil {
+		err = o.get(ctx, "connections?disable_stats=true&columns=name,vhost,user,auth_mechanism,client_properties", &registered)
+	}
+	if err != nil {
+		return nil, err
+	}
+	listed := map[string]bool{}
+	for _, c := range all {
+		listed[c.Name] = true
+	}
+	all = append(all, except(registered, func(c client) bool { return c.VHost != o.vhost || listed[c.Name] })...)
+	for i, c := range all {
+		all[i].via = textOf(c.Properties, amqp.ViaProperty)
+	}
+	if !slices.ContainsFunc(all, func(c client) bool { return c.via == "" }) {
+		return all, nil
+	}
+	links, err := o.links(ctx)
+	own := o.outgoing(ctx)
+	for i, c := range all {
+		address, _, _ := strings.Cut(c.Name, " -> ")
+		switch {
+		case c.via != "":
+		case own[address] != "" && len(c.Properties) == 0:
+			all[i].via = own[address]
+		case o.takesLinks && c.belongsTo(links):
+			all[i].via = viaLink
+		}
+	}
+	return all, err
+}
+
+// belongsTo reports whether a connection is that of one of the links. RabbitMQ names its internal connections in angle brackets.
+func (c client) belongsTo(links []link) bool {
+	name := textOf(c.Properties, "connection_name")
+	return slices.ContainsFunc(links, func(l link) bool {
+		if l.Component == parameter.ComponentShovel && name == "Shovel "+l.Name {
+			return true
+		}
+		return name == "" && strings.HasPrefix(c.Name, "<") || strings.HasPrefix(name, "Federation link (upstream: "+l.Name+",")
+	})
+}
+
+// outgoing asks all nodes for their connections to old clusters. Those of a node that does not answer count as clients.
+func (s *Service) outgoing(ctx context.Context) map[string]string {
+	var nodes []*state.Node
+	s.View(func(st *state.State) { nodes = st.Nodes() })
+	all := map[string]string{}
+	for _, n := range nodes {
+		if n.Status.Up() {
+			answer, _ := admin.AdoptionOfNode.Ask(ctx, s.Node(n.Name), admin.AdoptionVersion{Connections: true})
+			maps.Copy(all, answer.Connections)
+		}
+	}
+	return all
+}
+
+// consumer is one as the HTTP API lists it.
+type consumer struct {
+	Queue   struct{ Name string }
+	Acks    bool `json:"ack_required"`
+	Channel struct {
+		Connection string `json:"connection_name"`
+	} `json:"channel_details"`
+}
+
+// consumers lists nothing, with known false, where the statistics are switched off.
+func (o old) consumers(ctx context.Context) (all []consumer, known bool, err error) {
+	v, err := o.overview(ctx)
+	if err != nil || v.NoStatistics {
+		return nil, false, err
+	}
+	err = o.get(ctx, "consumers/"+url.PathEscape(o.vhost), &all)
+	return all, true, err
+}
+
+// noConsumers refuses while a direct client consumes from a queue that moves: a cut would wait for it. Without statistics, only the cut
+// finds that out.
+func (o old) noConsumers(ctx context.Context, theirs stock) error {
+	all, _, err := o.consumers(ctx)
+	moving, direct := names(theirs.queues, queue.moves), map[string]bool{}
+	for _, c := range theirs.clients {
+		direct[c.Name] = c.via == ""
+	}
+	for _, c := range all {
+		if _, moves := slices.BinarySearch(moving, c.Queue.Name); moves && direct[c.Channel.Connection] {
+			return fmt.Errorf("client %s consumes from queue '%s' in the old cluster: point it to Warren", c.Channel.Connection, c.Queue.Name)
+		}
+	}
+	return err
+}

@@ -1,0 +1,232 @@
+package adopt
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/info"
+)
+
+// queuePatience is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
+const queuePatience = 20 * time.Second
+
+// attemptPauses are the waits between attempts that took messages and gave them back. Each such attempt counts against a delivery limit, so
+// the one after the last pause is the last.
+var attemptPauses = []time.Duration{time.Second, 10 * time.Second}
+
+// Ledger is a mover's account of one move. Its methods may be called from any goroutine.
+type Ledger struct {
+	wake chan struct{} // has room for one: the sweep is to begin at once
+
+	mu       sync.Mutex
+	toWarren bool
+	whole    bool // it has seen the move from its start
+	queues   map[string]*tally
+	progress time.Time // when a message was last moved, or a queue counted
+	retries  int       // that operators have asked for
+	complete uint64    // version of the record under which every queue was found empty or given up
+	notes    []string
+	faults   []string
+}
+
+// tally is one queue's part of the ledger.
+type tally struct {
+	queue              // as it was listed last
+	found, moved, left uint64
+	touched            bool // its oldest messages may have left
+	size               int  // of its messages, as far as known; 0: unknown
+
+	problem  error // of the last attempt
+	since    time.Time
+	attempts int // that gave messages back, since the last progress
+	next     time.Time
+	// skipped: the move does not wait for it. halted: nor is it tried again, until the operator asks or its destination has room.
+	skipped, halted bool
+	capacity        int // how many messages its destination held when it was full; 0: it has not been
+}
+
+func newLedger() *Ledger { return &Ledger{wake: make(chan struct{}, 1), queues: map[string]*tally{}} }
+
+func (l *Ledger) locked(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f()
+}
+
+// begin starts a new account for a new move, or when messages flow the other way.
+func (l *Ledger) begin(toWarren, newMove bool) {
+	l.locked(func() {
+		if newMove || toWarren != l.toWarren {
+			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
+		}
+		l.progress = time.Now()
+	})
+}
+
+// list notes which queues the source has. Without figures it keeps what it knows of each.
+func (l *Ledger) list(all []queue, figures bool) {
+	l.locked(func() {
+		gone := maps.Clone(l.queues)
+		for _, q := range all {
+			delete(gone, q.Name)
+			t := l.queues[q.Name]
+			if t == nil {
+				t = &tally{queue: q}
+				l.queues[q.Name] = t
+			}
+			if figures {
+				t.queue = q
+			}
+			if q.Bytes > 0 && q.Messages > 0 {
+				t.size = max(t.size, int(q.Bytes/q.Messages), 1)
+			}
+		}
+		for name, t := range gone {
+			if t.left, t.problem, t.Messages = 0, nil, 0; t.found == 0 && t.moves() {
+				delete(l.queues, name)
+			}
+		}
+	})
+}
+
+// update changes a queue's tally, and returns a copy of it.
+func (l *Ledger) update(name string, f func(*tally)) (t tally) {
+	l.locked(func() {
+		if l.queues[name] == nil {
+			l.queues[name] = &tally{queue: queue{Name: name}}
+		}
+		f(l.queues[name])
+		t = *l.queues[name]
+	})
+	return t
+}
+
+func (l *Ledger) tally(name string) tally { return l.update(name, func(*tally) {}) }
+
+func (l *Ledger) counted(name string, n uint32) tally {
+	return l.update(name, func(t *tally) { t.left, t.found, l.progress = uint64(n), max(t.found, t.moved+uint64(n)), time.Now() })
+}
+
+func (l *Ledger) moved(name string, n int) {
+	l.update(name, func(t *tally) {
+		t.moved, t.left, t.attempts = t.moved+uint64(n), t.left-min(t.left, uint64(n)), 0
+		t.problem, t.halted, l.progress = nil, false, time.Now()
+	})
+}
+
+// settled notes that a queue was emptied, or found empty.
+func (l *Ledger) settled(name string) {
+	l.update(name, func(t *tally) { t.problem, t.attempts, t.skipped, t.halted = nil, 0, false, false })
+}
+
+// attemptError is the failure of an attempt that had taken messages.
+type attemptError struct{ error }
+
+// Unwrap returns the cause.
+func (e attemptError) Unwrap() error { return e.error }
+
+// failed notes why a queue does not move, and reports whether the move goes on without it.
+func (l *Ledger) failed(name string, err error) (skipped bool) {
+	return l.update(name, func(t *tally) {
+		if t.problem == nil {
+			t.since = time.Now()
+		}
+		t.problem = err
+		var stuck *bridge.Stuck
+		switch {
+		case !errors.As(err, new(attemptError)):
+			t.skipped = t.skipped || time.Since(t.since) > queuePatience
+		case t.attempts >= len(attemptPauses), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
+			t.skipped, t.halted = true, true
+			t.attempts++
+		default:
+			t.next = time.Now().Add(attemptPauses[t.attempts])
+			t.attempts++
+		}
+	}).skipped
+}
+
+// lasting reports whether the destination will refuse a message again until somebody does something.
+func lasting(cause error, q queue) bool {
+	return errors.Is(cause, amqp.ErrUnsendable) || amqp.Refused(cause, amqp.PreconditionFailed) || amqp.Refused(cause, amqp.AccessRefused) ||
+		errors.Is(cause, bridge.ErrNacked) && q.rejects()
+}
+
+// split returns the queues whose oldest messages may have left; ok is false if another node began the move.
+func (l *Ledger) split() (all []string, ok bool) {
+	l.locked(func() {
+		for name, t := range l.queues {
+			if t.touched {
+				all = append(all, name)
+			}
+		}
+		ok = l.whole
+	})
+	return all, ok
+}
+
+func (l *Ledger) idleFor() (d time.Duration) {
+	l.locked(func() { d = time.Since(l.progress) })
+	return d
+}
+
+// open begins a pass over all queues, and returns whether the account still waits for one. done ends the pass.
+func (l *Ledger) open(version uint64) (awaited bool, done func()) {
+	var retries int
+	l.locked(func() { awaited, retries = l.complete != version, l.retries })
+	return awaited, func() {
+		l.locked(func() {
+			for _, t := range l.queues {
+				if t.left > 0 && !t.skipped {
+					return
+				}
+			}
+			if retries == l.retries {
+				l.complete = version
+			}
+		})
+	}
+}
+
+// Answer does what a request asks of the mover, and fills in its part of the answer.
+func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v.Retry {
+		l.complete, l.retries = 0, l.retries+1
+		for _, t := range l.queues {
+			t.halted, t.next = false, time.Time{}
+		}
+		select {
+		case l.wake <- struct{}{}:
+		default:
+		}
+	}
+	out.Complete, out.Notes, out.Faults = l.complete == v.Version && v.Version != 0, slices.Clone(l.notes), slices.Clone(l.faults)
+	for _, name := range slices.Sorted(maps.Keys(l.queues)) {
+		t := l.queues[name]
+		row := info.QueueAccount{Queue: name, Found: t.found, Moved: t.moved, Left: t.left}
+		if out.Left += t.left; t.problem != nil {
+			row.Problem = t.problem.Error()
+		}
+		if t.skipped && t.problem != nil && out.Problem == "" {
+			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)
+		}
+		if !t.moves() {
+			row = info.QueueAccount{Queue: name, Found: t.Messages, Left: t.Messages, Stays: true}
+		}
+		if v.Account && (t.moves() || t.Messages > 0) {
+			out.Queues = append(out.Queues, row)
+		}
+	}
+	if out.Problem == "" && len(l.faults) > 0 {
+		out.Problem = l.faults[0]
+	}
+}

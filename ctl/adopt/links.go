@@ -1,0 +1,122 @@
+package adopt
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Shovels and federation links run in one cluster at a time. Warren has their definitions throughout, and runs them while it is the home. The
+// old cluster has to be relieved of them before messages move, and given them again when it is the home again.
+
+// link is a runtime parameter as the HTTP API lists it.
+type link struct {
+	Component, Name string
+	Value           json.RawMessage
+}
+
+func (o old) links(ctx context.Context) (all []link, err error) {
+	var listed []struct {
+		link
+		VHost string
+	}
+	err = o.get(ctx, "parameters", &listed)
+	for _, p := range listed {
+		if p.VHost == o.vhost && slices.Contains(parameter.Components(), p.Component) {
+			all = append(all, p.link)
+		}
+	}
+	return all, err
+}
+
+func (o old) linkPath(component, name string) string {
+	return fmt.Sprintf("parameters/%s/%s/%s", component, url.PathEscape(o.vhost), url.PathEscape(name))
+}
+
+func (s *Service) links(vhost string) (all []link) {
+	s.View(func(st *state.State) {
+		for _, p := range st.Parameters(vhost) {
+			if slices.Contains(parameter.Components(), p.Component) {
+				all = append(all, link{p.Component, p.Name, json.RawMessage(p.Value)})
+			}
+		}
+	})
+	return all
+}
+
+func (l link) sameName(other link) bool {
+	return l.Component == other.Component && l.Name == other.Name
+}
+
+func (l link) same(other link) bool {
+	var a, b any
+	return l.sameName(other) && json.Unmarshal(l.Value, &a) == nil && json.Unmarshal(other.Value, &b) == nil && reflect.DeepEqual(a, b)
+}
+
+// takeLinks clears the old cluster's shovels and upstreams, as far as Warren has them.
+func (j *job) takeLinks(ctx context.Context, r record) error {
+	ours := j.links(r.vhost)
+	if len(ours) == 0 {
+		return nil
+	}
+	o := j.old(r)
+	theirs, err := o.links(ctx)
+	for _, l := range theirs {
+		if l.Component == parameter.ComponentUpstreamSet || !slices.ContainsFunc(ours, l.sameName) {
+			continue
+		}
+		if err := o.request(ctx, http.MethodDelete, o.linkPath(l.Component, l.Name), nil, nil); err != nil {
+			return fmt.Errorf("clear %s '%s' in the old cluster: %w", l.Component, l.Name, err)
+		}
+		j.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and runs in Warren", l.Component, l.Name))
+	}
+	return err
+}
+
+// returnLinks sets Warren's shovels and upstreams in the old cluster. faults name those that it refuses.
+func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err error) {
+	ours := j.links(r.vhost)
+	if len(ours) == 0 {
+		return nil, nil
+	}
+	o := j.old(r)
+	theirs, err := o.links(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
+		if err := o.request(ctx, http.MethodPut, o.linkPath(l.Component, l.Name), fmt.Appendf(nil, `{"value":%s}`, l.Value), nil); err != nil {
+			faults = append(faults, fmt.Sprintf("%s '%s' runs in neither cluster; enable its plugin in the old one, or clear it in Warren: %s",
+				l.Component, l.Name, withoutURIs(err.Error())))
+			continue
+		}
+		j.note(fmt.Sprintf("%s '%s' runs in the old cluster again", l.Component, l.Name))
+	}
+	return faults, nil
+}
+
+func (j *job) note(text string) {
+	j.ledger.locked(func() {
+		if !slices.Contains(j.ledger.notes, text) {
+			j.ledger.notes = append(j.ledger.notes, text)
+		}
+	})
+}
+
+// handOver gives the links to the home of a record that has settled, and reports whether all are there.
+func (j *job) handOver(ctx context.Context, r record) (done bool, err error) {
+	if r.Here {
+		err = j.takeLinks(ctx, r)
+		return err == nil, err
+	}
+	faults, err := j.returnLinks(ctx, r)
+	j.ledger.locked(func() { j.ledger.faults = faults })
+	return err == nil && len(faults) == 0, err
+}

@@ -1,0 +1,145 @@
+package adopt
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/exchange"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// risks are the names that --accept takes (docs/moving.md, What needs care).
+var risks = []string{"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types"}
+
+// lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
+const lowDeliveryLimit = 5
+
+// finding is something that a move does not carry over as it is. One with a risk can lose messages or their order.
+type finding struct {
+	risk, text string
+	about      []string
+}
+
+func (f finding) String() string {
+	if f.risk == "" {
+		return f.text + ": " + some(f.about)
+	}
+	return fmt.Sprintf("%s: %s (--accept %s)", f.text, some(f.about), f.risk)
+}
+
+// estate is what the home of a virtual host has before a move.
+type estate struct {
+	stock
+	topology  topology
+	consumers []consumer
+	links     []link
+	// types are the exchange types of the old cluster, on the way back.
+	types []string
+}
+
+func survey(ctx context.Context, home side, has stock) (e estate, err error) {
+	e.stock = has
+	if e.topology, err = home.topology(ctx); err == nil {
+		e.consumers, _, err = home.consumers(ctx)
+	}
+	if err == nil {
+		e.links, err = home.links(ctx)
+	}
+	return e, err
+}
+
+// findings are those that apply to the estate.
+func (e estate) findings() (all []finding) {
+	add := func(risk, text string, about []string) {
+		if len(about) > 0 {
+			all = append(all, finding{risk, text, slices.Compact(slices.Sorted(slices.Values(about)))})
+		}
+	}
+	queues := func(f func(queue) bool) []string { return names(e.queues, f) }
+	ahead, moving, shards := long(e.queues), queues(queue.moves), e.topology.shards()
+	temporary := func(q queue) bool { return q.Exclusive || q.AutoDelete }
+	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
+		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
+	add("streams", "streams stay behind", queues(func(q queue) bool { return q.Type == "stream" }))
+	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
+		queues(func(q queue) bool {
+			hashes, _ := shards.hashesOf(q.Name)
+			return q.drops() && slices.Contains(ahead, q.Name) || len(hashes) > 0 && q.mayHold() && q.dropsHead()
+		}))
+	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
+		queues(func(q queue) bool {
+			limit, ok := q.limit("delivery-limit")
+			return ok && limit >= 0 && limit < lowDeliveryLimit && q.Type == quorum && q.mayHold()
+		}))
+	add("auto-ack", "consumers without acknowledgements lose what is under way when they reconnect", pick(e.consumers, func(c consumer) (string, bool) {
+		return c.Queue.Name, !c.Acks && slices.Contains(moving, c.Queue.Name)
+	}))
+	add("delayed", "delayed messages cannot be counted, and come over when they are due; finish after the longest delay",
+		e.exchanges(func(name, kind string) bool {
+			return kind == exchange.Delayed && !slices.ContainsFunc(e.queues, func(q queue) bool { return q.Name == state.HoldingQueue(name) })
+		}))
+	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
+		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
+	add("hash-order", "waiting messages stay in their queue, and the later ones of their key may reach another; let the queues get empty first",
+		shards.disordered(e.queues))
+	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
+		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
+
+	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
+		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))
+	add("", "consumers of long queues wait while these are copied", ahead)
+	add("", "keys of hash exchanges get other queues, and their waiting messages go along",
+		e.exchanges(func(name, _ string) bool { return shards.hashes[name] }))
+	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
+	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
+		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
+	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
+	return all
+}
+
+func pick[T any](all []T, f func(T) (name string, ok bool)) (out []string) {
+	for _, one := range all {
+		if name, ok := f(one); ok {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+func (e estate) exchanges(f func(name, kind string) bool) (out []string) {
+	for _, x := range e.topology.Exchanges {
+		if f(x.Name, x.Type) {
+			out = append(out, x.Name)
+		}
+	}
+	return out
+}
+
+// fromExchange reports whether a link may have its messages wait in a queue of its own, which goes with it.
+func (e estate) fromExchange(l link) bool {
+	var settings map[string]any
+	_ = json.Unmarshal(l.Value, &settings) // a set of upstreams is no object, and runs nothing
+	if l.Component == parameter.ComponentUpstream {
+		return settings["resource-cleanup-mode"] != "never" && e.topology.hasExchangePolicy
+	}
+	return settings["src-exchange"] != nil
+}
+
+// accepted refuses a move whose risks the operator has not named.
+func (e estate) accepted(accept []string) error {
+	var lines, missing []string
+	for _, f := range e.findings() {
+		if f.risk != "" && !slices.Contains(accept, f.risk) {
+			lines, missing = append(lines, f.String()), append(missing, f.risk)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the move can lose messages or their order:\n  %s\nRemove the causes, or run the command again with --accept %s",
+		strings.Join(lines, "\n  "), strings.Join(slices.Concat(accept, missing), ","))
+}

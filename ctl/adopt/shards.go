@@ -1,0 +1,95 @@
+package adopt
+
+import (
+	"maps"
+	"slices"
+
+	"warren/dataplane/exchange"
+)
+
+// shards knows which queues lie behind consistent-hash exchanges. The two clusters map keys to such queues differently, and RabbitMQ's
+// mapping depends on the order of its bindings, which it does not tell. So a message that came through a hash exchange goes through it again
+// in the other cluster, and waits in the queue that its key's later messages will reach.
+type shards struct {
+	hashes   map[string]bool // true if it leads straight to queues, and does nothing else
+	internal map[string]bool
+	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
+}
+
+func (t topology) shards() shards {
+	s := shards{hashes: map[string]bool{}, internal: map[string]bool{}, feeders: map[object][]string{}}
+	feed := func(from string, to object) {
+		if !slices.Contains(s.feeders[to], from) {
+			s.feeders[to] = append(s.feeders[to], from)
+		}
+	}
+	for _, x := range t.Exchanges {
+		if s.internal[x.Name] = x.Internal; x.Type == exchange.ConsistentHash || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
+			s.hashes[x.Name] = x.Type == exchange.ConsistentHash
+		}
+		if alternate := textOf(x.Arguments, "alternate-exchange"); alternate != "" {
+			feed(x.Name, object{"exchange", alternate})
+		}
+	}
+	for _, b := range t.Bindings {
+		if feed(b.Source, object{b.DestinationKind, b.Destination}); b.DestinationKind == "exchange" && s.hashes[b.Source] {
+			s.hashes[b.Source] = false
+		}
+	}
+	return s
+}
+
+// origins are the exchanges from which a message can reach one, itself included.
+func (s shards) origins(name string) map[string]bool {
+	all := map[string]bool{name: true}
+	for pending := []string{name}; len(pending) > 0; pending = pending[1:] {
+		for _, x := range s.feeders[object{"exchange", pending[0]}] {
+			if !all[x] {
+				all[x], pending = true, append(pending, x)
+			}
+		}
+	}
+	return all
+}
+
+// hashesOf says, by the exchange that a message was published to, which hash exchange has led it to a queue. unclear are the hash exchanges
+// for which that cannot be told, because another way leads to the queue, too.
+func (s shards) hashesOf(queue string) (byOrigin map[string]string, unclear []string) {
+	feeders := s.feeders[object{"queue", queue}]
+	byOrigin = map[string]string{}
+	for _, x := range feeders {
+		if !s.hashes[x] {
+			continue
+		}
+		for origin := range s.origins(x) {
+			if slices.ContainsFunc(feeders, func(other string) bool { return other != x && s.origins(other)[origin] }) {
+				unclear = append(unclear, x)
+			} else {
+				byOrigin[origin] = x
+			}
+		}
+	}
+	return byOrigin, unclear
+}
+
+// disordered are the hash exchanges, sorted, whose waiting messages stay in the queues that they are in.
+func (s shards) disordered(queues []queue) []string {
+	all := map[string]bool{}
+	for _, q := range queues {
+		if !q.mayHold() {
+			continue
+		}
+		_, unclear := s.hashesOf(q.Name)
+		for _, x := range unclear {
+			all[x] = true
+		}
+		for _, feeder := range s.feeders[object{"queue", q.Name}] {
+			for x := range s.origins(feeder) {
+				if plain, hashes := s.hashes[x]; hashes && !plain {
+					all[x] = true
+				}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(all))
+}

@@ -1,0 +1,196 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// An import removes nothing. So the record lists what Warren has from the old cluster, and what the old cluster has lost since is deleted in
+// Warren, too. What an operator has made in Warren alone is not on the list, and stays.
+
+// Kinds of definitions that have no section or component of their own.
+const (
+	kindQueue    = "queue"
+	kindExchange = "exchange"
+)
+
+// keyOf names a definition in parameter.Adoption.Imported.
+func keyOf(kind string, names ...string) string { return kind + "\x00" + strings.Join(names, "\x00") }
+
+// keys are those of a topology's exchanges and queues.
+func (t topology) keys() map[string]string {
+	all := map[string]string{}
+	for o := range t.without(topology{}).objects() {
+		if o.kind != "binding" {
+			all[keyOf(o.kind, o.name)] = ""
+		}
+	}
+	return all
+}
+
+// withdrawal is a definition that the old cluster does not have any more.
+type withdrawal struct{ vhost, kind, name, exchange string }
+
+func withdrawalOf(vhost, key string) withdrawal {
+	parts := append(strings.SplitN(key, "\x00", 3), "", "")
+	return withdrawal{vhost, parts[0], parts[1], parts[2]}
+}
+
+func (w withdrawal) String() string {
+	switch w.kind {
+	case admin.SectionUsers:
+		return fmt.Sprintf("user '%s'", w.name)
+	case admin.SectionGlobals:
+		return fmt.Sprintf("global parameter '%s'", w.name)
+	case admin.SectionVHosts:
+		return fmt.Sprintf("vhost '%s'", w.vhost)
+	case admin.SectionPermissions:
+		return fmt.Sprintf("permissions of user '%s' in vhost '%s'", w.name, w.vhost)
+	case admin.SectionTopicPermissions:
+		return fmt.Sprintf("topic permissions of user '%s' for exchange '%s' in vhost '%s'", w.name, w.exchange, w.vhost)
+	case admin.SectionPolicies:
+		return fmt.Sprintf("policy '%s' in vhost '%s'", w.name, w.vhost)
+	}
+	return fmt.Sprintf("%s '%s' in vhost '%s'", w.kind, w.name, w.vhost)
+}
+
+// withdraw deletes definitions in Warren, or with dryRun only says so, and adds a line for each to the report.
+func (s *Service) withdraw(ctx context.Context, all []withdrawal, dryRun bool, report *admin.ImportReport) error {
+	for _, w := range all {
+		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: "it was deleted in the old cluster, and so is here"}
+		if why := s.stays(ctx, w); why != "" {
+			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, "it was deleted in the old cluster, but "+why, "delete it in Warren if it should go"
+			report.Ignored++
+		} else {
+			if !dryRun {
+				if err := s.remove(ctx, w); err != nil {
+					return fmt.Errorf("delete %s as the old cluster has: %w", w, err)
+				}
+			}
+			report.Changed++
+		}
+		if slices.Contains(report.Lines, line) {
+			continue
+		}
+		if len(report.Lines) < admin.MaxImportLines {
+			report.Lines = append(report.Lines, line)
+		} else {
+			report.More++
+		}
+	}
+	return nil
+}
+
+// stays says why Warren keeps what the old cluster has deleted; "" if it does not.
+func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
+	switch {
+	case w.kind == admin.SectionUsers:
+		s.View(func(st *state.State) {
+			for _, p := range st.AllPermissions() {
+				if p.User == w.name && servedHere(st, p.Vhost) {
+					why = fmt.Sprintf("it has permissions in vhost '%s', which Warren serves", p.Vhost)
+				}
+			}
+		})
+	case w.kind == kindQueue, w.kind == admin.SectionVHosts:
+		all, err := here{Service: s, vhost: w.vhost}.named(ctx, w.name)
+		if err != nil || slices.ContainsFunc(all, queue.mayHold) {
+			why = "it may hold messages here"
+		}
+	case slices.Contains(parameter.Components(), w.kind):
+		why = "it begins to run in Warren at the switch" // operators clear them there to make way for Warren's
+		for _, l := range s.links(w.vhost) {
+			if shovel, err := parameter.ParseShovel(string(l.Value)); l.Name == w.name && err == nil && (shovel.WholeQueue || shovel.Count >= 0) {
+				why = "" // it has done its work
+			}
+		}
+	}
+	return why
+}
+
+func servedHere(st *state.State, vhost string) bool {
+	p := st.Adoption(vhost)
+	if p == nil {
+		return true
+	}
+	a, err := parameter.ParseAdoption(p.Value)
+	return err != nil || a.Here
+}
+
+func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
+	self, named := s.Node(s.Self), admin.Named{VHost: w.vhost, Name: w.name}
+	switch w.kind {
+	case admin.SectionUsers:
+		err = admin.DeleteUser.Do(ctx, self, admin.Named{Name: w.name})
+	case admin.SectionGlobals:
+		err = admin.ClearGlobalParameter.Do(ctx, self, admin.Named{Name: w.name})
+	case admin.SectionVHosts:
+		err = admin.DeleteVHost.Do(ctx, self, admin.Named{Name: w.vhost})
+	case admin.SectionPermissions:
+		err = admin.ClearPermissions.Do(ctx, self, info.Permission{User: w.name, VHost: w.vhost})
+	case admin.SectionTopicPermissions:
+		err = admin.ClearTopicPermissions.Do(ctx, self, admin.TopicPermissionsRemoval{User: w.name, VHost: w.vhost, Exchange: w.exchange})
+	case admin.SectionPolicies:
+		err = admin.ClearPolicy.Do(ctx, self, named)
+	case check.ComponentOperator:
+		err = admin.ClearOperatorPolicy.Do(ctx, self, named)
+	case kindQueue:
+		_, err = admin.DeleteQueue.Ask(ctx, self, admin.QueueDeletion{VHost: w.vhost, Name: w.name, IfEmpty: true})
+	case kindExchange:
+		_, err = s.Propose(ctx, &state.DeleteExchange{Vhost: w.vhost, Name: w.name})
+	default:
+		err = admin.ClearParameter.Do(ctx, self, admin.ParameterName{VHost: w.vhost, Component: w.kind, Name: w.name})
+	}
+	var refused *admin.Error
+	if errors.Is(err, state.ErrNotFound) || errors.As(err, &refused) && (refused.Code == admin.CodeNotFound || refused.Code == admin.CodeNoSuchUser) {
+		return nil
+	}
+	return err
+}
+
+// withdrawn are the definitions of a record that are not among those that the old cluster has.
+func (r record) withdrawn(has map[string]string) (all []withdrawal) {
+	for _, key := range slices.Sorted(maps.Keys(r.Imported)) {
+		if _, ok := has[key]; !ok {
+			all = append(all, withdrawalOf(r.vhost, key))
+		}
+	}
+	return all
+}
+
+// surplus notes the permissions and policies that only Warren has, and that were not imported. They may be meant for Warren: the operator
+// decides.
+func surplus(r record, settings []entry, permissions []*state.Permission, policies, operators []*state.Policy) (out []string) {
+	theirs := map[string]string{}
+	maps.Copy(theirs, r.Imported)
+	for _, e := range settings {
+		if e.VHost == r.vhost {
+			theirs[e.key()] = ""
+		}
+	}
+	note := func(kind, text, name string) {
+		if _, ok := theirs[keyOf(kind, name)]; !ok {
+			out = append(out, fmt.Sprintf("vhost '%s': only Warren has %s '%s'; clear it unless it should apply after the switch", r.vhost, text, name))
+		}
+	}
+	for _, p := range permissions {
+		note(admin.SectionPermissions, "permissions of user", p.User)
+	}
+	for _, p := range policies {
+		note(admin.SectionPolicies, "policy", p.Name)
+	}
+	for _, p := range operators {
+		note(check.ComponentOperator, "operator policy", p.Name)
+	}
+	return out
+}

@@ -1,0 +1,68 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// accountPatience is how long the account of a move is waited for while the mover fails and moves nothing.
+const accountPatience = 30 * time.Second
+
+var errIncomplete = errors.New("not everything has arrived")
+
+// accountFor waits until the mover has counted every queue after a move, and prints what has become of its messages.
+func accountFor(ctx context.Context, c *call, node Client, vhost string) error {
+	var moved uint64
+	for healthy := time.Now(); ; {
+		account, err := admin.AdoptionAccount.Ask(ctx, node, admin.AdoptionQuery{VHost: vhost})
+		switch {
+		case err != nil:
+			return errorf(exitUnavailable, "%v. Run the command again, on any node, to see whether everything has arrived", err)
+		case !account.Accounts:
+			c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
+			return nil
+		case account.Complete:
+			return c.sayAccount(account)
+		case account.Problem == "" || account.Moved != moved:
+			healthy, moved = time.Now(), account.Moved
+		case time.Since(healthy) > accountPatience:
+			return fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
+		}
+		select {
+		case <-time.After(time.Second / 10):
+		case <-ctx.Done(): // the next request fails
+		}
+	}
+}
+
+func (c *call) sayAccount(account admin.NodeAdoption) error {
+	const row, mostFaults = "  %9v %9v %9v  %s", 10
+	var found, moved, left uint64
+	faults := account.Faults
+	c.say(row, "found", "moved", "left", "queue")
+	for _, q := range account.Queues {
+		name := fmt.Sprintf("%q", q.Queue)
+		switch {
+		case q.Stays:
+			name += " (queues of its kind do not move)"
+		case q.Problem != "" || q.Left > 0:
+			name += ": " + q.Problem
+			faults = append(faults, fmt.Sprintf("queue '%s' (%d left): %s", q.Queue, q.Left, q.Problem))
+		}
+		c.say(row, q.Found, q.Moved, q.Left, name)
+		found, moved, left = found+q.Found, moved+q.Moved, left+q.Left
+	}
+	c.say(row, found, moved, left, "in all")
+	for _, note := range account.Notes {
+		c.say("note: %s", note)
+	}
+	if len(faults) > 0 {
+		return fmt.Errorf("%w:\n  %s", errIncomplete, strings.Join(faults[:min(len(faults), mostFaults)], "\n  "))
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package metrics
+
+import (
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+)
+
+// bridges sends the metrics of this node's shovels and federation links, and of adoptions. A node that cannot list them has none.
+func (c *collector) bridges() {
+	if !c.wants("warren") {
+		return
+	}
+	type link struct {
+		labels
+		running bool
+		moved   uint64
+	}
+	var links []link
+	shovels, _ := admin.ShovelsOfNode.All(c.ctx, c.node, admin.None{})
+	for _, s := range shovels {
+		named := label("kind", "shovel", "name", s.Name, "upstream", "", "vhost", s.VHost)
+		links = append(links, link{named, s.State == "running" || s.Reason == "done", s.Messages})
+	}
+	federated, _ := admin.LinksOfNode.All(c.ctx, c.node, admin.None{})
+	for _, l := range federated {
+		upstream := l.Upstream + "/" + l.UpstreamQueue + l.UpstreamExchange
+		named := label("kind", "federated "+l.Type, "name", l.Queue+l.Exchange, "upstream", upstream, "vhost", l.VHost)
+		links = append(links, link{named, l.Status == "running", l.Messages})
+	}
+	for _, l := range links {
+		c.sendAs("warren_bridge_running", "1 if the shovel or federation link is connected and its destination takes messages", is(l.running), l.labels)
+		c.sendAs("warren_bridge_messages_total", "Messages that the shovel or federation link has moved on this node", float64(l.moved), l.labels)
+	}
+	adoptions, _ := admin.AdoptionsSeen.All(c.ctx, c.node, admin.None{})
+	for _, seen := range adoptions {
+		a, vhost := seen.Adoption, label("vhost", seen.Adoption.VHost)
+		c.sendAs("warren_adoption_refusing_clients", "1 if this node cannot pass clients through to the old cluster", is(seen.Refusing), vhost)
+		if !seen.Mover {
+			continue
+		}
+		c.sendAs("warren_adoption_switched", "1 if Warren serves the virtual host, 0 if the old cluster does", is(a.Home == info.HomeWarren), vhost)
+		c.sendAs("warren_adoption_moving", "1 during a switch or the way back", is(a.Phase != string(parameter.Settled)), vhost)
+		c.sendAs("warren_adoption_failing", "1 if the last attempt has failed, or a queue cannot move", is(a.Problem != ""), vhost)
+		c.sendAs("warren_adoption_messages_moved", "Messages moved since the last move began", float64(a.Moved), vhost)
+		c.sendAs("warren_adoption_messages_left", "Messages that are known to be in the cluster that they are leaving", float64(a.Left), vhost)
+		c.sendAs("warren_adoption_queues_withheld", "Queues whose consumers wait for the end of the move", float64(a.Withheld), vhost)
+	}
+}

@@ -1,0 +1,160 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+// The wait before a refused message is published again doubles from firstRetry to lastRetry.
+const (
+	firstRetry = 20 * time.Millisecond
+	lastRetry  = 5 * time.Second
+)
+
+// costlyRetries are the waits where each refusal may leave a dead letter, or a copy in the other queues of an exchange. After the last, the
+// message waits for room in the destination queue, or for an operator.
+var costlyRetries = []time.Duration{200 * time.Millisecond, 3 * time.Second, 15 * time.Second, time.Minute, 10 * time.Minute}
+
+var (
+	// ErrNacked is the cause of a *Stuck whose message may be accepted later as it is.
+	ErrNacked     = errors.New("the destination refused it: its queue is full, or too few of its mirrors are in sync")
+	errUnroutable = errors.New("the destination queue does not exist any more")
+)
+
+// Stuck says which message is in the way, and why.
+type Stuck struct {
+	Queue, Message string
+	Cause          error
+}
+
+// Error implements error.
+func (s *Stuck) Error() string {
+	return fmt.Sprintf("the oldest message of queue '%s' (%s) is in the way: %v", s.Queue, s.Message, s.Cause)
+}
+
+// Unwrap returns the cause.
+func (s *Stuck) Unwrap() error { return s.Cause }
+
+func (r *run) stuck(l Letter, cause error) *Stuck {
+	about := fmt.Sprintf("%d bytes, routing key %q", len(l.Body), l.RoutingKey)
+	if id := amqp.EditProperties(l.Properties).Text(amqp.PropMessageID); id != "" {
+		about += fmt.Sprintf(", message_id %q", id)
+	}
+	return &Stuck{Queue: r.Queue, Message: about, Cause: cause}
+}
+
+// retries is the state of a run whose destination refuses.
+type retries struct {
+	refusal  error // why a message is to be published again, until the wait for that begins
+	broken   bool  // the destination's channel is of no more use
+	failures int   // since the last confirm
+}
+
+// readVerdicts notes the answers that have come.
+func (r *run) readVerdicts() {
+	for r.transfer.Unanswered() > 0 {
+		ended := r.to.Err() // first, so that no verdict is missed that came before the end
+		v, ok := r.to.NextVerdict()
+		switch {
+		case !ok && ended == nil:
+			return
+		case !ok:
+			r.transfer.Refused()
+			r.refusal, r.broken = closed("destination", ended), true
+		case v == amqp.Confirmed:
+			if r.transfer.Confirmed(); r.failures > 0 {
+				r.failures = 0
+				r.Refused(nil)
+			}
+		case v == amqp.Returned:
+			r.transfer.Refused()
+			r.refusal, r.broken = errUnroutable, true
+		default:
+			r.transfer.Refused()
+			r.refusal = ErrNacked
+		}
+	}
+}
+
+// unsent notes that the newest publish has not left. Others are unanswered only if the channel has ended: see novel.
+func (r *run) unsent(cause error) {
+	if r.to.Err() == nil && r.transfer.Unanswered() == 1 {
+		r.transfer.Refused()
+		r.refusal = cause
+		return
+	}
+	r.to.Close()
+	r.readVerdicts()
+}
+
+// retry waits until the oldest message may be published again.
+func (r *run) retry(ctx context.Context) error {
+	l, _ := r.transfer.Peek()
+	stuck := r.stuck(l, r.refusal)
+	if r.transfer.Acknowledgeable() && r.Source.Err() == nil { // they must not wait as long as this message may
+		if err := errors.Join(r.subscribe(), r.acknowledge()); err != nil {
+			return err
+		}
+	}
+	r.failures++
+	costly := errors.Is(r.refusal, ErrNacked) && !amqp.TakesResends(r.to.Connection().Server)
+	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) {
+		return stuck
+	}
+	r.Refused(stuck)
+	if costly {
+		r.awaitRoom(ctx, stuck)
+	} else {
+		pause(ctx, min(firstRetry<<min(r.failures-1, 16), lastRetry), nil)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	if r.broken || r.to.Err() != nil {
+		r.to.Close()
+		if err := r.open(); err != nil {
+			if !r.Patient || r.Source.Err() != nil {
+				return fmt.Errorf("%w; open it again: %w", r.refusal, err)
+			}
+			r.refusal, r.broken = err, true
+			return nil
+		}
+	}
+	r.refusal = nil
+	return nil
+}
+
+// awaitRoom waits for the next of costlyRetries, or until the destination queue has become shorter.
+func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
+	var due <-chan time.Time
+	if r.failures <= len(costlyRetries) {
+		due = time.After(costlyRetries[r.failures-1])
+	} else {
+		r.Refused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
+	}
+	longest := -1
+	for wait := firstRetry; r.to.Err() == nil; wait = min(2*wait, time.Second) {
+		if r.Depth != nil {
+			n, err := r.Depth()
+			if err != nil { // it may have been deleted
+				n = math.MinInt
+			}
+			if n < longest {
+				return
+			}
+			longest = n
+		}
+		select {
+		case <-time.After(wait):
+		case <-due:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}

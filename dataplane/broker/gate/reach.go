@@ -1,0 +1,89 @@
+package gate
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+)
+
+const (
+	// refusalMemory is how long a client that could not be passed through counts, unless a later one is.
+	refusalMemory = 10 * time.Second
+	probeTimeout  = time.Second
+	probeMemory   = 2 * time.Second
+)
+
+// reach is what a node knows of its way to the old clusters.
+type reach struct {
+	mu      sync.Mutex
+	refused map[string]time.Time // by virtual host
+	probes  map[string]probe     // by the addresses of a cluster
+}
+
+type probe struct {
+	at       time.Time
+	answered bool
+}
+
+func (r *reach) note(vhost string, answered bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if delete(r.refused, vhost); answered {
+		return
+	}
+	if r.refused == nil {
+		r.refused = map[string]time.Time{}
+	}
+	r.refused[vhost] = time.Now()
+}
+
+// Refuses reports whether the clients of a virtual host have to be passed through, and cannot be. It tries the old cluster's addresses
+// itself: a load balancer sends no client to a node that has said so.
+func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
+	if a.Here {
+		return false
+	}
+	r, cluster := &g.reach, strings.Join(a.URIs, " ")
+	r.mu.Lock()
+	refused, last := r.refused[vhost], r.probes[cluster]
+	r.mu.Unlock()
+	if time.Since(refused) < refusalMemory {
+		return true
+	}
+	if time.Since(last.at) > probeMemory {
+		last.answered = anyAnswers(ctx, a.URIs)
+		last.at = time.Now()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		maps.DeleteFunc(r.probes, func(_ string, p probe) bool { return time.Since(p.at) > probeMemory }) // their keys hold passwords
+		if r.probes == nil {
+			r.probes = map[string]probe{}
+		}
+		r.probes[cluster] = last
+	}
+	return !last.answered
+}
+
+func anyAnswers(ctx context.Context, uris []string) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	var answered atomic.Bool
+	for _, uri := range uris {
+		all.Go(func() {
+			if nc, err := bridge.Connect(ctx, uri); err == nil {
+				answered.Store(true)
+				cancel()
+				_ = nc.Close() // nothing was said on it
+			}
+		})
+	}
+	all.Wait()
+	return answered.Load()
+}

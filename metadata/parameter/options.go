@@ -1,0 +1,131 @@
+package parameter
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Options are what the query of a URI says, with the defaults filled in.
+type Options struct {
+	Heartbeat, ConnectTimeout time.Duration
+	// FrameMax and ChannelMax are 0 where the broker's limits apply.
+	FrameMax, ChannelMax int
+	Mechanisms           []string
+
+	CACertFile, CertFile, KeyFile, KeyPassword string
+	// ServerName is sent, and expected in the broker's certificate. With "" neither is done.
+	ServerName string
+	// SkipVerify accepts any certificate.
+	SkipVerify bool
+	// Depth is how many intermediate certificates a chain may have.
+	Depth int
+}
+
+var (
+	connectionOptions = []string{"heartbeat", "connection_timeout", "channel_max", "frame_max", "auth_mechanism"}
+	// fail_if_no_peer_cert concerns servers only, here as in RabbitMQ.
+	tlsOptions = []string{"cacertfile", "certfile", "keyfile", "password", "verify", "server_name_indication", "depth", "fail_if_no_peer_cert"}
+)
+
+// Options reads the query. It passes over what CheckOptions refuses: earlier releases have stored such URIs.
+func (u URI) Options() Options {
+	o, _ := u.options()
+	return o
+}
+
+// CheckOptions refuses options that would have no effect. The error quotes no value: it may be a password.
+func (u URI) CheckOptions() error {
+	_, err := u.options()
+	return err
+}
+
+func (u URI) options() (o Options, err error) {
+	o = Options{Heartbeat: 10 * time.Second, ConnectTimeout: 10 * time.Second, ServerName: u.Host, Depth: 10}
+	_, query, _ := strings.Cut(u.text, "?")
+	for pair := range strings.SplitSeq(query, "&") {
+		name, escaped, _ := strings.Cut(pair, "=")
+		value, fault := url.PathUnescape(escaped)
+		switch {
+		case pair == "":
+		case !slices.Contains(connectionOptions, name) && !slices.Contains(tlsOptions, name):
+			fault = fmt.Errorf("it has an unknown option; the options are %s", strings.Join(slices.Concat(connectionOptions, tlsOptions), ", "))
+		case slices.Contains(tlsOptions, name) && !u.Secure:
+			fault = fmt.Errorf("option %s needs the scheme amqps", name)
+		case u.Local:
+			fault = fmt.Errorf("option %s needs a host: without one, no network is used", name)
+		case fault != nil:
+			fault = fmt.Errorf("option %s is not URL-encoded", name)
+		default:
+			if fault = o.set(name, value); fault != nil {
+				fault = fmt.Errorf("option %s %w", name, fault)
+			}
+		}
+		err = cmp.Or(err, fault)
+	}
+	if o.Mechanisms == nil {
+		o.Mechanisms = []string{"PLAIN", "AMQPLAIN"}
+	}
+	if o.CertFile == "" && o.KeyFile != "" {
+		err = cmp.Or(err, errors.New("option keyfile needs certfile"))
+	}
+	o.KeyFile = cmp.Or(o.KeyFile, o.CertFile)
+	return o, err
+}
+
+func (o *Options) set(name, value string) error {
+	between := func(least, most int, set func(int)) error {
+		n, err := strconv.Atoi(value)
+		if err != nil || n > most || n < least {
+			return fmt.Errorf("must be a number from %d to %d", least, most)
+		}
+		set(n)
+		return nil
+	}
+	among := func(words ...string) error {
+		if !slices.Contains(words, value) {
+			return fmt.Errorf("must be one of %s", strings.Join(words, ", "))
+		}
+		return nil
+	}
+	switch name {
+	case "heartbeat":
+		return between(0, math.MaxUint16, func(n int) { o.Heartbeat = time.Duration(n) * time.Second })
+	case "connection_timeout":
+		return between(1, math.MaxInt32, func(n int) { o.ConnectTimeout = time.Duration(n) * time.Millisecond })
+	case "channel_max":
+		if value != "0" { // an attempt needs a channel for its messages, one for its bindings, and one to look for queues
+			return between(3, math.MaxUint16, func(n int) { o.ChannelMax = n })
+		}
+	case "frame_max":
+		if value != "0" {
+			return between(4096, math.MaxInt32, func(n int) { o.FrameMax = n })
+		}
+	case "depth":
+		return between(0, 255, func(n int) { o.Depth = n })
+	case "auth_mechanism":
+		value = strings.ToLower(value)
+		if err := among("plain", "amqplain", "external"); err != nil {
+			return err
+		}
+		o.Mechanisms = append(o.Mechanisms, strings.ToUpper(value))
+	case "verify":
+		o.SkipVerify = value == "verify_none"
+		return among("verify_peer", "verify_none")
+	case "fail_if_no_peer_cert":
+		return among("true", "false")
+	case "server_name_indication":
+		if o.ServerName = cmp.Or(value, o.ServerName); value == "disable" {
+			o.ServerName = ""
+		}
+	default:
+		*map[string]*string{"cacertfile": &o.CACertFile, "certfile": &o.CertFile, "keyfile": &o.KeyFile, "password": &o.KeyPassword}[name] = value
+	}
+	return nil
+}

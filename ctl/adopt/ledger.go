@@ -202,7 +202,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	if v.Retry {
 		l.complete, l.retries = 0, l.retries+1
 		for _, t := range l.queues {
-			t.halted, t.next = false, time.Time{}
+			t.halted, t.next, t.capacity = false, time.Time{}, 0
 		}
 		select {
 		case l.wake <- struct{}{}:
@@ -215,6 +215,8 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		row := info.QueueAccount{Queue: name, Found: t.found, Moved: t.moved, Left: t.left}
 		if out.Left += t.left; t.problem != nil {
 			row.Problem = t.problem.Error()
+		} else if t.capacity > 0 && t.left > 0 {
+			row.Problem = "it is full in the other cluster; its messages follow as there is room"
 		}
 		if t.skipped && t.problem != nil && out.Problem == "" {
 			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)

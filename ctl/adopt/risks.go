@@ -65,10 +65,17 @@ func (e estate) findings() (all []finding) {
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
 	add("streams", "streams stay behind", queues(func(q queue) bool { return q.Type == "stream" }))
+	sharded := queues(func(q queue) bool { hashes, _ := shards.hashesOf(q.Name); return len(hashes) > 0 })
+	var hashed uint64
+	for _, q := range e.queues {
+		if slices.Contains(sharded, q.Name) {
+			hashed += q.Messages
+		}
+	}
 	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
-			hashes, _ := shards.hashesOf(q.Name)
-			return q.drops() && slices.Contains(ahead, q.Name) || len(hashes) > 0 && q.mayHold() && q.dropsHead()
+			return (q.expires() || q.wouldDrop(2*q.Messages)) && slices.Contains(ahead, q.Name) ||
+				hashed > 0 && q.wouldDrop(hashed) && slices.Contains(sharded, q.Name)
 		}))
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {

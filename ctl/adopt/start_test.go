@@ -85,7 +85,8 @@ func TestRisks(t *testing.T) {
 	const totals, exchanges, bindings = "/api/queues/v?totals", "/api/exchanges/v", "/api/bindings/v"
 	for risk, answers := range map[string]map[string]string{
 		"": {
-			totals: `[{"name":"reply","exclusive":true,"messages":0},{"name":"short","messages":9,"arguments":{"x-max-length":9}},
+			totals: `[{"name":"reply","exclusive":true,"messages":0},{"name":"roomy","messages":5000,"arguments":{"x-max-length":99999}},
+				{"name":"short","messages":9,"arguments":{"x-max-length":9}},
 				{"name":"long","messages":5000,"type":"quorum","arguments":{"x-max-length":5000,"x-overflow":"reject-publish","x-delivery-limit":20}}]`,
 			"/api/parameters": `[{"vhost":"v","component":"shovel","name":"s","value":{"src-queue":"short"}}]`,
 		},

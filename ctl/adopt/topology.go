@@ -50,9 +50,15 @@ func (q queue) rejects() bool {
 
 func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
 
-// drops says whether the queue loses messages when nobody consumes them. What expires into a dead letter exchange is not lost.
-func (q queue) drops() bool {
-	return q.dropsHead() || q.has("message-ttl") && !q.has("dead-letter-exchange")
+// expires says whether messages are lost when they get old. What goes to a dead letter exchange is not.
+func (q queue) expires() bool { return q.has("message-ttl") && !q.has("dead-letter-exchange") }
+
+// wouldDrop says whether the queue might drop messages if it held so many of its average size.
+func (q queue) wouldDrop(messages uint64) bool {
+	length, byLength := q.limit("max-length")
+	bytes, byBytes := q.limit("max-length-bytes")
+	return q.dropsHead() && (q.uncounted || byLength && messages > uint64(length) ||
+		byBytes && (q.Bytes == 0 || q.Bytes/max(q.Messages, 1)*messages > uint64(bytes)))
 }
 
 // limit is the smallest number that an argument or a policy gives a key.
@@ -106,7 +112,7 @@ const (
 func long(all []queue) []string {
 	weight := func(q queue) uint64 { return q.Messages + q.Bytes/messageBytes }
 	rank := func(q queue) uint64 {
-		if q.drops() || q.rejects() {
+		if q.expires() || q.has("max-length", "max-length-bytes") {
 			return weight(q)
 		}
 		return weight(q) + cutMessages

@@ -51,7 +51,7 @@ type Flow struct {
 
 	Mode  transfer.Mode
 	Count int64 // messages to move; negative: no limit
-	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come for so long.
+	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come from an empty queue for so long.
 	Idle time.Duration
 	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
 	Pause <-chan struct{}
@@ -246,7 +246,7 @@ func (r *run) await(ctx context.Context) error {
 		pause = nil
 	case r.transfer.Unanswered() > 0:
 	case r.Idle > 0:
-		quiet = time.After(r.Idle)
+		quiet, then = time.After(r.Idle), r.endIfEmpty
 	case r.transfer.Acknowledgeable():
 		quiet, then = time.After(ackDelay), r.subscribe
 	}
@@ -260,6 +260,15 @@ func (r *run) await(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	return nil
+}
+
+// endIfEmpty tells a source that has run dry from one that is slow. That one would take back what it is about to deliver, and count it.
+func (r *run) endIfEmpty() error {
+	q, err := r.Source.QueueDeclare(amqp.QueueDeclare{Name: r.Queue, Passive: true})
+	if err != nil || q.Messages > 0 && q.Consumers == 1 {
+		return closed("source", err)
+	}
+	return r.unsubscribe()
 }
 
 func (r *run) publish() error {

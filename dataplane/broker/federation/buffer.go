@@ -137,7 +137,7 @@ func (l *link) clean(ctx context.Context) error {
 	}
 	name, interim, legacy := l.bufferNames(up.VHost)
 	for _, queue := range []string{name, interim, legacy} {
-		if err := up.DeleteQueue(queue); err != nil {
+		if err := up.DeleteQueue(queue); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
 			return err
 		}
 	}

@@ -1,0 +1,151 @@
+//go:build ci
+
+package integration
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	warren "warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/info"
+	"warren/integration/cluster"
+)
+
+func mentions(t *testing.T, text string, all ...string) {
+	t.Helper()
+	for _, want := range all {
+		if absent, negated := strings.CutPrefix(want, "!"); strings.Contains(text, absent) == negated {
+			t.Errorf("want %q in:\n%s", want, text)
+		}
+	}
+}
+
+// TestAdoptionFollowsTheOldCluster: deletions, shovels, a move that is called off, a queue that cannot move, and an old cluster that dies.
+func TestAdoptionFollowsTheOldCluster(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.StartConfigured(t, 2, "max_message_size = 4096")
+	declare := func(ch *amqp.Channel, name string, autoDelete bool, args amqp.Table) error {
+		_, err := ch.QueueDeclare(name, true, autoDelete, false, false, args)
+		return err
+	}
+	onChannel(t, old.URI(1), func(ch *amqp.Channel) (err error) {
+		for _, name := range []string{"in", "out", "gone", "changed", "long", "big"} {
+			err = firstOf(err, declare(ch, name, false, nil))
+		}
+		return err
+	})
+	old.Ctl(1, "add_user", "left", "secret")
+	old.Ctl(1, "add_vhost", "closed")
+	old.Ctl(1, "set_permissions", "-p", "closed", "guest", ".*", ".*", ".*")
+	old.Ctl(1, "set_policy", "cap", "^long$", `{"max-length":1}`)
+	old.Ctl(1, "set_parameter", "shovel", "relay", `{"src-uri":"amqp://","src-queue":"in","dest-uri":"amqp://","dest-queue":"out"}`)
+	c.Ctl(1, "set_policy", "own", "^none$", `{"max-length":1}`)
+	wrong := c.Tool("rabbitmqctl", 1, "adopt", strings.Replace(old.URI(1), ":guest", ":wrong", 1), "--management", old.HTTPAddress(1))
+	mentions(t, wrong.Stderr, "password is wrong")
+	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1))
+	mentions(t, c.Ctl(1, "list_queues", "pid"), "rabbit1@", "rabbit2@")
+
+	old.Ctl(1, "delete_user", "left")
+	old.Ctl(1, "delete_vhost", "closed")
+	old.Ctl(1, "clear_policy", "cap")
+	old.Ctl(1, "delete_queue", "gone")
+	old.Ctl(1, "delete_queue", "changed")
+	onChannel(t, old.URI(1), func(ch *amqp.Channel) error {
+		err := firstOf(declare(ch, "changed", false, amqp.Table{"x-max-priority": int32(3)}), declare(ch, "temporary", true, nil),
+			ch.Publish("", "temporary", false, false, amqp.Publishing{}), ch.Publish("", "big", false, false, amqp.Publishing{Body: make([]byte, 5000)}))
+		return err
+	})
+	onChannel(t, old.URI(1), func(ch *amqp.Channel) error { publishNumbers(t, ch, "long", 3000); return nil })
+	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "switch").Stderr, "temporary (--accept temporary-queues)")
+	r := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--accept", "temporary-queues")
+	if mentions(t, r.Stdout+r.Stderr, "served by Warren", `3000      3000         0  "long"`, "queue 'big' (1 left)", "5000 bytes"); r.Code == 0 {
+		t.Error("the switch succeeds although a message is left")
+	}
+	mentions(t, c.Ctl(1, "export_definitions", "-"), `!"left"`, `!"closed"`, `!"cap"`, `!"gone"`, `"own"`, "x-max-priority")
+	mentions(t, old.Ctl(1, "list_parameters"), "!relay")
+	old.Ctl(1, "purge_queue", "big")
+	old.Ctl(1, "delete_queue", "temporary")
+	c.Ctl(2, "adopt", "switch")
+
+	mentions(t, c.Ctl(1, "adopt", "back"), "shovel 'relay' runs in the old cluster again")
+	onChannel(t, c.URI(1), func(ch *amqp.Channel) error { publishNumbers(t, ch, "in", 5); return nil })
+	checkNumbers(t, old, "out", 5, 0)
+
+	c.Ctl(1, "set_vm_memory_high_watermark", "absolute", "1") // the switch stands still as soon as it copies
+	begun := c.Shell("exec bin/warren adopt switch -n " + c.Name(1))
+	if err := begun.Start(); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Eventually(t, hang, "messages are being copied", func() bool {
+		var all []info.Adoption
+		return getJSON(t, c.HTTPAddress(1)+"/api/adoptions", &all) && all[0].Phase == "copying"
+	})
+	_, _ = begun.Process.Kill(), begun.Wait() // it ends by the signal
+	c.Tool("rabbitmqctl", 1, "adopt", "back", "--timeout", "1")
+	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
+	mentions(t, c.Ctl(1, "adopt", "back"), "served by the old cluster")
+	checkNumbers(t, old, "long", 3000, 1000)
+
+	old.Kill(1)
+	cluster.Eventually(t, hang, "the node says that it refuses clients", func() bool {
+		var overview struct {
+			Refusing []string `json:"warren_refusing_vhosts"`
+		}
+		ready, err := http.Get(c.HTTPAddress(2) + "/api/health/checks/ready-to-serve-clients")
+		return err == nil && ready.Body.Close() == nil && ready.StatusCode == http.StatusServiceUnavailable &&
+			getJSON(t, c.HTTPAddress(2)+"/api/overview", &overview) && len(overview.Refusing) == 1
+	})
+	c.Ctl(1, "adopt", "finish", "--force")
+	mentions(t, c.Ctl(1, "list_parameters"), "!relay")
+}
+
+// TestHTTPCarriesBytes: the HTTP API gets and moves messages that client libraries change or cannot read.
+func TestHTTPCarriesBytes(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	post := func(path, body string) string {
+		answer, err := http.Post(strings.Replace(c.HTTPAddress(1), "//", "//guest:guest@", 1)+"/api/queues/%2F/"+path, "application/json", strings.NewReader(body))
+		must(err)
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		must(err)
+		return string(text)
+	}
+	nc, err := net.Dial("tcp", c.Address(1))
+	must(err)
+	conn, err := warren.Connect(nc, warren.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
+	must(err)
+	defer conn.Close(hang)
+	ch, err := conn.Channel()
+	must(firstOf(err, ch.Confirm()))
+	for _, name := range []string{"from", "to"} {
+		_, err = ch.QueueDeclare(warren.QueueDeclare{Name: name, Durable: true})
+		must(err)
+	}
+	all := bridgetest.Awkward()[:5] // a client cannot send the last
+	for _, properties := range all {
+		must(ch.Publish(warren.Content{RoutingKey: "from", Properties: properties}, false))
+		_, err = ch.AwaitVerdict(t.Context())
+		must(err)
+	}
+	mentions(t, post("from/get", `{"count":5,"ackmode":"ack_requeue_true","encoding":"auto"}`), `"cluster_id":""`, `"priority":0`, `"ids":[1,1,`, `"deep":[[[`)
+	mentions(t, post("from/move", `{"to":"to"}`), `"moved":5`)
+	for i, want := range all {
+		d, _, err := ch.Get("to")
+		if must(err); !bytes.Equal(d.Properties, want) {
+			t.Errorf("message %d: got %.80q, want %.80q", i, d.Properties, want)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
+	"warren/dataplane/snapshot"
 )
 
 // Client asks one node over one connection, one request at a time: it is for one goroutine. After any error that is not an
@@ -38,6 +39,7 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w", command, err)
 	}
+	args, attachment := detach(args)
 	body, err := link.Marshal(args)
 	if err != nil {
 		return fmt.Errorf("%s: encode arguments: %w", command, err)
@@ -56,18 +58,24 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 		}
 	})
 	defer stop()
-	req := request{Version: Version, Command: command, Timeout: max(limit.Milliseconds(), 1), Args: body}
-	if err := writeFrame(c.conn, req, MaxRequest); err != nil {
+	req := request{Version: Version, Command: command, Timeout: max(limit.Milliseconds(), 1), Args: body, Attached: len(attachment)}
+	if err = writeFrame(c.conn, req, MaxRequest); err == nil && len(attachment) > 0 {
+		_, err = c.conn.Write(attachment)
+	}
+	if err != nil {
 		return c.failed(ctx, command, err)
 	}
 	for {
 		var a answer
-		if err := readFrame(c.in, &a, MaxAnswer); err != nil {
+		if err = readFrame(c.in, &a, MaxAnswer); err == nil {
+			a.attachment, err = readAttachment(c.in, a.Attached, MaxAnswer, snapshot.Buffer)
+		}
+		if err != nil {
 			return c.failed(ctx, command, err)
 		}
 		switch a.Kind {
 		case kindRow:
-			if err := row(a.Row); err != nil {
+			if err := row(withAttachment(a.Row, a.attachment)); err != nil {
 				c.conn.Close() // the rest of the answer is not wanted
 				return err
 			}

@@ -20,6 +20,8 @@
 //	request  {"v": 1, "cmd": "list_queues", "timeout": ms, "args": {…}}
 //	answer   {"k": "row", "row": {…}} … {"k": "end"} or {"k": "error", "code": "not_found", "text": "…"}
 //
+// A frame with "attached": N is followed by N bytes of messages (attachment.go).
+//
 // Maps are keyed by name and unknown keys are skipped, so a tool and a node of different versions understand each other;
 // a command that the node does not know is answered with CodeUnsupported. The size of a frame is checked before anything is
 // allocated for it (MaxRequest, MaxAnswer), and its contents are decoded by link.Unmarshal, which never trusts a length prefix.

@@ -85,6 +85,12 @@ func as[T any](v any) (t T, err error) {
 			err = link.Unmarshal(v, &t)
 		}
 		return t, err
+	case attached:
+		if a, ok := any(&t).(attacher); ok {
+			err = link.Unmarshal(v.value, &t)
+			a.Attach(v.attachment)
+			return t, err
+		}
 	}
 	return t, fmt.Errorf("got %T, expected %T", v, t)
 }

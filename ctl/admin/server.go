@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
+	"warren/dataplane/snapshot"
 )
 
 // Serve answers the requests of one client on conn, one after the other, until the client closes, ctx is done, or the
@@ -76,6 +77,9 @@ func (s *server) readRequests(ctx context.Context, requests chan<- request) erro
 		}
 		var req request
 		err := readFrame(in, &req, MaxRequest)
+		if err == nil { // memory of its own: queues keep parts of it
+			req.attachment, err = readAttachment(in, req.Attached, MaxRequest, func(size int) []byte { return make([]byte, size) })
+		}
 		if errors.Is(err, errTooLarge) {
 			// The frame may cross one that is being written; the client closes on either.
 			_ = s.send(answer{Kind: kindError, Code: CodeBadRequest, Text: err.Error()}, true)
@@ -160,16 +164,18 @@ func (s *server) run(ctx context.Context, req request) (err error) {
 	if req.Version != Version {
 		return Errorf(CodeBadRequest, "admin protocol version %d is not supported; this node uses version %d", req.Version, Version)
 	}
-	return s.node.Call(ctx, req.Command, req.Args, s.row)
+	return s.node.Call(ctx, req.Command, withAttachment(req.Args, req.attachment), s.row)
 }
 
 // row sends one row.
 func (s *server) row(v any) error {
+	v, attachment := detach(v)
+	defer snapshot.Recycle(attachment)
 	body, err := link.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode row: %w", err)
 	}
-	return s.send(answer{Kind: kindRow, Row: body}, false)
+	return s.send(answer{Kind: kindRow, Row: body, Attached: len(attachment), attachment: attachment}, false)
 }
 
 func (s *server) send(a answer, flush bool) error {
@@ -182,6 +188,9 @@ func (s *server) send(a answer, flush bool) error {
 		if errors.Is(err, errTooLarge) {
 			return Errorf(CodeInternal, "%v", err)
 		}
+		return fmt.Errorf("%w: %w", errConnection, err)
+	}
+	if _, err := s.out.Write(a.attachment); err != nil {
 		return fmt.Errorf("%w: %w", errConnection, err)
 	}
 	if !flush {

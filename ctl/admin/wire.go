@@ -36,6 +36,9 @@ type request struct {
 	Command string             `msgpack:"cmd"`
 	Timeout int64              `msgpack:"timeout"` // milliseconds; 0: MaxTimeout
 	Args    msgpack.RawMessage `msgpack:"args"`
+	// Attached is the size of the attachment that follows the frame.
+	Attached   int `msgpack:"attached,omitempty"`
+	attachment []byte
 }
 
 // answer is one frame of what a node sends back.
@@ -44,6 +47,9 @@ type answer struct {
 	Row  msgpack.RawMessage `msgpack:"row,omitempty"`
 	Code Code               `msgpack:"code,omitempty"`
 	Text string             `msgpack:"text,omitempty"`
+	// Attached is the size of the attachment that follows the frame.
+	Attached   int `msgpack:"attached,omitempty"`
+	attachment []byte
 }
 
 // Kinds of answer frames.

@@ -235,7 +235,7 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 		var stored []archive.Block
 		if len(block.Positions) > 0 {
 			b, err := c.writer.Add(q.ID, q.Term, block)
-			if err != nil {
+			if snapshot.Recycle(block.Data); err != nil {
 				return nil, err
 			}
 			stored = append(stored, b)

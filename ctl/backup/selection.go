@@ -28,8 +28,8 @@ func (s *Selection) includes(q archive.Name) bool {
 	return (len(s.VHosts) == 0 || slices.Contains(s.VHosts, q.VHost)) && (s.Queue == "" || q.Name == s.Queue)
 }
 
-// complete checks the selection and fills in its defaults.
-func (s *Selection) complete() error {
+// Normalise fills in the defaults of a selection, and refuses one that makes no sense.
+func (s *Selection) Normalise() error {
 	s.VHosts = slices.Compact(slices.Sorted(slices.Values(s.VHosts)))
 	switch {
 	case s.Queue == "" && s.ToQueue != "":
@@ -49,7 +49,7 @@ func (s *Selection) complete() error {
 
 // choose loads the backup to restore. It never passes over a newer backup that it cannot read.
 func (s *Selection) choose(dir *archive.Dir) (_ *archive.Backup, notes []string, _ error) {
-	if err := s.complete(); err != nil {
+	if err := s.Normalise(); err != nil {
 		return nil, nil, err
 	}
 	ids, err := dir.IDs()

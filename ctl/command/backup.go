@@ -126,7 +126,11 @@ func (c *backupCall) dial() (backup.Dial, error) {
 			t = other
 			t.Node, t.Address = node, address
 		}
-		return c.env.Dial(ctx, t)
+		client, err := c.env.Dial(ctx, t)
+		if err != nil && !errors.As(err, new(*unreachableError)) {
+			err = &unreachableError{Node: t.Node, Reasons: []string{err.Error()}}
+		}
+		return client, err
 	}, nil
 }
 
@@ -282,6 +286,9 @@ func (c *backupCall) restore(ctx context.Context) error {
 	err := c.refuseEmpty("id", "queue", "to-queue")
 	if err != nil {
 		return err
+	}
+	if err := o.Normalise(); err != nil {
+		return &cliUsageError{err.Error()}
 	}
 	if o.MapNodes, err = config.ParseNodeMap(c.cc.String("map-node")); err != nil {
 		return &cliUsageError{fmt.Sprintf("--map-node: %v", err)}

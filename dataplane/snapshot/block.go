@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"sync"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
@@ -17,6 +18,8 @@ const (
 	MaxBlock = 1 << 30
 	// maxLookups bounds the time for which a queue waits for one Collect.
 	maxLookups = 8192
+	// usualCount is how many messages of 1 KiB a block has at most.
+	usualCount = BlockBytes >> 10
 
 	recordFields   = 2
 	recordOverhead = 16
@@ -35,6 +38,35 @@ type Block struct {
 	entries []backingqueue.Entry
 }
 
+// Detach and Attach let Data cross a connection beside the other fields; see package admin.
+func (b Block) Detach() (rest any, data []byte) {
+	data, b.Data = b.Data, nil
+	return b, data
+}
+
+// Attach is the reverse of Detach.
+func (b *Block) Attach(data []byte) { b.Data = data }
+
+// bufferBytes has room for a full block of small messages.
+const bufferBytes = BlockBytes + BlockBytes/8
+
+var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
+
+// Buffer returns memory for the data of a block. Whoever uses it last may Recycle it.
+func Buffer(size int) []byte {
+	if size < bufferBytes/8 || size > bufferBytes {
+		return make([]byte, size)
+	}
+	return buffers.Get().(*[bufferBytes]byte)[:size]
+}
+
+// Recycle takes back the data of a block.
+func Recycle(data []byte) {
+	if cap(data) == bufferBytes {
+		buffers.Put((*[bufferBytes]byte)(data[:bufferBytes]))
+	}
+}
+
 // Getter finds the message at a position; see backingqueue.Queue.
 type Getter func(position uint64) (e backingqueue.Entry, ok bool, err error)
 
@@ -42,6 +74,7 @@ type Getter func(position uint64) (e backingqueue.Entry, ok bool, err error)
 // so the queue's owner leaves it to another goroutine.
 func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	b := Block{Epoch: epochs.Of(wanted.First())}
+	b.entries = make([]backingqueue.Entry, 0, min(wanted.Count(), usualCount))
 	lookups := 0
 	for _, r := range wanted.And(epochs.Span(b.Epoch)) {
 		for position := r.First; position <= r.Last; position++ {
@@ -63,7 +96,7 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 
 // Encode makes Data of what Collect has gathered. A record is the msgpack array [position, message].
 func (b *Block) Encode() {
-	b.Data = make([]byte, 0, b.Size)
+	b.Data = Buffer(b.Size)[:0]
 	for i := range b.entries {
 		e := &b.entries[i]
 		b.Data = message.Append(wire.AppendUint(wire.AppendArray(b.Data, recordFields), e.Seq), &e.Message)

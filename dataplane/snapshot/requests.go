@@ -92,6 +92,15 @@ type RestoreRequest struct {
 	Size   int    `msgpack:"size"`
 }
 
+// Detach and Attach let Data cross a connection beside the other fields; see package admin.
+func (r RestoreRequest) Detach() (rest any, data []byte) {
+	data, r.Data = r.Data, nil
+	return r, data
+}
+
+// Attach is the reverse of Detach.
+func (r *RestoreRequest) Attach(data []byte) { r.Data = data }
+
 // Progress is how the restore of a queue stands.
 type Progress struct {
 	Begun    bool   `msgpack:"begun"`

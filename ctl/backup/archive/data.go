@@ -27,6 +27,8 @@ const (
 	// A data file ends at fileBytes or after fileTime. That is the most work that a killed backup loses.
 	fileBytes = 64 << 20
 	fileTime  = 10 * time.Second
+	// writebackBytes is how much is handed to the disk at a time.
+	writebackBytes = 2 << 20
 	// syncing is how many finished files may wait for the disk while the next is written.
 	syncing = 2
 )
@@ -85,6 +87,9 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 	}
 	w.blocks = append(w.blocks, Stored{queue, term, stored})
 	stored.File = w.name
+	if from, to := stored.Offset/writebackBytes, w.size/writebackBytes; to > from {
+		startWriteback(w.file, from*writebackBytes, (to-from)*writebackBytes)
+	}
 	if w.size >= fileBytes || time.Since(w.began) >= fileTime {
 		w.seal()
 	}

@@ -158,7 +158,7 @@ func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *arch
 			}
 			block.Encode()
 			stored, err := w.Add(q.ID, "", block)
-			if err != nil {
+			if snapshot.Recycle(block.Data); err != nil {
 				return "", err
 			}
 			stored.Redelivered, stored.Counts = stored.Positions.And(p.from.Redelivered), p.from.Counts.In(stored.Positions)

@@ -101,7 +101,7 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	if err != nil || data == nil {
 		return p, err
 	}
-	var messages []queue.Restoring
+	messages := make([]queue.Restoring, 0, min(r.Positions.Count(), uint64(len(data))/16))
 	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
 		messages = append(messages, queue.Restoring{Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Message: m})
 	})

@@ -35,6 +35,7 @@ type overview struct {
 	Contexts          []webContext     `json:"contexts"`
 	Alarms            []info.NodeText  `json:"warren_alarms"`
 	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
+	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
 	Unconsumed        int              `json:"warren_unconsumed_queues"`         // that hold ready messages and have no consumer
 }
 
@@ -94,6 +95,7 @@ func (r *request) overview() (any, error) {
 		return nil, err
 	}
 	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf) {
+		o.LastBackup = max(o.LastBackup, n.LastBackup)
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
 			if !t.OfExchange && r.sees(t.VHost) {

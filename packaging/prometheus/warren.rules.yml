@@ -106,6 +106,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of disk space: publishers are blocked on all nodes"
           todo: Free disk space, or let consumers catch up.
+      - alert: WarrenBackupOld
+        expr: time() - max(warren_backup_last_success_timestamp_seconds > 0) > 26 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The last complete backup is {{ $value | humanizeDuration }} old
+          todo: Run "warren backup create" and read its output. If backups have ended for good, run "rabbitmqctl clear_global_parameter warren_backup_last".
       - alert: WarrenFileDescriptors
         expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_fds
         for: 5m

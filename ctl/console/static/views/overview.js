@@ -3,7 +3,7 @@
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { h } from '../lib/dom.js';
-import { count, plural, rate } from '../lib/format.js';
+import { count, duration, plural, rate } from '../lib/format.js';
 import { badge, empty, head, inside, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { nodeColumns } from './nodes.js';
@@ -11,6 +11,7 @@ import { queueName } from './queues.js';
 
 const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 const topQueues = 6;
+const oldBackup = 26 * 3600; // seconds; as the alert WarrenBackupOld
 const hastyClients = 10; // new connections a second that are worth a word
 const topSeconds = 15; // the node measures all queues for them
 
@@ -33,7 +34,8 @@ class Overview extends View {
     const { message_stats: stats, queue_totals: totals, object_totals: objects } = overview;
     return [
       head(overview.cluster_name, {
-        about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers)],
+        about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers),
+          overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet'],
       }),
       troubles(overview, nodes ?? [], copies, growing),
       h('div', { class: 'columns' },
@@ -76,6 +78,8 @@ const queues = (rows, title, figure) => table([
 // unconsumed says how many queues hold messages that nobody fetches.
 const unconsumed = (n) => (n > 0 ? `${plural('queue', n)} ${n === 1 ? 'holds' : 'hold'} messages and ${n === 1 ? 'has' : 'have'} no consumer.` : null);
 
+const backupAge = (overview) => Date.now() / 1000 - overview.warren_last_backup;
+
 // troubles are what an operator should know first.
 function troubles(overview, nodes, copies, growing) {
   const all = [];
@@ -96,7 +100,8 @@ function troubles(overview, nodes, copies, growing) {
   if (unroutable >= 0.1) all.push(['warn', `${rate(unroutable)} messages reach no queue`, 'No binding matches them.', ['exchanges']]);
   const opened = overview.churn_rates.connection_created_details?.rate ?? 0;
   if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
+  if (overview.warren_last_backup && backupAge(overview) > oldBackup) all.push(['warn', `The last complete backup is ${duration(backupAge(overview))} old`, 'Run warren backup create.']);
   if (all.length === 0) return notice('ok', nodes.length > 0 ? 'No alarms, all nodes run, and no queue grows without a consumer.' : 'No alarms, and no queue grows without a consumer.');
   return panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' }, all.map(([kind, what, more, where, query]) =>
-    h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' · ', more)), link(to(where, query), 'Look')))));
+    h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' · ', more)), where && link(to(where, query), 'Look')))));
 }

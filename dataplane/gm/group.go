@@ -334,6 +334,25 @@ func (g *Group) Cool() {
 	}
 }
 
+// Buffers is memory for outputs, which groups that seldom work pass on to each other. The zero value holds none.
+type Buffers struct{ outputs, spare []Output }
+
+// Rest gives up all buffers of a group that is not expected to work soon, and puts those for outputs into b. Outputs must have been empty.
+func (g *Group) Rest(b *Buffers) {
+	if clear(g.spare); len(g.outputs) == 0 && !g.Burst() {
+		*b = Buffers{g.outputs, g.spare[:0]}
+	}
+	g.Cool()
+	g.log.free, g.log.nfree, g.rx.items, g.scratch = nil, 0, nil, nil
+}
+
+// Wake gives a group that has rested the buffers in b.
+func (g *Group) Wake(b *Buffers) {
+	if g.outputs == nil && g.spare == nil {
+		g.outputs, g.spare, *b = b.outputs, b.spare, Buffers{}
+	}
+}
+
 // Waiting is the number of outputs that Ready would return.
 func (g *Group) Waiting() int { return len(g.outputs) }
 

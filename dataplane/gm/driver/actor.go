@@ -55,6 +55,8 @@ type Actor struct {
 	handler Handler
 	member  *Member // touched on the actor's goroutine only
 
+	buffers *gm.Buffers // taken from the host when the member was woken, and empty since
+
 	grown bool // the member's output buffers have grown in a burst
 	burst bool // there was one since the actor last went idle
 	warm  bool // grown, and kept within maxWarm
@@ -232,6 +234,10 @@ func (a *Actor) run() {
 			return
 		}
 		a.mu.Unlock()
+		if a.member != nil && a.buffers == nil {
+			a.buffers = a.host.buffers.Get().(*gm.Buffers)
+			a.member.group.Wake(a.buffers)
+		}
 		for rest := batch; len(rest) > 0 && !a.ended(); {
 			n := batchOf(rest)
 			a.batch(rest[:n])
@@ -359,6 +365,16 @@ func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
 // trim is called when the actor goes idle. A member's buffers that grew in a burst are kept for the next one, on at most
 // maxWarm actors, until the actor has gone idle quietRuns times without a burst. There are no outputs.
 func (a *Actor) trim() {
+	if a.member != nil && !a.warm && !a.IsBusy() { // there may be a hundred thousand such
+		if a.buffers == nil {
+			a.buffers = new(gm.Buffers)
+		}
+		a.member.group.Rest(a.buffers)
+		a.host.buffers.Put(a.buffers)
+		a.buffers = nil
+		a.grown = false
+		return
+	}
 	if a.grown = a.grown || a.member != nil && a.member.group.Burst(); !a.grown {
 		return
 	}

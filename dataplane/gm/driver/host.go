@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/gm"
 	"warren/dataplane/link"
 )
 
@@ -78,7 +79,8 @@ type Host struct {
 	late    lateMembers
 
 	// Mailboxes that only an actor at work needs: 10,000 idle ones hold none.
-	queues sync.Pool
+	queues  sync.Pool
+	buffers sync.Pool // of *gm.Buffers, likewise
 
 	overflows atomic.Uint64 // mailboxes that were full
 	warm      atomic.Int64  // actors that keep large output buffers
@@ -109,6 +111,7 @@ func NewHost(links Links, cfg Config) *Host {
 	}
 	h.log = h.cfg.Log.With("node", h.node)
 	h.queues.New = func() any { q := make([]event, 0, 4); return &q }
+	h.buffers.New = func() any { return new(gm.Buffers) }
 	links.HandleFrame(KindRing, h.ringFrame)
 	links.HandleFrame(KindReset, h.resetFrame)
 	links.HandleFrame(KindResetDone, h.resetDoneFrame)

@@ -11,8 +11,6 @@ const (
 	crowd = 4
 	// patience is how long the line may stand before more workers serve it: those at work may wait for a disk.
 	patience = 10 * time.Millisecond
-	// maxServing limits that: a line also stands when the processors are overloaded, and each worker delays heartbeats then.
-	maxServing = 256
 	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
 	yieldEvery = 32
 	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
@@ -32,6 +30,7 @@ type workers struct {
 	serving int      // workers that take from the line
 	served  int      // actors that left the line since watch was set
 	watch   *time.Timer
+	set     time.Time // when watch was
 	resting []chan job
 	dismiss *time.Timer
 }
@@ -54,7 +53,7 @@ func (w *workers) add(a *Actor, busy bool) bool {
 	default:
 		a.waiting.Store(true)
 		if w.line = append(w.line, a); w.watch == nil {
-			w.served, w.watch = 0, time.AfterFunc(patience, w.look)
+			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(patience, w.look)
 		}
 	}
 	return true
@@ -125,7 +124,8 @@ func (w *workers) next() *Actor {
 	return nil
 }
 
-// look doubles the workers of a line that hardly moves.
+// look doubles the workers of a line that hardly moves. If it is late itself the processors are overloaded, and more workers would only
+// delay heartbeats.
 func (w *workers) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -133,12 +133,12 @@ func (w *workers) look() {
 		w.watch = nil
 		return
 	}
-	if w.served <= w.serving {
-		for range min(w.serving, len(w.line), maxServing-w.serving) {
+	if w.served <= w.serving && time.Since(w.set) < 2*patience {
+		for range min(w.serving, len(w.line)) {
 			w.give(job{serves: true})
 		}
 	}
-	w.served = 0
+	w.served, w.set = 0, time.Now()
 	w.watch.Reset(patience)
 }
 

@@ -58,7 +58,9 @@ func (d Definition) String(key string) (value string, ok bool) {
 	if !strings.Contains(raw, `\`) {
 		return raw[1 : len(raw)-1], true
 	}
-	return value, json.Unmarshal([]byte(raw), &value) == nil
+	var unescaped string // not value, which would be allocated in every call
+	err := json.Unmarshal([]byte(raw), &unescaped)
+	return unescaped, err == nil
 }
 
 // Int is the value of a key that is a JSON integer; ok is false otherwise.

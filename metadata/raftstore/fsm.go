@@ -28,6 +28,7 @@ type fsm struct {
 	mu sync.RWMutex
 	st *state.State
 
+	changed  atomic.Int64             // changes since the last snapshot
 	progress atomic.Pointer[progress] // heartbeats read it, so it is behind no lock
 }
 
@@ -72,6 +73,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.notify.Lock()
 	defer f.notify.Unlock()
 	r, changes := f.execute(l)
+	f.changed.Add(int64(len(changes)))
 	if len(changes) > 0 {
 		for _, fn := range f.subs {
 			fn(l.Index, l.AppendedAt, changes)
@@ -85,6 +87,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+	f.changed.Store(0)
 	return &fsmSnapshot{f.st.Image()}, nil
 }
 

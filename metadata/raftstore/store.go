@@ -191,6 +191,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.wg.Go(func() { s.watchLeadership(notify) })
 	s.wg.Go(s.nudgeLoop)
 	s.wg.Go(s.scrub)
+	s.wg.Go(s.compactLoop)
 	if empty && !s.cfg.Join {
 		s.wg.Go(s.form)
 	}

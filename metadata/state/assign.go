@@ -57,14 +57,15 @@ func (s *State) assign(q *Queue) {
 	if q.Status != QueueRunning {
 		return
 	}
-	add, drop := placement.Adjust(q.rule(), q.Master, q.copies(), s.placementNodes())
+	rule := q.rule()
+	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return slices.Contains(drop, m.Node) })
 	for _, name := range add {
 		n, _ := s.nodes.get(name)
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining})
 	}
 	for i, m := range q.Members {
-		if q.rule().Mode != placement.ModeExactly {
+		if rule.Mode != placement.ModeExactly {
 			q.Members[i].Leaving = false
 		}
 		if m.Replaces != "" && !slices.ContainsFunc(q.Members, func(o Member) bool { return o.Node == m.Replaces }) {
@@ -103,10 +104,26 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 		q.keepReserve(was, damaged)
 		q.callReserve()
 	}
-	if !ok || !slices.Equal(was.View(), q.View()) {
+	if !ok || !sameView(was, q) {
 		q.ViewVersion = index
 	}
 	s.putQueue(q)
+}
+
+// sameView is slices.Equal of the two views. The members that are up stand first.
+func sameView(a, b *Queue) bool {
+	inView := func(q *Queue, i int) (ViewMember, bool) {
+		if i == len(q.Members) || q.Members[i].State != MemberUp {
+			return ViewMember{}, false
+		}
+		return ViewMember{q.Members[i].Node, q.Members[i].Incarnation, q.Members[i].JoinIndex}, true
+	}
+	for i := 0; ; i++ {
+		x, more := inView(a, i)
+		if y, _ := inView(b, i); x != y || !more {
+			return x == y
+		}
+	}
 }
 
 // member is a pointer to the node's place in a queue that is not yet published; nil if it has none.

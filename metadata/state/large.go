@@ -145,3 +145,10 @@ func (s *State) Clone() *State {
 
 // QueueCount is how many queues the cluster has.
 func (s *State) QueueCount() int { return s.queues.len() }
+
+// expectChanges makes room for the changes of so many queues: a failover would wait while the lists grow.
+func (s *State) expectChanges(queues int) {
+	if s.touched == nil {
+		s.changes, s.touched = slices.Grow(s.changes, queues), make(map[uint64]int, queues)
+	}
+}

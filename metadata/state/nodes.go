@@ -28,6 +28,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	draining := known && old.Draining
 	s.putNode(&Node{Name: c.Node, Incarnation: c.Incarnation, Addresses: c.Addresses, Versions: c.Versions,
 		Status: upStatus(draining), Since: index, Witness: c.Witness, Draining: draining, Replaced: replaced, Zone: s.zoneOf(c.Node)})
+	s.expectChanges(s.queues.len())
 	for _, was := range s.queues.all() {
 		q := was.clone()
 		if m := q.member(c.Node); m != nil {
@@ -79,6 +80,7 @@ func (s *State) closeNodes(index uint64, down []DownNode) {
 		}
 		s.putNode(&gone)
 	}
+	s.expectChanges(s.queues.len())
 	for _, q := range s.queues.all() {
 		s.closeInQueue(index, q, down)
 	}

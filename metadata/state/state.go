@@ -8,13 +8,13 @@ type State struct {
 	clusterID   string
 	clusterName string
 	nodes       table[string, *Node]
-	vhosts      table[string, *Vhost]
-	users       table[string, *User]
-	permissions table[string, *Permission]    // vhost, user
-	exchanges   largeTable[string, *Exchange] // vhost, name
-	bindings    largeTable[string, *Binding]  // vhost, source, kind, destination, routing key, arguments
-	policies    table[string, *Policy]        // vhost, name
-	operators   table[string, *Policy]        // vhost, name
+	vhosts      largeTable[string, *Vhost]
+	users       largeTable[string, *User]
+	permissions largeTable[string, *Permission] // vhost, user
+	exchanges   largeTable[string, *Exchange]   // vhost, name
+	bindings    largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
+	policies    table[string, *Policy]          // vhost, name
+	operators   table[string, *Policy]          // vhost, name
 	queues      largeTable[uint64, *Queue]
 	sessions    table[uint64, *session]
 	topics      table[string, *TopicPermission] // vhost, user, exchange

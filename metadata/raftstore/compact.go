@@ -1,0 +1,37 @@
+package raftstore
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft takes a snapshot after a number of entries. But one entry may change every queue, and a node that starts applies all entries since
+// the snapshot. So a snapshot is also taken after heavyChanges changes, when they have ended, and after ten times as many in any case.
+const (
+	heavyChanges = 50_000
+	compactPause = 5 * time.Second
+)
+
+// compactLoop runs until the Store is closed.
+func (s *Store) compactLoop() {
+	tick := time.NewTicker(compactPause)
+	defer tick.Stop()
+	for before := int64(0); ; {
+		select {
+		case <-tick.C:
+		case <-s.ctx.Done():
+			return
+		}
+		changes := s.fsm.changed.Load()
+		calm := changes-before < heavyChanges/50
+		if before = changes; changes < heavyChanges || !calm && changes < 10*heavyChanges {
+			continue
+		}
+		err := s.await(s.ctx, func() raft.Future { return s.raft.Snapshot() })
+		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && s.ctx.Err() == nil {
+			s.log.Warn("could not take a snapshot of the metadata", "error", err)
+		}
+	}
+}

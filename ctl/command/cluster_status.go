@@ -91,6 +91,10 @@ func clusterText(cluster admin.Cluster) string {
 		s.title("Witness Nodes")
 		s.lines(witnesses)
 	}
+	if zones := zoneLines(cluster); len(zones) > 0 {
+		s.title("Zones")
+		s.lines(zones)
+	}
 	s.title("Running Nodes")
 	s.lines(members(cluster, running))
 	s.title("Versions")
@@ -183,4 +187,14 @@ func flagDocuments(all []admin.FeatureFlag) format.List {
 		}
 	}
 	return list
+}
+
+// zoneLines name the zone of each node that has one.
+func zoneLines(cluster admin.Cluster) (lines []string) {
+	for _, n := range cluster.Nodes {
+		if n.Zone != "" {
+			lines = append(lines, n.Name+": "+n.Zone)
+		}
+	}
+	return lines
 }

@@ -59,6 +59,7 @@ type copiesOfNode struct {
 	Name     string `json:"name"`
 	Running  bool   `json:"running"`
 	Status   string `json:"status"` // running, draining, stopped, down
+	Zone     string `json:"zone,omitempty"`
 	Masters  int    `json:"masters"`
 	Copies   int    `json:"copies"`
 	Critical int    `json:"critical"`
@@ -131,7 +132,7 @@ func (r *request) listCopies() (any, error) {
 	at := map[string]int{}
 	for i, n := range cluster.Nodes {
 		at[n.Name] = i
-		g.nodes = append(g.nodes, copiesOfNode{Name: n.Name, Running: n.Running(), Status: n.Status})
+		g.nodes = append(g.nodes, copiesOfNode{Name: n.Name, Running: n.Running(), Status: n.Status, Zone: n.Zone})
 	}
 	for _, vhost := range r.vhosts() {
 		err := admin.ListCopies.Each(r.Context(), r.node(), admin.Named{VHost: vhost}, func(q admin.QueueCopies) error {

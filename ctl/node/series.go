@@ -7,7 +7,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/series"
 	"warren/dataplane/info"
-	"warren/metadata/state"
 )
 
 const (
@@ -60,25 +59,25 @@ func (a *adapter) series(_ context.Context, queries []admin.SeriesQuery) ([]admi
 // recordSeries notes the figures of everything on this node every few seconds, at multiples of the finest step.
 func (a *adapter) recordSeries() {
 	step := series.Tiers()[0].Step
-	for {
+	for sampler := new(queueSampler); ; {
 		now := time.Now()
 		select {
 		case <-time.After(now.Truncate(step).Add(step).Sub(now)):
-			a.recordNow(time.Now().UnixMilli())
+			a.recordNow(time.Now().UnixMilli(), sampler)
 		case <-a.web.ctx.Done():
 			return
 		}
 	}
 }
 
-func (a *adapter) recordNow(now int64) {
+func (a *adapter) recordNow(now int64, sampler *queueSampler) {
 	add := func(kind, vhost, name string, m info.Messages, figures ...int64) {
 		for _, n := range m.Counts {
 			figures = append(figures, int64(n))
 		}
 		a.web.series.Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
 	}
-	lengths := a.recordQueues(now, add)
+	lengths, all := a.recordQueues(now, sampler, add)
 	for _, t := range a.n.Traffic.Sums() {
 		if t.OfExchange {
 			add(admin.SeriesExchange, t.VHost, t.Exchange, t.Messages)
@@ -104,34 +103,7 @@ func (a *adapter) recordNow(now int64) {
 		add(admin.SeriesNode, "", a.cfg.Node, a.n.Traffic.Messages(a.n.Traffic.Node),
 			int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree))
 	}
-	a.web.series.Sweep()
-}
-
-// recordQueues notes the queues whose masters are here, and returns how many messages each virtual host has in them: ready and
-// unacknowledged.
-func (a *adapter) recordQueues(now int64, add func(kind, vhost, name string, m info.Messages, figures ...int64)) map[string][2]int64 {
-	lengths := map[string][2]int64{}
-	if !a.n.Up() {
-		return lengths
+	if all {
+		a.web.series.Sweep()
 	}
-	var here []*state.Queue
-	a.n.View(func(s *state.State) {
-		for _, q := range s.Queues() {
-			if q.Master == a.cfg.Node && q.Status == state.QueueRunning {
-				here = append(here, q)
-			} else {
-				a.web.series.Leave(now, series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}, 2)
-			}
-		}
-	})
-	_, _ = a.n.Masters.Figures(a.web.ctx, here, func(q *state.Queue, f info.Figures) error { // what does not answer has no sample
-		if f.Known {
-			ready, unacknowledged := int64(f.MessagesReady), int64(f.MessagesUnacknowledged)
-			add(admin.SeriesQueue, q.Vhost, q.Name, f.MessageStats, ready, unacknowledged)
-			l := lengths[q.Vhost]
-			lengths[q.Vhost] = [2]int64{l[0] + ready, l[1] + unacknowledged}
-		}
-		return nil
-	})
-	return lengths
 }

@@ -34,12 +34,13 @@ import (
 //
 // Lock order: Node.applyMu, then those of queueproxy, then those of session.
 type incarnation struct {
-	node   *Node
-	self   protocol.NodeID
-	log    *slog.Logger
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	tasks  tasks.Group
+	node     *Node
+	self     protocol.NodeID
+	log      *slog.Logger
+	queueLog *slog.Logger // for lines that come once for each queue
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	tasks    tasks.Group
 
 	queues   *queuehost.Host   // this node's copies
 	proxies  *queueproxy.Table // of all queues, for this node's clients and dead letters
@@ -63,7 +64,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	inc := &incarnation{
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
-		log: n.log, ctx: ctx, cancel: cancel,
+		log: n.log, queueLog: events.Summarised(n.log), ctx: ctx, cancel: cancel,
 	}
 	inc.routes = routing.New(inc.log)
 	inc.queues = queuehost.New(ctx, inc.hostConfig(again))
@@ -234,13 +235,14 @@ func (inc *incarnation) setAside(id backingqueue.ID) {
 		inc.log.Error("could not set the messages of an unknown queue aside", "queue", id, "error", err)
 		return
 	}
-	inc.log.Warn("messages of a deleted queue set aside for seven days", "queue", id, "path", path)
+	inc.queueLog.Warn("messages of a deleted queue set aside for seven days", "queue", id, "path", path)
 }
 
 // apply takes the changes of one command; called in log order under Node.applyMu.
 func (inc *incarnation) apply(index uint64, changes []state.Change) {
 	if index > inc.loaded.Load() {
-		events.LogChanges(inc.log, inc.self.Name, inc.node.meta.IsLeader, changes)
+		changes = inc.queues.BusyFirst(changes)
+		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes) // a failover does not wait for it
 	}
 	for _, c := range changes {
 		if c.Kind == state.Reset {

@@ -107,6 +107,9 @@ func (a *Attachment) failCalls(code protocol.Code) {
 	}
 }
 
+// Attached reports whether the master has been told all that this node holds.
+func (a *Attachment) Attached() bool { return a.state == open }
+
 func (a *Attachment) greet() {
 	a.state = detached
 	a.seal()

@@ -232,16 +232,10 @@ type Usage struct {
 }
 
 // Usage measures the store, for the memory and disk alarms: whoever sees too little Free, or too much memory, blocks
-// publishers. It visits every queue: call it about once a second, not for every message.
+// publishers. Call it about once a second, not for every message.
 func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
-	s.mu.Lock()
-	for _, q := range s.queues {
-		q.mu.Lock()
-		u.Index += q.idx.bytes
-		q.mu.Unlock()
-	}
-	s.mu.Unlock()
+	u.Index = s.indexBytes()
 	err := s.measure()
 	if s.space.tight.Load() || s.undone.Load() {
 		s.kick(s.tendC)

@@ -62,10 +62,11 @@ type queueCopy struct {
 	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
 	actor  *driver.Actor
 
-	master  atomic.Bool // the replica is acting master
-	durable atomic.Bool // an evDurable is in the mailbox
-	idle    atomic.Pointer[idleFigures]
-	record  atomic.Pointer[state.Queue] // q
+	master   atomic.Bool // the replica is acting master
+	durable  atomic.Bool // an evDurable is in the mailbox
+	idle     atomic.Pointer[idleFigures]
+	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
+	record   atomic.Pointer[state.Queue] // q
 
 	q          *state.Queue
 	args       amqp.Table // q's
@@ -155,6 +156,9 @@ func (c *queueCopy) HandleEvent(ev any) {
 	}
 	switch ev := ev.(type) {
 	case evMessage:
+		if !c.targeted.Load() {
+			c.targeted.Store(true)
+		}
 		err = c.process.Handle(ev.from, ev.m)
 	case evDurable:
 		c.durable.Store(false)

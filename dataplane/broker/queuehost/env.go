@@ -125,6 +125,7 @@ func (e env) label(why string) store.Label {
 func (e env) Acting(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
+	c.targeted.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
 	if t.Missed || c.doubt.Epoch > t.After { // else the master in between has marked them

@@ -16,7 +16,8 @@ const (
 	figuresCallTimeout = figuresTimeout + time.Second
 )
 
-// idleFiguresAge is how long the figures of a queue hold where nothing happens. What the store keeps in memory may change meanwhile.
+// idleFiguresAge is how long the figures of a queue hold where nothing happens, if it has messages in memory: the store may page
+// them out meanwhile.
 const idleFiguresAge = time.Minute
 
 // idleFigures are the figures of a queue to which nothing has happened since.
@@ -45,7 +46,7 @@ func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 		if c == nil || !c.master.Load() {
 			return false
 		}
-		if f := c.idle.Load(); f != nil && time.Since(f.at) < idleFiguresAge {
+		if f := c.idle.Load(); f != nil && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
 			answer <- f.Figures
 			return true
 		}

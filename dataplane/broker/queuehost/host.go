@@ -70,15 +70,22 @@ func (h *Host) Start() {
 	h.tasks.Go(func() { deadletter.NewSweeper(letterQueues{h}, h.cfg.Log).Run(h.ctx) })
 }
 
+// closedAtOnce is how many copies are closed at a time, so that they share the syncs of the journal.
+const closedAtOnce = 256
+
 // Close closes all copies; what they hold stays on disk. No copy is made any more.
 func (h *Host) Close(ctx context.Context) error {
 	h.mu.Lock()
 	h.ended = true
 	h.mu.Unlock()
-	var errs []error
-	for _, c := range h.all() {
-		errs = append(errs, c.shut(ctx))
+	copies := h.all()
+	errs := make([]error, len(copies))
+	var group tasks.Group
+	line := tasks.Line{Group: &group, Limit: closedAtOnce}
+	for i, c := range copies {
+		line.Go(func() { errs[i] = c.shut(ctx) })
 	}
+	group.Wait()
 	return errors.Join(errs...)
 }
 

@@ -88,10 +88,10 @@ func (l *letters) forgotten(positions []protocol.Position) []protocol.Position {
 // letterQueues are the queues of a host, as a deadletter.Sweeper asks them.
 type letterQueues struct{ h *Host }
 
-// Masters implements deadletter.Queues.
+// Masters implements deadletter.Queues. It leaves out those that remembered no letter and have had no message since.
 func (l letterQueues) Masters() (ids []backingqueue.ID) {
 	for _, c := range l.h.all() {
-		if c.master.Load() {
+		if c.targeted.Load() && c.master.Load() {
 			ids = append(ids, c.id)
 		}
 	}
@@ -104,7 +104,11 @@ func (l letterQueues) Sources(ctx context.Context, target backingqueue.ID) ([]ba
 	if c == nil {
 		return nil, errNoCopy
 	}
-	return ask(ctx, c, func() ([]backingqueue.OriginID, error) { return c.process.Sources(), nil })
+	return ask(ctx, c, func() ([]backingqueue.OriginID, error) {
+		sources := c.process.Sources()
+		c.targeted.Store(len(sources) > 0)
+		return sources, nil
+	})
 }
 
 // Forget implements deadletter.Queues.

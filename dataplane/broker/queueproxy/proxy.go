@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
@@ -15,8 +16,9 @@ import (
 
 // Proxy is this node's half of one queue.
 type Proxy struct {
-	table *Table
-	id    backingqueue.ID
+	table  *Table
+	id     backingqueue.ID
+	shared atomic.Bool // Table.Proxy has handed it out
 
 	mu       sync.Mutex
 	core     *origin.Attachment

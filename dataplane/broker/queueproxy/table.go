@@ -72,11 +72,18 @@ func New(ctx context.Context, cfg Config) *Table {
 
 // Proxy finds or makes the proxy of a queue. That of a queue that does not exist answers everything with that.
 func (t *Table) Proxy(id backingqueue.ID) *Proxy {
-	if p := t.find(id); p != nil {
+	if p := t.find(id); p != nil && p.shared.Load() {
 		return p
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	p := t.proxy(id)
+	p.shared.Store(true)
+	return p
+}
+
+// proxy is Proxy with mu held.
+func (t *Table) proxy(id backingqueue.ID) *Proxy {
 	if p := t.proxies[id]; p != nil {
 		return p
 	}
@@ -182,9 +189,27 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 		if _, known := t.cfg.Node.Queue(id); !known {
 			return // it was deleted
 		}
-		p = t.Proxy(id)
+		t.mu.Lock()
+		p = t.proxy(id)
+		t.mu.Unlock()
 	}
-	p.do(func(core *origin.Attachment) { core.Handle(from, m) })
+	attached := false
+	p.do(func(core *origin.Attachment) {
+		core.Handle(from, m)
+		attached = core.Attached()
+	})
+	if attached && !p.shared.Load() {
+		t.dropUnused(p)
+	}
+}
+
+// dropUnused drops a proxy that was made only to tell a new master that this node's clients hold nothing. The master asks again if it has to.
+func (t *Table) dropUnused(p *Proxy) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !p.shared.Load() && t.proxies[p.id] == p {
+		delete(t.proxies, p.id)
+	}
 }
 
 // keepReady keeps an announcement for QueueChanged, if it is early: this node has not heard of the queue yet.

@@ -16,6 +16,7 @@ import (
 const (
 	interval       = 250 * time.Millisecond // between two checks
 	proposeTimeout = 30 * time.Second
+	pausePerQueue  = 100 * time.Microsecond // between two walks over all queues
 )
 
 // Metadata is this node's part in the metadata group; see raftstore.Store.
@@ -66,6 +67,10 @@ func due(now time.Time, a *absences, meta Metadata) (cmds []*state.ReplaceMirror
 		if len(late) == 0 || !leader {
 			return
 		}
+		if now.Before(a.walk) {
+			return
+		}
+		a.walk = now.Add(time.Duration(s.QueueCount()) * pausePerQueue)
 		for _, q := range s.Queues() {
 			if node := a.replace(now, q, late); node != "" {
 				cmds = append(cmds, &state.ReplaceMirror{Queue: q.ID, Node: node})
@@ -88,6 +93,7 @@ func propose(ctx context.Context, meta Metadata, cmd state.Command) error {
 // absences finds members of queues that have been away for too long and have no replacement. The time is an argument.
 type absences struct {
 	delay time.Duration
+	walk  time.Time            // when the queues may be looked at again
 	away  map[string]time.Time // nodes that are not up: since when this node knows
 	next  map[uint64]time.Time // queues for which no node was left: when to ask again
 }

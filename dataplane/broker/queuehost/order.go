@@ -1,0 +1,39 @@
+package queuehost
+
+import (
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/metadata/state"
+)
+
+// manyChanges is from how many changes of one command on their order matters for the time of a failover.
+const manyChanges = 100
+
+// BusyFirst returns the changes of one command with those of the queues that clients use here before the other QueueChanged. A command
+// changes a queue once, so their order among each other means nothing.
+func (h *Host) BusyFirst(changes []state.Change) []state.Change {
+	if len(changes) < manyChanges {
+		return changes
+	}
+	first := slices.IndexFunc(changes, func(c state.Change) bool { return c.Kind == state.QueueChanged })
+	if first < 0 {
+		return changes
+	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	ordered, next := slices.Clone(changes), first
+	for i := first; i < len(ordered); i++ {
+		if ordered[i].Kind != state.QueueChanged {
+			continue
+		}
+		if c := h.copies[backingqueue.ID(ordered[i].Queue.ID)]; c != nil && c.actor.IsBusy() {
+			for ordered[next].Kind != state.QueueChanged { // changes of other kinds keep their places
+				next++
+			}
+			ordered[i], ordered[next] = ordered[next], ordered[i]
+			next++
+		}
+	}
+	return ordered
+}

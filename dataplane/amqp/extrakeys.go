@@ -53,9 +53,6 @@ func visible(properties []byte) []byte {
 		return properties
 	}
 	delete(p.Headers, "BCC")
-	if len(p.Headers) == 0 {
-		p.Present &^= PropHeaders
-	}
 	b, err := AppendProperties(nil, p)
 	if err != nil {
 		return properties // what was decoded can be encoded

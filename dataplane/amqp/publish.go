@@ -17,26 +17,36 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 	if err != nil {
 		return Errorf(FrameError, "%v", err)
 	}
-	if scan.Present&PropDeliveryMode != 0 && scan.DeliveryMode != 1 && scan.DeliveryMode != 2 {
-		return Errorf(PreconditionFailed, "invalid message: {delivery_mode_unknown,%d}", scan.DeliveryMode)
-	}
 	p := Publish{Mandatory: c.mandatory, Message: c.msg}
 	p.Message.Persistent = scan.DeliveryMode == 2
 	p.Message.Priority = scan.Priority
-	ttl := noTTL
-	if scan.Present&PropExpiration != 0 {
-		if ttl, err = ParseExpiration(scan.Expiration); err != nil {
-			return Errorf(PreconditionFailed, "invalid expiration '%s': %v", scan.Expiration, err)
+	ttl, err := ch.checkProperties(&scan)
+	if err != nil {
+		// RabbitMQ tells of a missing exchange or permission first.
+		if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
+			return first
 		}
-	}
-	user := &ch.conn.info.User
-	if scan.Present&PropUserID != 0 && string(scan.UserID) != user.Name && !user.Impersonator {
-		return Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", scan.UserID, user.Name)
+		return err
 	}
 	if ch.tx != nil {
 		return ch.txPublish(p, ttl)
 	}
 	return ch.publishNow(ctx, p, ttl)
+}
+
+// checkProperties refuses another user's name and a malformed expiration, and returns the time to live.
+func (ch *channel) checkProperties(scan *Scan) (ttl int64, err error) {
+	user := &ch.conn.info.User
+	if scan.Present&PropUserID != 0 && string(scan.UserID) != user.Name && !user.Impersonator {
+		return 0, Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", scan.UserID, user.Name)
+	}
+	if scan.Present&PropExpiration == 0 {
+		return noTTL, nil
+	}
+	if ttl, err = ParseExpiration(scan.Expiration); err != nil {
+		return 0, Errorf(PreconditionFailed, "invalid expiration '%s': %v", scan.Expiration, err)
+	}
+	return ttl, nil
 }
 
 // noTTL is the time to live of a message whose publisher set no expiration.

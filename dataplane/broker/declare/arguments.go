@@ -52,7 +52,7 @@ var queueArguments = []queueArgument{
 		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
 	{key: "x-max-priority", types: classic | quorum, compared: true, check: priority, fix: func(o *queue.Options, v any) {
 		if n, ok := amqp.Integer(v); ok && n >= 0 && n <= maxPriority {
-			o.Priorities = int(n) + 1
+			o.Priorities = max(int(n), 1) + 1 // RabbitMQ reads 0 as 1
 		}
 	}},
 	{key: "x-overflow", types: anyType, compared: true, check: overflow, set: func(s *Settings, v merged) {

@@ -142,7 +142,7 @@ var settings = map[string]setting{
 	"overflow":                      {oneOf("drop-head", "reject-publish", "reject-publish-dlx"), "overflow value", operatorWins},
 	"delivery-limit":                {atLeast(-1), "delivery limit", smallerWins},
 	"queue-mode":                    {oneOf("default", "lazy"), "queue-mode value", 0},
-	"queue-version":                 {isVersion, "queue-version value", 0},
+	"queue-version":                 {isVersion, "queue-version value", operatorWins},
 	"queue-leader-locator":          {oneOf("client-local", "balanced", "random", "least-leaders"), "queue leader locator value", 0},
 	"initial-cluster-size":          {atLeast(0), "cluster size", 0},
 	"max-age":                       {isMaxAge, "max age", 0},

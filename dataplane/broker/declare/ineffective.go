@@ -17,7 +17,12 @@ type Note struct{ Argument, Reason string }
 func Ineffective(args amqp.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
 		meant := "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
+		_, isInteger := amqp.Integer(args[key])
 		switch {
+		case key == "x-consumer-timeout" && !isInteger:
+			notes = append(notes, Note{key, "it must be an integer, in milliseconds"})
+		case key == "x-queue-master-locator" && locator(args) == "":
+			notes = append(notes, Note{key, "it must be client-local, min-masters or random"})
 		case strings.HasPrefix(meant, "x-ha-"):
 			notes = append(notes, Note{key, "only policies mirror queues; set ha-mode with set_policy"})
 		case meant == "x-alternate-exchange":

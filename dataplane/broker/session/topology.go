@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -117,7 +118,7 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	}
 	source, _ := c.service.cfg.Routes.Exchange(c.vhost, b.Source)
 	if err := declare.CheckBinding(source.Type, b); err != nil {
-		return err
+		return cmp.Or(c.missingDestination(b.Destination, kind), err) // in RabbitMQ's order
 	}
 	var history []message.Message
 	if source.Type == exchange.History { // before the binding exists, so that nothing comes twice
@@ -130,6 +131,17 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 		return refusal(err)
 	}
 	return c.replay(ctx, history, &binding)
+}
+
+func (c *topology) missingDestination(name string, kind state.Kind) error {
+	if kind == state.KindQueue {
+		_, err := c.sess.queue(name)
+		return err
+	}
+	if _, exists := c.service.cfg.Routes.Exchange(c.vhost, name); !exists {
+		return amqp.Errorf(amqp.NotFound, "no exchange '%s' in vhost '%s'", name, c.vhost)
+	}
+	return nil
 }
 
 func (c *topology) unbind(ctx context.Context, b amqp.Binding, kind state.Kind) error {

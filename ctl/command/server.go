@@ -55,8 +55,13 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
+	warnOfVariables(s.Log, env.Getenv)
+	removePIDFile, err := writePIDFile(env.Getenv)
+	if err != nil {
+		s.Log.Warn("process id not written; rabbitmqctl wait will not find it", "node", s.Node, "error", err)
+	}
 	err = run(cc.Context, s)
-	return errors.Join(err, unregister(), closeLog(s))
+	return errors.Join(err, removePIDFile(), unregister(), closeLog(s))
 }
 
 // cookie returns the cookie in file. One that the environment gives is written there first, since tools read the file.

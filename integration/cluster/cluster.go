@@ -45,6 +45,9 @@ func buildBinary() (string, error) {
 	}
 	bin := filepath.Join(dir, "warren")
 	cmd := exec.Command("go", append(append([]string{"build"}, raceFlags...), "-o", bin, "warren/ctl/warren")...)
+	if built := os.Getenv("WARREN_TEST_BINARY"); built != "" { // saves linking it for each package
+		cmd = exec.Command("cp", built, bin)
+	}
 	cmd.Env = append(os.Environ(), cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build warren: %w\n%s", err, out)

@@ -163,7 +163,7 @@ func parseDefinitions(text []byte) error {
 		if syntax.Found != "" {
 			fault = fmt.Sprintf("{:unexpected_token, %q}", syntax.Found)
 		}
-		return errorf(exitDataErr, "Failed to deserialise input (format: JSON) (error: %s)", fault)
+		return errorf(exitDataErr, "Failed to deserialise input (format: JSON) (error: %s)%s", fault, syntax.Place)
 	case errors.Is(err, definitions.ErrNoObject):
 		return errorf(exitSoftware, "{:badmap, %s}\n", strings.TrimSpace(string(text)))
 	case err != nil:

@@ -29,10 +29,13 @@ func sections() []string {
 type SyntaxError struct {
 	Found string
 	Err   error
+	Place string // " at line L, column C", in a file of several lines
 }
 
 // Error implements error.
-func (e *SyntaxError) Error() string { return fmt.Sprintf("the definitions are not JSON: %v", e.Err) }
+func (e *SyntaxError) Error() string {
+	return fmt.Sprintf("the definitions are not JSON: %v%s", e.Err, e.Place)
+}
 
 // Unwrap returns the parser's error.
 func (e *SyntaxError) Unwrap() error { return e.Err }
@@ -82,6 +85,9 @@ func checkSyntax(text []byte) error {
 			rest = rest[:end]
 		}
 		fault.Found = strings.TrimSpace(rest)
+		if bytes.Contains(bytes.TrimSpace(text), []byte("\n")) {
+			fault.Place = " at " + textfile.Position(text, int(at.Offset)-1)
+		}
 	}
 	return fault
 }

@@ -80,3 +80,10 @@ func TestCodePageIsRefusedWithItsPlace(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSyntaxErrorHasItsPlace(t *testing.T) {
+	_, err := Parse([]byte("{\n \"queues\": [],\n}"))
+	if err == nil || !strings.HasSuffix(err.Error(), " at line 3, column 1") {
+		t.Errorf("got %v", err)
+	}
+}

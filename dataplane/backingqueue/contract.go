@@ -97,6 +97,12 @@ type Queue interface {
 	Stats() Stats
 	// FirstProperties are those of the oldest message; nil if it is not in memory. It never reads the disk.
 	FirstProperties() []byte
+	// BodySize is the length of a message's body, 0 if it is not held. It never reads the disk.
+	BodySize(seq uint64) int64
+	// Files is how many files hold messages of this queue alone.
+	Files() int
+	// Cursor returns a reader for another goroutine than the owner's.
+	Cursor() Cursor
 
 	// Sync asks that everything changed so far becomes durable soon (group commit); it does not wait.
 	Sync()
@@ -111,6 +117,12 @@ type Queue interface {
 	// Close ends use and keeps what is durable after a final sync; Delete gives everything back (space in the background).
 	Close() error
 	Delete() error
+}
+
+// Cursor reads a Queue beside its owner, and reads ahead for itself alone. It has one caller at a time. Get fails once the queue is closed.
+type Cursor interface {
+	Get(seq uint64) (e Entry, ok bool, err error)
+	Next(from uint64) (seq uint64, ok bool)
 }
 
 // Options of Open.

@@ -106,6 +106,19 @@ func (h *memHandle) Next(from uint64) (uint64, bool) {
 	return h.q.cur.next(from)
 }
 
+// BodySize implements Queue.
+func (h *memHandle) BodySize(seq uint64) int64 {
+	h.q.store.mu.Lock()
+	defer h.q.store.mu.Unlock()
+	return int64(len(h.q.cur.entries[seq].Message.Body))
+}
+
+// Files implements Queue.
+func (h *memHandle) Files() int { return 0 }
+
+// Cursor implements Queue.
+func (h *memHandle) Cursor() Cursor { return h }
+
 // FirstProperties implements Queue.
 func (h *memHandle) FirstProperties() []byte {
 	h.q.store.mu.Lock()

@@ -73,6 +73,7 @@ func (b *bitmap) nextClear(i int) int {
 type chunk struct {
 	present, persistent, delivered bitmap
 	slots                          []slot
+	packed                         *packed // in place of slots and origins.of
 	origins                        origins
 	ram                            []*backingqueue.Entry // nil, or parallel to slots; nil where only the disk has it
 	inRAM                          int
@@ -85,7 +86,7 @@ type chunkRef struct {
 	c    *chunk
 }
 
-// index is a queue's content in order: at most 32 bytes per message of a backlog (about 17 for a dense one).
+// index is a queue's content in order: at most 32 bytes per message of a backlog (about 17 for a dense one, and less once it is packed).
 type index struct {
 	dir    []chunkRef // ascending base
 	recent int        // where locate has searched last: walks ask for one chunk many times
@@ -95,7 +96,7 @@ type index struct {
 }
 
 func (c *chunk) mem() int64 {
-	return int64(unsafe.Sizeof(*c)) + int64(unsafe.Sizeof(chunkRef{})) +
+	return int64(unsafe.Sizeof(*c)) + int64(unsafe.Sizeof(chunkRef{})) + c.packed.mem() +
 		int64(cap(c.slots))*int64(unsafe.Sizeof(slot{})) + int64(cap(c.ram))*8 +
 		int64(cap(c.origins.of))*4 + int64(cap(c.origins.lines))*int64(unsafe.Sizeof(originLine{}))
 }
@@ -149,8 +150,13 @@ type item struct {
 func (it *item) cached() bool { return it.ram != nil && it.file != 0 }
 
 func (c *chunk) item(bit int) item {
+	it := item{persistent: c.persistent.has(bit), delivered: c.delivered.has(bit)}
+	if c.packed != nil {
+		it.slot = c.packed.slot(bit)
+		return it
+	}
 	p := c.present.rank(bit)
-	it := item{slot: c.slots[p], persistent: c.persistent.has(bit), delivered: c.delivered.has(bit)}
+	it.slot = c.slots[p]
 	if c.ram != nil {
 		it.ram = c.ram[p]
 	}
@@ -173,7 +179,7 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	base := seq - uint64(bit)
 	if i == len(x.dir) || x.dir[i].base != base {
 		c := &chunk{}
-		if i > 0 && len(x.dir[i-1].c.slots) == chunkSpan && x.dir[i-1].base == base-chunkSpan { // this one will be full, too
+		if i > 0 && x.dir[i-1].c.len() == chunkSpan && x.dir[i-1].base == base-chunkSpan { // this one will be full, too
 			c.slots = make([]slot, 0, chunkSpan)
 		}
 		x.dir = slices.Insert(x.dir, i, chunkRef{base: base, c: c})
@@ -200,6 +206,7 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	if it.cached() {
 		c.cached++
 	}
+	c.pack()
 	x.count++
 	x.bytes += c.mem()
 }
@@ -207,7 +214,12 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 // move changes where seq, which must be held, is on disk.
 func (x *index) move(seq uint64, to slot) {
 	c, bit, _ := x.at(seq)
-	c.slots[c.present.rank(bit)] = to
+	x.bytes -= c.mem()
+	c.unpack()
+	if c.slots[c.present.rank(bit)] = to; bit == chunkSpan-1 {
+		c.pack()
+	}
+	x.bytes += c.mem()
 }
 
 // evict forgets the body in memory of seq, which must be held.
@@ -221,6 +233,7 @@ func (x *index) evict(seq uint64) {
 	c.ram[p] = nil
 	if c.inRAM--; c.inRAM == 0 {
 		c.ram = nil
+		c.pack()
 	}
 	x.bytes += c.mem()
 }
@@ -253,7 +266,7 @@ func (x *index) remove(first, last uint64, f func(seq uint64, it item)) {
 func (x *index) sweep(i, j int) {
 	keep := i
 	for k := i; k < j; k++ {
-		if len(x.dir[k].c.slots) == 0 {
+		if x.dir[k].c.len() == 0 {
 			x.bytes -= x.dir[k].c.mem()
 			continue
 		}
@@ -279,6 +292,7 @@ func (c *chunk) remove(base uint64, lo, hi int, f func(uint64, item)) int {
 	if p == q {
 		return 0
 	}
+	c.unpack()
 	for bit := c.present.next(lo); bit <= hi; bit = c.present.next(bit + 1) {
 		it := c.item(bit)
 		if it.ram != nil {

@@ -106,7 +106,14 @@ func (b *bitmap) at(p int) int {
 // find is the lowest position from from on that holds number of ref.
 func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 	for _, r := range x.dir[x.locate(from):] {
-		if bit, ok := r.c.origins.find(&r.c.present, ref, number); ok && r.base+uint64(bit) >= from {
+		o := r.c.origins
+		if p := r.c.packed; p != nil && o.lines != nil {
+			if !p.mayHave(o.lines, ref, number) {
+				continue
+			}
+			o.of = p.codes()
+		}
+		if bit, ok := o.find(&r.c.present, ref, number); ok && r.base+uint64(bit) >= from {
 			return r.base + uint64(bit), true
 		}
 	}

@@ -61,8 +61,7 @@ type handle struct {
 	closed   bool // guarded by q.mu
 	stream   *journal.Stream
 	admitted int64 // room on the disk that Admit took and nobody has used yet
-	read     window
-	names    record.Names
+	reading
 }
 
 func newQueue(s *Store, id backingqueue.ID) *queue {

@@ -25,8 +25,27 @@ type window struct {
 	end       uint32 // where the last record read ended
 }
 
+// reading is what one reader of a queue remembers.
+type reading struct {
+	read  window
+	names record.Names
+}
+
+type cursor struct {
+	h *handle
+	reading
+}
+
+// Cursor implements backingqueue.Queue.
+func (h *handle) Cursor() backingqueue.Cursor { return &cursor{h: h} }
+
+func (c *cursor) Get(seq uint64) (backingqueue.Entry, bool, error) { return c.h.get(&c.reading, seq) }
+func (c *cursor) Next(from uint64) (uint64, bool)                  { return c.h.Next(from) }
+
 // Get implements backingqueue.Queue.
-func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) {
+func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) { return h.get(&h.reading, seq) }
+
+func (h *handle) get(by *reading, seq uint64) (backingqueue.Entry, bool, error) {
 	var before slot
 	for {
 		h.q.mu.Lock()
@@ -42,10 +61,10 @@ func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) {
 		if it.ram != nil {
 			e := *it.ram
 			e.Delivered = it.delivered
-			h.read = window{}
+			by.read = window{}
 			return e, true, nil
 		}
-		e, err := h.load(seq, it.slot)
+		e, err := h.load(by, seq, it.slot)
 		if err == nil {
 			e.Delivered = it.delivered
 			return e, true, nil
@@ -57,7 +76,7 @@ func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) {
 			}
 		}
 		before = it.slot
-		h.read = window{}
+		by.read = window{}
 	}
 }
 
@@ -75,8 +94,8 @@ func (h *handle) unreadable(seq uint64, at slot, why error) error {
 }
 
 // load reads an entry from its place on disk.
-func (h *handle) load(seq uint64, s slot) (backingqueue.Entry, error) {
-	w := &h.read
+func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, error) {
+	w := &by.read
 	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(w.b) {
 		n := int(s.size)
 		if w.file == s.file && w.end == s.off {
@@ -98,7 +117,7 @@ func (h *handle) load(seq uint64, s slot) (backingqueue.Entry, error) {
 	if err != nil {
 		return backingqueue.Entry{}, fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
 	}
-	r, err := record.DecodeEntry(p, &h.names)
+	r, err := record.DecodeEntry(p, &by.names)
 	if err != nil {
 		return backingqueue.Entry{}, fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
 	}
@@ -165,6 +184,17 @@ func (h *handle) FirstProperties() []byte {
 	}
 	return nil
 }
+
+// BodySize implements backingqueue.Queue.
+func (h *handle) BodySize(seq uint64) int64 {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	it, _ := h.q.idx.get(seq)
+	return int64(it.body)
+}
+
+// Files implements backingqueue.Queue.
+func (h *handle) Files() int { return len(h.q.segs.Files()) }
 
 // Find implements backingqueue.Queue.
 func (h *handle) Find(from, ref, number uint64) (uint64, bool) {

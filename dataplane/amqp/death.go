@@ -133,22 +133,5 @@ func Cycles(headers Table, queue string) bool {
 // WithDeliveryCount is the message with the header x-delivery-count, as RabbitMQ's quorum queues send it: how often the message was given
 // back. One whose properties cannot be read stays as it is.
 func WithDeliveryCount(m message.Message, count int) message.Message {
-	var p Properties
-	if len(m.Properties) > 0 {
-		var err error
-		if p, err = DecodeProperties(m.Properties); err != nil {
-			return m
-		}
-	}
-	if p.Headers == nil || p.Present&PropHeaders == 0 {
-		p.Headers = Table{}
-	}
-	p.Headers["x-delivery-count"] = int64(count)
-	p.Present |= PropHeaders
-	b, err := AppendProperties(nil, p)
-	if err != nil {
-		return m
-	}
-	m.Properties = b
-	return m
+	return WithIntegerHeader(m, "x-delivery-count", int64(count))
 }

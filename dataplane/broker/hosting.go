@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
 
@@ -114,10 +115,14 @@ func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
-		Traffic: inc.node.Traffic, Peek: inc.peek,
+		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: declare.Node{Name: inc.self.Name, Locator: cfg.QueueMasterLocator, Types: typeSettings(cfg.QueueTypes)},
 	}
+}
+
+func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (session.StreamReader, error) {
+	return inc.queues.ReadStream(ctx, q.ID, start, filter)
 }
 
 // peek reads whole messages of a queue as if they were published now.

@@ -225,6 +225,8 @@ type Config struct {
 	Durable bool
 	// StoreAll: every message counts as persistent, whatever its delivery mode.
 	StoreAll bool
+	// Log: the queue is a stream, whose readers expect no gaps.
+	Log bool
 	// Store is this node's copy, open; Recovery is what Open said of it. The Replica closes it.
 	Store    backingqueue.Queue
 	Recovery backingqueue.Recovery

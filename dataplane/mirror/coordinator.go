@@ -42,6 +42,7 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	r.returns.retell()
+	r.safety.told = 0
 	for _, m := range to {
 		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: st.Messages == 0 && !r.meta.lost.wantsBelow(r.next)}
 	}

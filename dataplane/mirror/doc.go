@@ -84,6 +84,8 @@
 //	12   SyncStart     Control  number, whom it concerns (as in Position)
 //	13   SyncEnd       Barrier  number, flags (1: over for all, 2: the master holds nothing below the baselines of those that are
 //	                            named), who is synchronised (Control if nobody)
+//	14   Safe          Control  position before which a stream may be read
+//	15   Skip          Control  position at which an empty stream goes on
 //
 // Publish costs 40 bytes at most beside the body and the names.
 //

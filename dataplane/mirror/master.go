@@ -19,6 +19,7 @@ type term struct {
 	pending []waiting // publishes and repeats, in the order in which they came
 	removes []waiting
 	ops     queue.Op
+	stored  func(end uint64) // of a stream: see queue.LogBacking
 
 	received, persisted uint64 // own messages that every member of the view has received, and made durable
 	last                uint64 // the newest own message on the ring; 0: none
@@ -31,6 +32,7 @@ type term struct {
 type waiting struct {
 	origin  *originState // publishes
 	n       uint64       // publish number, or queue.Op
+	end     uint64       // the position behind a new message, or behind all that a stream's master began with
 	number  uint64
 	lsn     backingqueue.LSN
 	persist bool
@@ -89,15 +91,23 @@ func (r *Replica) stable(w *waiting) bool {
 func (r *Replica) emit() {
 	t := &r.term
 	var touched []*originState
+	var end uint64
 	n := 0
 	for ; n < len(t.pending) && r.stable(&t.pending[n]); n++ {
+		end = max(end, t.pending[n].end)
 		o := t.pending[n].origin
+		if o == nil {
+			continue
+		}
 		if o.due == 0 {
 			touched = append(touched, o)
 		}
 		o.due = max(o.due, t.pending[n].n)
 	}
 	t.pending = shift(t.pending, n)
+	if end > 0 && t.stored != nil {
+		t.stored(end)
+	}
 	for _, o := range touched {
 		due := o.due
 		o.due = 0
@@ -179,7 +189,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	case err != nil:
 		return 0, 0, r.failed("find room for a publish", err)
 	}
-	w := waiting{origin: s, n: e.Number, persist: e.Message.Persistent && r.cfg.Durable}
+	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
 		if r.ring.Full() { // before the body is copied
 			return queue.TakenFull, 0, nil

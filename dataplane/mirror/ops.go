@@ -30,13 +30,16 @@ const (
 	opNeedPosition
 	opSyncStart
 	opSyncEnd
+	// Only streams have the following, and so only clusters with the feature flag of queue types.
+	opSafe
+	opSkip
 )
 
 // op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
 type op struct {
 	code   opCode
 	epoch  uint64                // NewMaster, MasterEnds, Position
-	seq    uint64                // NewMaster: firstSeq; Position: nextSeq; Publish
+	seq    uint64                // NewMaster: firstSeq; Position: nextSeq; Publish, Safe, Skip
 	flags  uint64                // NewMaster, SyncEnd
 	lost   lostMessages          // NewMaster, Position: of the queue
 	ref    uint64                // Publish, Refused, OriginOpened, OriginClosed; Position: the next ref
@@ -85,6 +88,10 @@ func encodeNewMaster(epoch, first, flags uint64, lost lostMessages) []byte {
 
 func encodeMasterEnds(epoch uint64) []byte {
 	return wire.AppendUint(head(start(12), 1, opMasterEnds), epoch)
+}
+
+func encodePositionOp(code opCode, seq uint64) []byte {
+	return wire.AppendUint(head(start(12), 1, code), seq)
 }
 
 func encodePublish(e *backingqueue.Entry) []byte {
@@ -304,6 +311,9 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		return 6, nil
 	case opOriginClosed:
 		o.ref = r.Uint()
+		return 1, nil
+	case opSafe, opSkip:
+		o.seq = r.Uint()
 		return 1, nil
 	case opOrigins:
 		return 2, o.decodeOrigins(r)

@@ -21,6 +21,7 @@ type Replica struct {
 	meta    meta
 	origin  originTable
 	returns returns
+	safety  safety
 	next    uint64 // the position after the highest
 
 	role     Role
@@ -399,6 +400,9 @@ func (r *Replica) Flush() error {
 		return err
 	}
 	r.emit()
+	if err := r.tellSafe(); err != nil {
+		return err
+	}
 	r.drain() // what the queue process did with the events
 	r.sync()
 	return nil
@@ -436,6 +440,7 @@ func (r *Replica) stop(why string, expelled bool) {
 		r.ring = nil
 	}
 	r.role = Expelled
+	r.setSafe(0)
 	if expelled {
 		r.env.Report(r.event(WasExpelled, r.self, 0, why))
 	}

@@ -11,9 +11,28 @@ func (r *Replica) AcceptReserve() error {
 	if r.role != Idle || !r.meta.unreconciled || !r.Intact() {
 		return nil
 	}
+	if err := r.cutAtGap(); err != nil {
+		return err
+	}
 	r.meta.unreconciled, r.missing, r.unknown = false, 0, false
 	r.markLoss()
 	return r.saveMeta()
+}
+
+// cutAtGap ends a stream where its synchronisation has come to. Nothing behind that was safe.
+func (r *Replica) cutAtGap() error {
+	first, end := r.q.Stats().FirstSeq, r.meta.baseline
+	if !r.cfg.Log || !r.meta.baselineKnown || first == 0 || first >= end || r.q.Has(end-1) {
+		return nil
+	}
+	for !r.q.Has(end - 1) {
+		end--
+	}
+	if _, err := r.q.Truncate(end); err != nil {
+		return r.failed("end a stream at its gap", err)
+	}
+	r.next = end
+	return nil
 }
 
 // stored is a message as this copy keeps it.

@@ -78,6 +78,11 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		return needNothing, nil
 	case opOriginOpened:
 		return needNothing, r.open(p.ref, p.number, p.id)
+	case opSafe:
+		r.setSafe(p.seq)
+		return needNothing, nil
+	case opSkip:
+		return needNothing, r.skipTo(p.seq)
 	case opSyncStart:
 		r.applySyncStart(sender, p)
 		return needNothing, nil
@@ -194,6 +199,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return r.failed("set the position", err)
 	}
 	r.next, r.missing, r.unknown = p.seq, max(0, p.count-kept), false
+	r.setSafe(0)
 	r.incoming, r.from, r.verified = nil, 0, 0
 	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
@@ -235,6 +241,7 @@ func (r *Replica) defect(why string) error {
 // lose stops following the stream: part of it will never come. The master is asked for a new baseline.
 func (r *Replica) lose(why string) error {
 	r.anchored, r.incoming, r.unknown = false, nil, true
+	r.setSafe(0)
 	r.meta.unreconciled, r.meta.baselineKnown = true, false
 	if err := r.saveMeta(); err != nil {
 		return err

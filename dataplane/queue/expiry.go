@@ -10,6 +10,10 @@ import (
 
 // stamp gives a publish the queue's time to live.
 func (p *Process) stamp(m *message.Message) {
+	if p.opt.Log != nil {
+		p.stampTime(m, p.now)
+		return
+	}
 	if p.holding() { // until then it is kept as safely as the queue can
 		m.Expiry, m.Persistent = p.now+p.opt.Delays.Of(m), true
 		return
@@ -29,6 +33,10 @@ func (p *Process) expired(e *backingqueue.Entry) bool {
 
 // expireHeads drops what has expired at the head (of a priority queue: of each level), and notes when the next one will.
 func (p *Process) expireHeads() {
+	if p.opt.Log != nil {
+		p.retain()
+		return
+	}
 	if p.holding() {
 		if p.ready.scanned {
 			p.release()

@@ -74,6 +74,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return wait // its source keeps it, and would take a refusal for the end
 	case p.short:
 		return refuse
+	case p.adoptedTwice(o, &item.Message):
+		return refuse
 	case !p.limited():
 		return accept
 	case o.marked(AdoptMark):

@@ -28,6 +28,8 @@ type Options struct {
 	SingleActive bool
 	// Delays is not nil if an exchange holds messages back here (delay.go).
 	Delays Delays
+	// Log is not nil if the queue is a stream (log.go). Its Backing is a LogBacking then.
+	Log Log
 	// Letters is how many dead letters may be under way.
 	Letters int
 	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
@@ -127,6 +129,7 @@ type Process struct {
 
 	ready        ready
 	later        laterHeap
+	log          logState
 	unacked      map[uint64]unacked
 	unackedBytes int64
 
@@ -283,6 +286,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.used()
 	p.tried, p.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
+	p.beginLog()
 	ids := make([]protocol.NodeID, 0, len(p.up))
 	for id := range p.up {
 		ids = append(ids, id)
@@ -310,7 +314,7 @@ func (p *Process) anew() error {
 // this copy holds, and those that nodes publish again in this term. They count as delivered.
 func (p *Process) Doubt() error {
 	p.doubtful = true
-	if next := p.b.Stats().NextSeq; next > 1 {
+	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
 		p.fail("mark messages delivered", p.b.Delivered([]backingqueue.Range{{First: 1, Last: next - 1}}))
 	}
 	return p.err

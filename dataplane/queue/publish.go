@@ -187,6 +187,7 @@ func (p *Process) SetInSync(enough bool) {
 	if p.short = !enough; p.short {
 		return
 	}
+	p.advanceSafe()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.due > o.confirmed }) {
 		p.Confirmable(o.id, o.due)
 	}

@@ -110,7 +110,7 @@ func (p *Process) taken(seq uint64) bool {
 // headOf is the lowest ready position (of level l in a priority queue). again: it was delivered before and given back.
 func (p *Process) headOf(l int) (seq uint64, again, ok bool) {
 	r := &p.ready
-	if p.holding() {
+	if p.holding() || p.opt.Log != nil {
 		return 0, false, false
 	}
 	if r.levels != nil {

@@ -75,7 +75,10 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && p.active(); taken++ {
 		m, number := messages[taken], first+uint64(taken)
-		if !p.holding() || m.Message.Expiry == 0 { // a delayed message stays due when it was
+		if p.opt.Log != nil && m.Message.Expiry != 0 {
+			p.keepPosition(m.Position)
+			p.stampTime(&m.Message, min(m.Message.Expiry, p.now))
+		} else if !p.holding() || m.Message.Expiry == 0 { // a delayed message stays due when it was
 			p.stamp(&m.Message)
 		}
 		result, seq, err := p.b.Publish(id, backingqueue.Entry{Number: number, Message: m.Message})

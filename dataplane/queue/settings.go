@@ -36,6 +36,8 @@ type Settings struct {
 	KeepLetters bool
 	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts as stable.
 	Majority bool
+	// Retention needs Options.Log.
+	Retention Retention
 }
 
 // Configure changes the settings; what follows from it happens at the next Flush.

@@ -33,9 +33,12 @@ func (s *clients) start(seeds *rand.Rand) {
 	for _, q := range s.t.Queues {
 		rng := fork(seeds)
 		s.all.Go(func() {
-			if q.polled() {
+			switch {
+			case q.Stream:
+				s.readStream(&q, rng)
+			case q.polled():
 				s.poll(&q, rng)
-			} else {
+			default:
 				s.consume(&q, rng)
 			}
 		})

@@ -11,20 +11,27 @@ import (
 
 // TestMajorities checks the promise of quorum queues where it is tightest: members go away one by one while publishers go on, and then a
 // minority of the disks is lost, the last ones that ran among them. Nobody consumes before the end, so no loss can hide.
-func TestMajorities(t *testing.T) {
+func TestMajorities(t *testing.T) { majorities(t, false) }
+
+// TestStreamMajorities does the same to a stream, whose readers must never see an offset that is given out again.
+func TestStreamMajorities(t *testing.T) { majorities(t, true) }
+
+func majorities(t *testing.T, stream bool) {
 	first := uint64(number("SEED", 1))
 	for seed := first; seed < first+uint64(number("SEEDS", 3)); seed++ {
 		shape := [][2]int{{3, 3}, {5, 3}, {5, 5}}[seed%3]
 		t.Run(fmt.Sprintf("seed %d, %d nodes, %d members", seed, shape[0], shape[1]), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { playMajorities(t, seed, shape[0], shape[1]) })
+			synctest.Test(t, func(t *testing.T) {
+				playMajorities(t, seed, shape[0], Queue{Name: "voted", Members: shape[1], Stream: stream})
+			})
 		})
 	}
 }
 
-func playMajorities(t *testing.T, seed uint64, nodes, members int) {
+func playMajorities(t *testing.T, seed uint64, nodes int, q Queue) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	c := New(t, Options{Seed: seed, Nodes: nodes, Path: Path{Latency: 200 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 256 << 20})
-	topology := &Topology{Routes: []Route{{Key: "voted", Queues: []string{"voted"}, Transient: true}}, Queues: []Queue{{Name: "voted", Members: members}}}
+	topology := &Topology{Routes: []Route{{Key: "voted", Queues: []string{"voted"}, Transient: true}}, Queues: []Queue{q}}
 	s := &stage{clients: &clients{c: c, t: topology, h: &History{began: time.Now()}}, rng: rng}
 	for _, n := range c.Nodes {
 		n.Start()
@@ -42,14 +49,20 @@ func playMajorities(t *testing.T, seed uint64, nodes, members int) {
 	}()
 	own := fork(rng)
 	s.senders.Go(func() { s.publish("p0", topology.Routes[0], own) })
+	if q.Stream {
+		reading := fork(rng)
+		s.all.Go(func() { s.readStream(&q, reading) })
+	}
 	for range 2 {
 		c.whole(topology)
-		s.loseMinority(members)
+		s.loseMinority(q.Members)
 		s.serving("after a minority of the disks was lost", topology.publishers())
 	}
 	stop()
 	s.finish(&s.senders)
-	s.all.Go(func() { s.consume(&topology.Queues[0], own) })
+	if !q.Stream {
+		s.all.Go(func() { s.consume(&q, own) })
+	}
 	for began := time.Now(); len(topology.Missing(s.h.Events())) > 0 && time.Since(began) < recovery; {
 		time.Sleep(time.Second)
 	}

@@ -34,6 +34,8 @@ type Queue struct {
 	Ranked bool
 	// Members makes it a quorum queue, whose dead letters arrive at least once, if it is not 0.
 	Members int
+	// Stream makes it a stream with so many Members.
+	Stream bool
 	// Room is how many messages it takes before it refuses more, if it is not 0. Only dead letters and delayed messages go there.
 	Room int
 }
@@ -51,7 +53,9 @@ func (q *Queue) addArguments(args rabbit.Table) {
 	if q.Room > 0 {
 		args["x-max-length"], args["x-overflow"] = int64(q.Room), "reject-publish"
 	}
-	if q.Members > 0 {
+	if q.Stream {
+		args["x-queue-type"], args["x-initial-cluster-size"] = "stream", int64(q.Members)
+	} else if q.Members > 0 {
 		args["x-queue-type"], args["x-quorum-initial-group-size"] = "quorum", int64(q.Members)
 	}
 	if q.Members > 0 && q.Letters != nil {
@@ -99,11 +103,13 @@ var newer = Topology{
 	Routes: []Route{
 		{Key: "voted", Queues: []string{"voted"}, Transient: true},
 		{Key: "keeping", Queues: []string{"keeping"}, Transient: true},
+		{Key: "log", Queues: []string{"log"}, Transient: true},
 		{Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
 	},
 	Queues: []Queue{
 		{Name: "voted", Members: 3}, {Name: "keeping", Members: 5, Letters: []string{"kept", "narrow kept"}},
 		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 50},
+		{Name: "log", Members: 3, Stream: true},
 	},
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -286,6 +285,8 @@ func oneOf(words ...string) func(any) bool {
 	}
 }
 
-var maxAge = regexp.MustCompile(`^[0-9]+[YMDhms]$`)
-
-func isMaxAge(v any) bool { s, ok := v.(string); return ok && maxAge.MatchString(s) }
+func isMaxAge(v any) bool {
+	text, _ := v.(string)
+	_, ok := ParseAge(text)
+	return ok
+}

@@ -42,6 +42,14 @@ func (q *Queue) MinCopies() int {
 	return 1
 }
 
+// WantedMembers is how many members a quorum queue or stream is to have.
+func (q *Queue) WantedMembers(s *State) int {
+	if n := q.rule().Count; n < maxGroupSize {
+		return n
+	}
+	return s.dataNodes()
+}
+
 // SynchronisedCopies is how many copies in the view hold everything, the master included.
 func (q *Queue) SynchronisedCopies() int { return synchronisedUp(q) }
 

@@ -25,21 +25,20 @@ type queueTraits struct {
 	// sizeArgument names how many members a new queue has. A type that has one confirms by majority, whatever policies say; a type that
 	// has none is replicated by ha-mode.
 	sizeArgument string
+	defaultSize  int
 }
 
 var queueTypes = map[QueueType]queueTraits{
 	Classic: {name: "classic", policies: policy.ApplyToClassic},
-	Quorum:  {name: "quorum", policies: policy.ApplyToQuorum, sizeArgument: "x-quorum-initial-group-size"},
-	Stream:  {name: "stream", policies: policy.ApplyToStreams, sizeArgument: "x-initial-cluster-size"},
+	Quorum:  {name: "quorum", policies: policy.ApplyToQuorum, sizeArgument: "x-quorum-initial-group-size", defaultSize: 3},
+	Stream:  {name: "stream", policies: policy.ApplyToStreams, sizeArgument: "x-initial-cluster-size", defaultSize: maxGroupSize},
 }
 
 // ArgQueueType is the argument that names a queue's type. It is a compared argument, unless it names the classic queue.
 const ArgQueueType = "x-queue-type"
 
-const (
-	defaultGroupSize = 3    // RabbitMQ's
-	maxGroupSize     = 1000 // more than there are nodes
-)
+// maxGroupSize is more than there are nodes.
+const maxGroupSize = 1000
 
 // ParseQueueType reads the name of a type, as clients and operators write it.
 func ParseQueueType(name string) (t QueueType, ok bool) {
@@ -80,7 +79,7 @@ func declaredSize(compared []Argument) int {
 	if n, err := strconv.Atoi(a.Text); err == nil && n > 0 {
 		return min(n, maxGroupSize)
 	}
-	return defaultGroupSize
+	return queueTypes[t].defaultSize
 }
 
 // Replicas returns the nodes of a quorum queue or stream, those that are down included; nil for a classic queue.
@@ -116,6 +115,10 @@ func (q *Queue) setEffective(d policy.Definition) {
 	case holding:
 		q.Effective = mirroredForAll(d)
 	case q.Type.ByMajority():
+		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // it is being declared
+			q.GroupSize = int(min(n, maxGroupSize))
+			q.Voters = min(q.Voters, q.GroupSize)
+		}
 		target, _ := d.Int("target-group-size")
 		q.Effective = withGroup(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
 	case size > 0 && !mirrored: // before FeatureQueueTypes

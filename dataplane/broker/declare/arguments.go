@@ -33,20 +33,20 @@ const (
 
 // queueArguments stand in the order in which RabbitMQ checks them.
 var queueArguments = []queueArgument{
-	{key: "x-dead-letter-exchange", types: anyType, compared: true, // checkQueue checks it first
+	{key: "x-dead-letter-exchange", types: classic | quorum, compared: true, // checkQueue checks it first
 		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
-	{key: "x-expires", types: anyType, compared: true, check: number(1, maxTimer),
+	{key: "x-expires", types: classic | quorum, compared: true, check: number(1, maxTimer),
 		set: func(s *Settings, v merged) {
 			s.Expires = v.limit()
 			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst {
 				s.Expires.Value = byPolicy
 			}
 		}},
-	{key: "x-message-ttl", types: anyType, compared: true, check: number(0, maxTimer),
+	{key: "x-message-ttl", types: classic | quorum, compared: true, check: number(0, maxTimer),
 		set: func(s *Settings, v merged) { s.TTL = v.limit() }},
-	{key: "x-dead-letter-routing-key", types: anyType, compared: true, check: deadLetterKey,
+	{key: "x-dead-letter-routing-key", types: classic | quorum, compared: true, check: deadLetterKey,
 		set: func(s *Settings, v merged) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
-	{key: "x-max-length", types: anyType, compared: true, check: number(0, math.MaxInt64),
+	{key: "x-max-length", types: classic | quorum, compared: true, check: number(0, math.MaxInt64),
 		set: func(s *Settings, v merged) { s.MaxLength = v.limit() }},
 	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
 		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
@@ -55,7 +55,7 @@ var queueArguments = []queueArgument{
 			o.Priorities = max(int(n), 1) + 1 // RabbitMQ reads 0 as 1
 		}
 	}},
-	{key: "x-overflow", types: anyType, compared: true, check: overflow, set: func(s *Settings, v merged) {
+	{key: "x-overflow", types: classic | quorum, compared: true, check: overflow, set: func(s *Settings, v merged) {
 		word, _ := v.text()
 		if byPolicy, ok := v.policies.String(v.policyKey()); ok && v.policyFirst {
 			word = byPolicy
@@ -71,7 +71,7 @@ var queueArguments = []queueArgument{
 		}
 		return number(1, 2)(v, args)
 	}},
-	{key: singleActive, types: anyType, compared: true, check: boolean,
+	{key: singleActive, types: classic | quorum, compared: true, check: boolean,
 		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
 	{key: "x-delivery-limit", types: quorum, compared: true, check: deliveryLimit,
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
@@ -89,10 +89,10 @@ var queueArguments = []queueArgument{
 	{key: leaderLocator, types: anyType, check: func(v any, _ amqp.Table) string {
 		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
 	}},
-	{key: "x-initial-cluster-size", types: stream},
-	{key: "x-max-age", types: stream},
-	{key: "x-stream-filter-size-bytes", types: stream},
-	{key: "x-stream-max-segment-size-bytes", types: stream},
+	{key: maxAge, types: stream, compared: true, check: age},
+	{key: segmentSize, types: stream, compared: true, check: number(0, math.MaxInt64)},
+	{key: "x-initial-cluster-size", types: stream, compared: true, check: number(1, math.MaxInt64)},
+	{key: filterSize, types: anyType, check: number(0, math.MaxInt64)}, // RabbitMQ lets other types have it
 }
 
 // Keys that are looked at on their own, too.

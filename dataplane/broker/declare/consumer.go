@@ -11,8 +11,14 @@ import (
 // Consumer translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
 // an *amqp.Error.
 func Consumer(vhost string, t state.QueueType, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
-	if _, given := r.Arguments["x-stream-offset"]; given {
-		return origin.Consume{}, foreignArgument("x-stream-offset", r.Queue, vhost, t)
+	foreign := []string{"x-stream-offset"}
+	if t == state.Stream {
+		foreign = []string{"x-cancel-on-ha-failover", "x-priority"}
+	}
+	for _, key := range foreign {
+		if _, given := r.Arguments[key]; given {
+			return origin.Consume{}, foreignArgument(key, r.Queue, vhost, t)
+		}
 	}
 	args, err := amqp.AppendTable(nil, r.Arguments)
 	if err != nil {

@@ -12,6 +12,9 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 	if exchange, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return holdingSettings(exchange)
 	}
+	if q.Type == state.Stream {
+		return Settings{Settings: queue.Settings{Majority: true, Retention: retention(args, q.Effective)}}
+	}
 	for _, a := range queueArguments {
 		if a.set != nil {
 			a.set(&s, merged{key: a.key, args: args, policies: q.Effective, policyFirst: q.Type == state.Quorum})
@@ -31,6 +34,9 @@ func OptionsOf(q *state.Queue, args amqp.Table) queue.Options {
 		return queue.Options{Delays: headerDelay{}}
 	}
 	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers}
+	if q.Type == state.Stream {
+		o.Log = offsetHeader{}
+	}
 	if q.DeclaredType() == state.Quorum {
 		o.Attempts = deliveryCount{}
 	}

@@ -161,14 +161,17 @@ func checkType(vhost string, d amqp.QueueDeclare, t state.QueueType, settings Ty
 			return amqp.Errorf(amqp.PreconditionFailed, "invalid property '%s' for queue '%s' in vhost '%s'", p.name, d.Name, vhost)
 		}
 	}
+	if t == state.Stream {
+		return checkStream(d.Arguments)
+	}
 	return nil
 }
 
 // refusal says why queues of a type cannot be declared, with the cure; "" if they can.
 func (s TypeSettings) refusal(t state.QueueType) string {
 	switch {
-	case t == state.Stream:
-		return "Warren has classic and quorum queues, not 'stream'"
+	case t == state.Stream && s.Pending:
+		return "streams need a feature flag; upgrade all nodes, then run: rabbitmqctl enable_feature_flag " + state.FeatureQueueTypes
 	case t == state.Quorum && s.RefuseQuorum:
 		return "quorum queues are switched off; remove warren.quorum_queues_as_mirrored = false from the configuration"
 	case t == state.Quorum && s.Pending && !s.QuorumAsMirrored:
@@ -198,10 +201,13 @@ func foreignArgument(key, queue, vhost string, t state.QueueType) error {
 
 // WithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
 func WithoutEffect(q *state.Queue) (notes []Note) {
-	if q.DeclaredType() != state.Quorum {
+	if q.DeclaredType() == state.Classic {
 		return nil
 	}
 	args, _ := Arguments(q.Arguments) // without them, the policies still count
+	if q.Type == state.Stream {
+		return streamNotes(args, q.Effective)
+	}
 	strategy, _ := merged{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
 	if s := SettingsOf(q, args); strategy == atLeastOnce && !s.KeepLetters {
 		need := "overflow reject-publish"

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
 
@@ -23,7 +24,11 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 	}
 	var out []queuehost.Peeked
 	size := 0
-	for next := uint64(0); len(out) < count; { // a long queue is walked through in steps, and serves its clients between them
+	next := uint64(0)
+	if q.Type == state.Stream { // its messages are found by their offsets
+		next, skip = stream.Position(int64(skip)), 0
+	}
+	for len(out) < count { // a long queue is walked through in steps, and serves its clients between them
 		a, err := m.copies.Peek(ctx, q.Master, queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate})
 		if err != nil {
 			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)

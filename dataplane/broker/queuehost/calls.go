@@ -167,4 +167,6 @@ type Watermark struct {
 	Limit   int64 `msgpack:"l"`
 	// Sending: the link to the next member has not carried everything yet.
 	Sending bool `msgpack:"s"`
+
+	Stream *StreamCopy `msgpack:"t,omitempty"`
 }

@@ -49,6 +49,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callMove, s.move)
 	s.Links.HandleCall(callSync, s.sync)
 	s.Links.HandleCall(callPeek, s.peek)
+	s.registerStreams()
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {
 			if c.replica == nil {
@@ -60,6 +61,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callWatermarks, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (*Watermark, error) {
 			w := c.watermark()
+			w.Stream = c.streamCopy()
 			return &w, nil
 		})
 	})

@@ -31,7 +31,8 @@ type channel struct {
 	ids     []uint64 // of one Settle
 	via     string   // the hash exchange that a mover has declared after its queue
 
-	meters meters
+	meters  meters
+	streams sync.WaitGroup // the goroutines of the consumers of streams
 
 	mu sync.Mutex
 	// untaken are the deliveries given to the sink and not yet written, by consumer tag, in order.
@@ -43,12 +44,14 @@ type channel struct {
 
 type consumer struct {
 	info.Consumer
-	queue *queueproxy.Proxy
+	queue  *queueproxy.Proxy
+	stream *streamConsumer // nil unless the queue is a stream
 }
 
 type untaken struct {
 	from     *queueproxy.Proxy
 	consumer uint64
+	stream   *streamConsumer // in place of from and consumer
 	size     int64
 	ack      uint64 // the delivery to acknowledge when the client has read it; 0: none
 }
@@ -77,12 +80,9 @@ func (c *channel) Confirm(seqs []uint64, ok bool) {
 
 // ConsumerCancelled implements queueproxy.Receiver.
 func (c *channel) ConsumerCancelled(tag string) {
-	c.mu.Lock()
-	if k, consumes := c.consumers[tag]; consumes {
+	if k, consumed := c.forget(tag); consumed {
 		c.consumerEvent("consumer.deleted", k)
 	}
-	delete(c.consumers, tag)
-	c.mu.Unlock()
 	c.sink.ConsumerCancelled(tag)
 }
 
@@ -95,16 +95,11 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 		c.traceDeliveries(ds)
 	}
 	for _, d := range ds {
-		line := c.untaken[d.Tag]
-		if line == nil {
-			line = &deque.Deque[untaken]{}
-			c.untaken[d.Tag] = line
-		}
 		u := untaken{from: from, consumer: d.Consumer, size: d.Size}
 		if c.selfAcked[d.Tag] {
 			u.ack = d.ID
 		}
-		line.Push(u)
+		c.untakenBy(d.Tag).Push(u)
 		delivery := amqp.Delivery{
 			ConsumerTag: d.Tag, Token: amqp.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
 		}
@@ -116,6 +111,16 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	if len(out) > 0 {
 		c.sink.Deliver(out)
 	}
+}
+
+// untakenBy is called under mu.
+func (c *channel) untakenBy(tag string) *deque.Deque[untaken] {
+	line := c.untaken[tag]
+	if line == nil {
+		line = &deque.Deque[untaken]{}
+		c.untaken[tag] = line
+	}
+	return line
 }
 
 // Drained implements amqp.ChannelBackend. It runs on the connection's writer and must not wait for long.
@@ -137,6 +142,10 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 			break
 		}
 		d := line.Pop()
+		if d.stream != nil {
+			d.stream.written(d.size)
+			continue
+		}
 		if n := len(credits); n == 0 || credits[n-1].from != d.from || credits[n-1].consumer != d.consumer {
 			credits = append(credits, credit{from: d.from, consumer: d.consumer})
 		}
@@ -163,12 +172,16 @@ var outcomes = map[amqp.Outcome]protocol.Outcome{
 // Settle implements amqp.ChannelBackend.
 func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
 	for start := 0; start < len(tokens); {
-		from, end := tokens[start].Ref.(*queueproxy.Proxy), start
+		from, end := tokens[start].Ref, start
 		ids := c.ids[:0]
 		for ; end < len(tokens) && tokens[end].Ref == from; end++ {
 			ids = append(ids, tokens[end].Pos)
 		}
-		c.queues.Settle(from, outcomes[o], ids)
+		if s, isStream := from.(*streamConsumer); isStream {
+			s.settled(len(ids))
+		} else {
+			c.queues.Settle(queueOf(from), outcomes[o], ids)
+		}
 		if o == amqp.Acked {
 			c.meters.all.Count(info.Acked, len(ids))
 		}

@@ -24,13 +24,16 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	if err != nil {
 		return err
 	}
+	if q.Type == state.Stream {
+		return c.consumeStream(ctx, q, from, r, args)
+	}
 	if args.Exclusive && declare.SingleActive(q) {
 		return callError(q, protocol.ErrExclusiveConsumer)
 	}
 	c.mu.Lock()
 	k := consumer{info.Consumer{
 		Queue: r.Queue, Tag: r.Tag, Ack: !r.NoAck, Prefetch: r.Prefetch, Exclusive: r.Exclusive, Arguments: r.Arguments.Describe(),
-	}, from}
+	}, from, nil}
 	c.consumers[r.Tag] = k
 	delete(c.selfAcked, r.Tag)
 	if c.global.limit > 0 && r.NoAck {
@@ -39,9 +42,7 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	args.Prefetch = c.global.share(args.Prefetch)
 	c.mu.Unlock()
 	if err := c.queues.Consume(ctx, from, args); err != nil {
-		c.mu.Lock()
-		delete(c.consumers, r.Tag)
-		c.mu.Unlock()
+		c.forget(r.Tag)
 		return callError(q, err)
 	}
 	c.consumerEvent("consumer.created", k)
@@ -66,10 +67,7 @@ func (c *channel) readable(name string) (*state.Queue, *queueproxy.Proxy, error)
 // Cancel implements amqp.ChannelBackend. What waits for the consumer because of the channel's global prefetch goes back: the client will
 // not see it.
 func (c *channel) Cancel(ctx context.Context, tag string) error {
-	c.mu.Lock()
-	k, consumes := c.consumers[tag]
-	delete(c.consumers, tag)
-	c.mu.Unlock()
+	k, consumes := c.forget(tag)
 	if !consumes && c.replies.end(tag) {
 		return nil
 	}
@@ -90,6 +88,9 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 // Get implements amqp.ChannelBackend.
 func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, bool, error) {
 	q, from, err := c.readable(name)
+	if err == nil {
+		err = declare.NotForStreams("basic.get", q)
+	}
 	if err != nil {
 		return amqp.Got{}, false, err
 	}
@@ -115,8 +116,16 @@ func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, err := c.queues.Purge(ctx, from)
-	return uint32(n), callError(q, err)
+	n, err := purge(ctx, c.queues, q, from)
+	return uint32(n), err
+}
+
+func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queueproxy.Proxy) (uint64, error) {
+	if err := declare.NotForStreams("queue.purge", q); err != nil {
+		return 0, err
+	}
+	n, err := c.Purge(ctx, at)
+	return n, callError(q, err)
 }
 
 // Qos implements amqp.ChannelBackend.
@@ -149,6 +158,7 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 func (c *channel) Close(ctx context.Context) {
 	defer c.sess.closedChannel(c)
 	c.replies.end("")
+	c.endStreams()
 	c.queues.Close(ctx)
 	c.meters.close()
 	c.closedEvents()

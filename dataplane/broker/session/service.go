@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/tap"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/stream"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
 )
@@ -49,6 +50,8 @@ type Config struct {
 	Queues *queueproxy.Table
 	// Peek reads the first messages of a queue, which stay in it.
 	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
+	// ReadStream returns a reader that stands where a consumer of a stream starts.
+	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Declare is what declarations need to know of the node.
 	Declare declare.Node
 	// ReplyWindow is how many replies to a channel may be under way that its client has not read.
@@ -111,8 +114,7 @@ func (s *Service) NoteConsumer(ctx context.Context, q *state.Queue) error {
 func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error) {
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
-	n, err := c.Purge(ctx, s.proxy(q))
-	return n, callError(q, err)
+	return purge(ctx, c, q, s.proxy(q))
 }
 
 // DeleteQueue deletes a queue for an operator, or because it is not used any more, and returns how many ready messages it had. Errors:
@@ -157,7 +159,7 @@ func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {
 // ConsumerTimeout is amqp.Config.QueueTimeout.
 func (s *Service) ConsumerTimeout(ref any) (timeout time.Duration, ok bool) {
 	var q *state.Queue
-	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(ref.(*queueproxy.Proxy).ID())) })
+	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(queueOf(ref).ID())) })
 	if !ok {
 		return 0, false
 	}

@@ -1,0 +1,163 @@
+package declare
+
+import (
+	"fmt"
+	"math"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	streams "warren/dataplane/stream"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// Arguments of streams and of their consumers.
+const (
+	maxAge          = "x-max-age"
+	segmentSize     = "x-stream-max-segment-size-bytes"
+	filterSize      = "x-stream-filter-size-bytes"
+	streamFilter    = "x-stream-filter"
+	matchUnfiltered = "x-stream-match-unfiltered"
+)
+
+// RabbitMQ's limits.
+const (
+	maxSegmentSize = 3_000_000_000
+	minFilterSize  = 16
+	maxFilterSize  = 255
+)
+
+func age(v any, _ amqp.Table) string {
+	text, ok := v.(string)
+	if !ok {
+		return unacceptable(v)
+	}
+	if _, ok := policy.ParseAge(text); !ok {
+		return "invalid_max_age"
+	}
+	return ""
+}
+
+// checkStream refuses the sizes that RabbitMQ refuses, after all other checks as it does.
+func checkStream(args amqp.Table) error {
+	if n, _ := amqp.Integer(args[segmentSize]); n > maxSegmentSize {
+		return amqp.Errorf(amqp.PreconditionFailed, "Exceeded max value for %s", segmentSize)
+	}
+	if n, given := amqp.Integer(args[filterSize]); given && (n < minFilterSize || n > maxFilterSize) {
+		return amqp.Errorf(amqp.PreconditionFailed, "Invalid value for  %s", filterSize)
+	}
+	return nil
+}
+
+// retention is how much of a stream is kept. A policy overrides an argument, as in RabbitMQ.
+func retention(args amqp.Table, policies policy.Definition) (r queue.Retention) {
+	text, ok := policies.String("max-age")
+	if !ok {
+		text, _ = args[maxAge].(string)
+	}
+	r.MaxAge.Value, r.MaxAge.Set = policy.ParseAge(text)
+	if r.MaxBytes.Value, r.MaxBytes.Set = policies.Int("max-length-bytes"); !r.MaxBytes.Set {
+		r.MaxBytes.Value, r.MaxBytes.Set = amqp.Integer(args["x-max-length-bytes"])
+	}
+	return r
+}
+
+// offsetHeader implements queue.Log.
+type offsetHeader struct{}
+
+func (offsetHeader) PositionOf(m *message.Message) (uint64, bool) {
+	offset, ok := amqp.Integer(amqp.Header(m.Properties, streams.OffsetHeader))
+	return streams.Position(offset), ok
+}
+
+func streamNotes(args amqp.Table, policies policy.Definition) (notes []Note) {
+	for _, n := range []Note{
+		{segmentSize, "retention removes single messages, not segments"},
+		{filterSize, "filters compare each message's value, and need no Bloom filter"},
+	} {
+		if m := (merged{key: n.Argument, args: args, policies: policies}); m.limit().Set {
+			notes = append(notes, Note{m.policyKey(), n.Reason})
+		}
+	}
+	return notes
+}
+
+// StreamConsumer checks a basic.consume from a stream, and returns where the consumer starts and what it wants. globalPrefetch: its
+// channel has one. The error is an *amqp.Error.
+func StreamConsumer(q *state.Queue, r amqp.Consume, globalPrefetch bool) (streams.Start, *streams.Filter, error) {
+	start, ok := streamStart(r.Arguments)
+	filter, err := filterOf(q, r.Arguments)
+	switch where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost); {
+	case !ok:
+		kind, text := rendered(r.Arguments[streams.OffsetHeader])
+		if kind == "longstr" {
+			text = erlangBinary(text)
+		}
+		err = invalidArgument(streams.OffsetHeader, q.Name, q.Vhost, fmt.Sprintf("{invalid_stream_offset_arg,{%s,%s}}", kind, text))
+	case r.Prefetch == 0:
+		err = amqp.Errorf(amqp.PreconditionFailed, "consumer prefetch count is not set for '%s'", where)
+	case r.NoAck:
+		err = NotForStreams("automatic acknowledgement", q)
+	case globalPrefetch:
+		err = amqp.Errorf(amqp.NotImplemented, "%s does not support global qos", where)
+	}
+	return start, filter, err
+}
+
+// NotForStreams refuses what would remove messages, or deliver them without a pace, if the queue is a stream; else it returns nil.
+func NotForStreams(what string, q *state.Queue) error {
+	if q.Type != state.Stream {
+		return nil
+	}
+	return amqp.Errorf(amqp.NotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name, q.Vhost)
+}
+
+func streamStart(args amqp.Table) (start streams.Start, ok bool) {
+	v, given := args[streams.OffsetHeader]
+	if seconds, isTime := v.(amqp.Timestamp); isTime {
+		return streams.Start{Kind: streams.AtTime, Value: int64(min(seconds, math.MaxInt64/1000)) * 1000}, true
+	}
+	switch text, isText := v.(string); {
+	case !given || text == "next":
+		return streams.Start{Kind: streams.Next}, true
+	case text == "last":
+		return streams.Start{Kind: streams.Last}, true
+	case text == "first":
+		return streams.Start{Kind: streams.AtOffset}, true
+	case isText:
+		start.Kind = streams.Ago
+		start.Value, ok = policy.ParseAge(text)
+	default:
+		start.Kind = streams.AtOffset
+		start.Value, ok = amqp.Integer(v)
+	}
+	return start, ok
+}
+
+// filterOf refuses values of other types, with which RabbitMQ would deliver what the consumer did not ask for.
+func filterOf(q *state.Queue, args amqp.Table) (*streams.Filter, error) {
+	given, filters := args[streamFilter]
+	if !filters {
+		return nil, nil
+	}
+	values, isList := given.([]any)
+	if !isList {
+		values = []any{given}
+	}
+	f := &streams.Filter{}
+	for _, v := range values {
+		text, ok := v.(string)
+		if !ok {
+			return nil, invalidArgument(streamFilter, q.Name, q.Vhost, unacceptable(v))
+		}
+		f.Values = append(f.Values, text)
+	}
+	if v, given := args[matchUnfiltered]; given {
+		if fault := boolean(v, nil); fault != "" {
+			return nil, invalidArgument(matchUnfiltered, q.Name, q.Vhost, fault)
+		}
+		f.Unfiltered = v == true
+	}
+	return f, nil
+}

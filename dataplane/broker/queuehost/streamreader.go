@@ -1,0 +1,131 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/stream"
+	"warren/metadata/state"
+)
+
+const (
+	// A reader without a copy on its node asks the master again after pollFirst, and ever more slowly up to pollLast.
+	pollFirst = 2 * time.Millisecond
+	pollLast  = 100 * time.Millisecond
+	// startPatience is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
+	startPatience = time.Second
+	// startTimeout is how long it waits for a master that knows what is safe.
+	startTimeout = 30 * time.Second
+	// readTimeout bounds one call for a batch, which may be one very large message.
+	readTimeout = time.Minute
+)
+
+var errStreamGone = errors.New("the stream has been deleted")
+
+// StreamReader reads a stream for one consumer: from this node's copy while that is complete, else from the master. It has one caller
+// at a time.
+type StreamReader struct {
+	host     *Host
+	queue    uint64
+	filter   *stream.Filter
+	position uint64
+	view     logView
+}
+
+// ReadStream returns a reader that stands where the consumer starts.
+func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
+	r := &StreamReader{host: h, queue: queue, filter: filter}
+	if start.Kind == stream.AtOffset {
+		r.position = stream.Position(start.Value)
+		return r, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	request, began := startRequest{Queue: queue, Start: start}, time.Now()
+	for pause := pollFirst; ; pause = min(2*pause, pollLast) {
+		var a startAnswer
+		err := r.askMaster(ctx, callTimeout, callStreamStart, &request, &a)
+		if err == nil && (a.Safe >= a.End || a.Safe > 0 && time.Since(began) > startPatience) {
+			r.position = a.Position
+			return r, nil
+		}
+		if err == nil {
+			request.End = a.End
+		}
+		if errors.Is(err, errStreamGone) || !sleep(ctx, pause, nil) {
+			return nil, fmt.Errorf("find where a consumer of a stream starts: %w", errors.Join(err, ctx.Err()))
+		}
+	}
+}
+
+// Read waits for the next messages, through failovers. It fails only when ctx ends or the stream has been deleted.
+func (r *StreamReader) Read(ctx context.Context) ([]stream.Record, error) {
+	for pause := pollFirst; ctx.Err() == nil; {
+		b, changed, err := r.fetch(ctx)
+		switch {
+		case errors.Is(err, errStreamGone):
+			return nil, err
+		case err == nil && b.Next > r.position:
+			if r.position, pause = b.Next, pollFirst; len(b.Records) > 0 {
+				return b.Records, nil
+			}
+		case changed != nil:
+			sleep(ctx, time.Minute, changed)
+		default:
+			sleep(ctx, pause, nil)
+			pause = min(2*pause, pollLast)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// fetch reads a batch, which may be empty. If changed is not nil, there is nothing to read before it is closed.
+func (r *StreamReader) fetch(ctx context.Context) (b stream.Batch, changed <-chan struct{}, err error) {
+	if r.position < r.view.safe {
+		if b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter); err == nil && b.Next > r.position {
+			return b, nil, nil
+		}
+	}
+	r.view = logView{}
+	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
+		if v, err := c.viewLog(ctx, r.position); err == nil {
+			if v.from >= v.safe {
+				return stream.Batch{}, v.changed, nil
+			}
+			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter); err == nil {
+				r.view = v
+				return b, nil, nil
+			}
+		}
+	}
+	b = stream.Batch{}
+	err = r.askMaster(ctx, readTimeout, callStreamRead, &readRequest{r.queue, r.position, r.filter}, &b)
+	return b, nil, err
+}
+
+func (r *StreamReader) askMaster(ctx context.Context, timeout time.Duration, method string, question, answer any) error {
+	var q *state.Queue
+	var exists bool
+	r.host.cfg.Metadata.View(func(s *state.State) { q, exists = s.QueueByID(r.queue) })
+	if !exists {
+		return errStreamGone
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return Remote{Caller: r.host.cfg.Peers}.ask(ctx, q.Master, method, question, answer)
+}
+
+// sleep waits for a time, or until wake is closed. It reports false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

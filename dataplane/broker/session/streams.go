@@ -1,0 +1,183 @@
+package session
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/info"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/stream"
+	"warren/metadata/state"
+)
+
+// StreamReader reads a stream for one consumer.
+type StreamReader interface {
+	// Read waits for the next messages. It fails only when ctx ends or the stream has been deleted.
+	Read(ctx context.Context) ([]stream.Record, error)
+}
+
+// streamWindow is how many bytes may be on their way to a consumer of a stream whose client does not read.
+const streamWindow = 512 << 10
+
+// streamConsumer delivers a stream to one consumer, paced by its prefetch. The stream's master knows the consumer, so that it is counted
+// and hears of a deletion, but gives it nothing.
+type streamConsumer struct {
+	channel  *channel
+	tag      string
+	queue    *queueproxy.Proxy
+	prefetch int64
+
+	unsettled atomic.Int64 // deliveries
+	unwritten atomic.Int64 // bytes
+	room      chan struct{}
+
+	mu     sync.Mutex // held while it delivers, so that nothing follows stop
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+// consumeStream carries out a basic.consume from a stream.
+func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r amqp.Consume, args origin.Consume) error {
+	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
+	k := consumer{info.Consumer{Queue: r.Queue, Tag: r.Tag, Ack: true, Prefetch: r.Prefetch, Arguments: r.Arguments.Describe()}, from, s}
+	c.mu.Lock()
+	start, filter, err := declare.StreamConsumer(q, r, c.global.limit > 0)
+	if err == nil {
+		s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		c.consumers[r.Tag] = k
+	}
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	args.Exclusive = false // as in RabbitMQ: readers take nothing from each other
+	var reader StreamReader
+	if err = c.queues.Consume(ctx, from, args); err == nil {
+		if reader, err = c.service.cfg.ReadStream(ctx, q, start, filter); err != nil {
+			c.service.cfg.Log.Warn("consumer cannot start in its stream", "queue", q.Name, "vhost", q.Vhost, "error", err)
+			err = protocol.ErrDown // which closes the channel, and with it the consumer at the master
+		}
+	}
+	if err != nil {
+		c.forget(r.Tag)
+		return callError(q, err)
+	}
+	c.consumerEvent("consumer.created", k)
+	c.streams.Go(func() { s.run(reader) })
+	return nil
+}
+
+// forget removes a consumer from the channel. If it reads a stream, it delivers nothing more.
+func (c *channel) forget(tag string) (k consumer, consumed bool) {
+	c.mu.Lock()
+	k, consumed = c.consumers[tag]
+	delete(c.consumers, tag)
+	c.mu.Unlock()
+	if k.stream != nil {
+		k.stream.stop()
+	}
+	return k, consumed
+}
+
+// endStreams stops the consumers of streams, and waits for them.
+func (c *channel) endStreams() {
+	c.mu.Lock()
+	for _, k := range c.consumers {
+		if k.stream != nil {
+			k.stream.cancel()
+		}
+	}
+	c.mu.Unlock()
+	c.streams.Wait()
+}
+
+func (s *streamConsumer) stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cancel()
+}
+
+func (s *streamConsumer) run(reader StreamReader) {
+	var read []stream.Record
+	for s.ctx.Err() == nil {
+		room := s.prefetch - s.unsettled.Load()
+		if room <= 0 || s.unwritten.Load() >= streamWindow {
+			select {
+			case <-s.room:
+			case <-s.ctx.Done():
+			}
+			continue
+		}
+		if len(read) == 0 {
+			var err error
+			if read, err = reader.Read(s.ctx); err != nil {
+				return // the stream's master cancels the consumers of a deleted stream
+			}
+			continue
+		}
+		n := min(len(read), int(room))
+		s.deliver(read[:n])
+		clear(read[:n])
+		read = read[n:]
+	}
+}
+
+func (s *streamConsumer) deliver(records []stream.Record) {
+	c := s.channel
+	out := make([]amqp.Delivery, len(records))
+	for i := range records {
+		out[i] = amqp.Delivery{ConsumerTag: s.tag, Token: amqp.Token{Ref: s, Pos: records[i].Position}, Message: records[i].Message()}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		return
+	}
+	c.meters.all.Count(info.Delivered, len(out))
+	s.unsettled.Add(int64(len(out)))
+	c.mu.Lock()
+	line, traced := c.untakenBy(s.tag), c.traced()
+	for i := range out {
+		size := protocol.Size(&out[i].Message)
+		s.unwritten.Add(size)
+		line.Push(untaken{stream: s, size: size})
+		if traced {
+			c.traceDeliveries([]origin.Delivery{{Tag: s.tag, Message: out[i].Message}})
+		}
+	}
+	c.mu.Unlock()
+	c.sink.Deliver(out)
+}
+
+// written says that the client's connection has taken a delivery.
+func (s *streamConsumer) written(size int64) {
+	if left := s.unwritten.Add(-size); left < streamWindow && left+size >= streamWindow {
+		s.wake()
+	}
+}
+
+// settled makes room for more deliveries. A rejection does no more than an acknowledgement.
+func (s *streamConsumer) settled(deliveries int) {
+	s.unsettled.Add(int64(-deliveries))
+	s.wake()
+}
+
+func (s *streamConsumer) wake() {
+	select {
+	case s.room <- struct{}{}:
+	default:
+	}
+}
+
+// queueOf is the queue that a delivery with this amqp.Token.Ref came from.
+func queueOf(ref any) *queueproxy.Proxy {
+	if s, ok := ref.(*streamConsumer); ok {
+		return s.queue
+	}
+	return ref.(*queueproxy.Proxy)
+}

@@ -1,0 +1,76 @@
+package mirror
+
+import (
+	"fmt"
+
+	"warren/dataplane/queue"
+)
+
+// safety is how far a stream may be read (streams.md, What is safe). It is not stored: each master establishes it anew.
+type safety struct {
+	end     uint64 // the positions below it keep their messages through every failover
+	told    uint64 // what the mirrors have heard of it
+	changed chan struct{}
+}
+
+var _ queue.LogBacking = backing{}
+
+// Safe returns the position before which this copy of a stream may be read. changed is closed when that may no longer be so.
+func (r *Replica) Safe() (end uint64, changed <-chan struct{}) {
+	if r.safety.changed == nil {
+		r.safety.changed = make(chan struct{})
+	}
+	return r.safety.end, r.safety.changed
+}
+
+func (r *Replica) setSafe(end uint64) {
+	s := &r.safety
+	if s.end = end; s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// tellSafe tells the mirrors how far they may let their consumers read.
+func (r *Replica) tellSafe() error {
+	s := &r.safety
+	if s.told == s.end || len(r.term.outbox) > 0 {
+		return nil
+	}
+	s.told = s.end
+	return r.tell(encodePositionOp(opSafe, s.end))
+}
+
+// skipTo leaves the positions below seq unused.
+func (r *Replica) skipTo(seq uint64) error {
+	if _, err := r.q.SkipTo(seq); err != nil {
+		return r.failed("set the position", err)
+	}
+	r.next = max(r.next, seq)
+	return nil
+}
+
+// WatchLog implements queue.LogBacking.
+func (b backing) WatchLog(stored func(end uint64)) {
+	r := b.r
+	r.term.stored, r.safety.told = stored, 0
+	r.term.pending = append(r.term.pending, r.wait(waiting{end: r.next, persist: true}, needNow))
+}
+
+// SetSafe implements queue.LogBacking.
+func (b backing) SetSafe(end uint64) { b.r.setSafe(end) }
+
+// SkipTo implements queue.LogBacking.
+func (b backing) SkipTo(seq uint64) error {
+	r := b.r
+	if r.role != Master {
+		return fmt.Errorf("skip positions of queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+	}
+	if err := r.skipTo(seq); err != nil {
+		return err
+	}
+	return r.tell(encodePositionOp(opSkip, seq))
+}
+
+// BodySize implements queue.LogBacking.
+func (b backing) BodySize(seq uint64) int64 { return b.r.q.BodySize(seq) }

@@ -1,0 +1,42 @@
+package stream
+
+import "warren/dataplane/backingqueue"
+
+// Offset is what clients call a position.
+func Offset(position uint64) int64 { return int64(position) - 1 }
+
+// Position is where the message with an offset stands. A negative offset means the first message.
+func Position(offset int64) uint64 { return uint64(max(offset, 0)) + 1 }
+
+// StartKind says how a consumer names its first message.
+type StartKind uint8
+
+// The kinds of Start.
+const (
+	Next     StartKind = iota // what is published from now on
+	Last                      // the newest message
+	AtOffset                  // Value is an offset
+	AtTime                    // Value is a time in Unix milliseconds
+	Ago                       // Value is so many milliseconds before now
+)
+
+// Start is the argument x-stream-offset. The word "first" is offset 0.
+type Start struct {
+	Kind  StartKind `msgpack:"k"`
+	Value int64     `msgpack:"v"`
+}
+
+// Find returns the position at which a consumer starts in a log that ends before end. now is the time in Unix milliseconds.
+func (s Start) Find(log backingqueue.Cursor, end uint64, now int64) (uint64, error) {
+	switch s.Kind {
+	case Last:
+		return max(end, 2) - 1, nil
+	case AtOffset:
+		return Position(s.Value), nil
+	case AtTime:
+		return backingqueue.Since(log, end, s.Value)
+	case Ago:
+		return backingqueue.Since(log, end, now-s.Value)
+	}
+	return end, nil
+}

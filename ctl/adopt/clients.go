@@ -128,7 +128,7 @@ func (o old) consumers(ctx context.Context) (all []consumer, known bool, err err
 // finds that out.
 func (o old) noConsumers(ctx context.Context, theirs stock) error {
 	all, _, err := o.consumers(ctx)
-	moving, direct := names(theirs.queues, queue.moves), map[string]bool{}
+	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]bool{}
 	for _, c := range theirs.clients {
 		direct[c.Name] = c.via == ""
 	}

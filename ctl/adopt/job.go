@@ -172,6 +172,14 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 			return next, err
 		}
 	}
+	left := int64(cutMessages)
+	if r.Phase == parameter.Cutting {
+		left = 0
+	}
+	streams := names(t.Queues, queue.isStream)
+	if err := c.copyStreams(ctx, streams, left); err != nil {
+		return next, err
+	}
 	switch r.Phase {
 	case parameter.Cutting:
 		if next = r.SettledAt(!r.Here); r.Return {

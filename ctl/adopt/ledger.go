@@ -221,7 +221,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		if t.skipped && t.problem != nil && out.Problem == "" {
 			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)
 		}
-		if !t.moves() {
+		if !t.movesOrIsCopied() {
 			row = info.QueueAccount{Queue: name, Found: t.Messages, Left: t.Messages, Stays: true}
 		}
 		if v.Account && (t.moves() || t.Messages > 0) {

@@ -39,6 +39,7 @@ type estate struct {
 	links     []link
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
+	back  bool
 }
 
 func survey(ctx context.Context, home side, has stock) (e estate, err error) {
@@ -64,13 +65,16 @@ func (e estate) findings() (all []finding) {
 	temporary := func(q queue) bool { return q.Exclusive || q.AutoDelete }
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
-	add("streams", "streams stay behind", queues(func(q queue) bool { return q.Type == "stream" }))
 	sharded := queues(func(q queue) bool { hashes, _ := shards.hashesOf(q.Name); return len(hashes) > 0 })
 	var hashed uint64
 	for _, q := range e.queues {
 		if slices.Contains(sharded, q.Name) {
 			hashed += q.Messages
 		}
+	}
+	if e.back {
+		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, or if the move is interrupted",
+			queues(queue.isStream))
 	}
 	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
@@ -98,6 +102,7 @@ func (e estate) findings() (all []finding) {
 
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))
+	add("", "the messages of streams get the time at which they are copied, which counts for retention and for starts by time", queues(queue.isStream))
 	add("", "consumers of long queues wait while these are copied", ahead)
 	add("", "keys of hash exchanges get other queues, and their waiting messages go along",
 		e.exchanges(func(name, _ string) bool { return shards.hashes[name] }))

@@ -223,7 +223,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 		return report, err
 	}
 	e, err := survey(ctx, home, has)
-	if err == nil {
+	if e.back = c.Back; err == nil {
 		e.types, err = other.exchangeTypes(ctx)
 	}
 	if err = cmp.Or(err, e.accepted(c.Accept)); err != nil {
@@ -315,7 +315,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	}
 	defer conn.Close()
 	replicated := names(all, func(q queue) bool { return q.Type == quorum })
-	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && q.Type != "stream" }), func(l *looker, name string) error {
+	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *looker, name string) error {
 		q, err := l.look(name)
 		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
 			q, _, err = l.verify(name)

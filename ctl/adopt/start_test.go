@@ -108,7 +108,7 @@ func TestRisks(t *testing.T) {
 		bt.Check(t, err)
 		e, err := survey(t.Context(), o, has)
 		bt.Check(t, err)
-		if risk != "" {
+		if e.back = true; risk != "" {
 			bt.Says(t, e.accepted([]string{"exchange-types"}), ": q (--accept "+risk+")")
 		}
 		bt.Check(t, e.accepted([]string{risk}))

@@ -36,10 +36,12 @@ func ofLink(name string) bool {
 	return strings.HasPrefix(name, federation.BufferPrefix) || strings.HasPrefix(name, shovel.BufferPrefix) && strings.Contains(name, " -> ")
 }
 
-// moves says whether the queue outlives its clients' connections, and can exist in both clusters.
+// moves says whether the queue outlives its clients' connections, can exist in both clusters, and is emptied by a move.
 func (q queue) moves() bool {
-	return !q.Exclusive && !q.AutoDelete && q.Type != "stream" && !ofLink(q.Name) && !state.IsHoldingQueue(q.Name)
+	return !q.Exclusive && !q.AutoDelete && !q.isStream() && !ofLink(q.Name) && !state.IsHoldingQueue(q.Name)
 }
+
+func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
 
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
 
@@ -174,7 +176,7 @@ func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slice
 
 // moving is the part that moves with the virtual host.
 func (t topology) moving() (out topology) {
-	out.Queues = except(t.Queues, func(q queue) bool { return !q.moves() })
+	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
 		return x.Name == "" || strings.HasPrefix(x.Name, inletPrefix) || ofLink(x.Name)
 	})

@@ -26,7 +26,7 @@ func TestOnlyRemovedBindingsAreStale(t *testing.T) {
 	}
 	home := read(`{"exchanges":[{"name":"x"}],"queues":[{"name":"q"}],"bindings":[{"source":"x","to":"q","arguments":{"a":1,"b":2}}]}`)
 	slices.Reverse(home.Bindings[0].Arguments)
-	other := read(`{"exchanges":[{"name":"x"},{"name":"jms"}],"queues":[{"name":"q"},{"name":"log","type":"stream"}],"bindings":[
+	other := read(`{"exchanges":[{"name":"x"},{"name":"jms"}],"queues":[{"name":"q"},{"name":"log","exclusive":true}],"bindings":[
 		{"source":"x","to":"q","arguments":{"a":1,"b":2}}, {"source":"x","to":"q","routing_key":"removed"},
 		{"source":"x","to":"log"}, {"source":"jms","to":"q"}, {"source":"","to":"q"}]}`)
 	if stale := other.stale(home); len(stale) != 1 || stale[0].RoutingKey != "removed" {

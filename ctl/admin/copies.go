@@ -94,6 +94,8 @@ type PolicyOutcome struct {
 	Dropped    int           `msgpack:"dropped" json:"dropped"`
 	Messages   uint64        `msgpack:"messages" json:"messages"`
 	Bytes      uint64        `msgpack:"bytes" json:"bytes"`
+	// PassedOver says for which queues it would be passed over because of their type.
+	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
 }
 
 // CopiesMoved are the nodes that a queue would get copies on, and lose copies from.

@@ -42,6 +42,17 @@ type MemberState struct {
 	Persisted  uint64 `msgpack:"persisted"`
 	Committed  uint64 `msgpack:"committed"` // persisted by all members that answered
 	Term       uint64 `msgpack:"term"`
+
+	Stream *StreamCopy `msgpack:"stream,omitempty"` // of a stream's member that answered
+}
+
+// StreamCopy has the offsets of a copy's first message, its last one, and the last one that consumers may see; -1 if there is none.
+type StreamCopy struct {
+	First   int64 `msgpack:"first"`
+	Last    int64 `msgpack:"last"`
+	Safe    int64 `msgpack:"safe"`
+	Files   int   `msgpack:"files"`
+	Readers int   `msgpack:"readers"`
 }
 
 // Field is a named value.
@@ -64,6 +75,22 @@ func (m MemberState) Fields() []Field {
 		{Name: "Last Applied", Value: known(m.Received)}, {Name: "Commit Index", Value: known(m.Committed)},
 		{Name: "Snapshot Index", Value: known("undefined")}, {Name: "Term", Value: known(m.Term)}, {Name: "Machine Version", Value: known("undefined")},
 	}
+}
+
+// StreamFields are the columns of stream_status with their values.
+func (m MemberState) StreamFields() []Field {
+	fields := []Field{{"role", "replica"}, {"node", m.Node}}
+	if m.Role == "leader" {
+		fields[0].Value = "writer"
+	}
+	values := []any{"undefined", "undefined", "undefined", "undefined", "undefined", "undefined"}
+	if s := m.Stream; s != nil {
+		values = []any{m.Term, s.Last, s.Safe, s.First, s.Readers, s.Files}
+	}
+	for i, name := range []string{"epoch", "offset", "committed_offset", "first_offset", "readers", "segments"} {
+		fields = append(fields, Field{name, values[i]})
+	}
+	return fields
 }
 
 // Growth chooses the queues that get a member on Node: by regular expressions, and with Even only those with an even number of members.

@@ -2,7 +2,8 @@ package admin
 
 import "warren/dataplane/info"
 
-// PeekQuery asks for Count messages after the first Offset, with Truncate bytes of each body at most.
+// PeekQuery asks for Count messages after the first Offset, with Truncate bytes of each body at most. In a stream, Offset is that of the
+// first message.
 type PeekQuery struct {
 	VHost    string `msgpack:"vhost"`
 	Name     string `msgpack:"name"`

@@ -87,6 +87,8 @@ type QueueOnNode struct {
 type Critical struct {
 	Alone  bool        `msgpack:"alone"`
 	Queues []QueueName `msgpack:"queues"`
+	// Types has the type of each queue, unless the node is of an earlier version.
+	Types []string `msgpack:"types,omitempty"`
 }
 
 // PromotionPlan is one possible promotion. Vouched: nothing that was confirmed is lost. Messages: how many the copy holds, -1
@@ -107,17 +109,20 @@ type PromotionPlan struct {
 type Rebalancing struct {
 	VHostPattern string `msgpack:"vhost_pattern"`
 	QueuePattern string `msgpack:"queue_pattern"`
+	// Type is that of the queues; "" and "all" are every type.
+	Type string `msgpack:"type,omitempty"`
 }
 
-// NodeMasters is how many masters of mirrored queues a node has.
+// NodeMasters is how many masters of replicated queues a node has. Quorum of them are those of quorum queues and streams.
 type NodeMasters struct {
 	Node    string `msgpack:"node"`
 	Masters int    `msgpack:"masters"`
+	Quorum  int    `msgpack:"quorum,omitempty"`
 }
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
 type RingInfo struct {
-	// Ineffective has a sentence for each argument of the queue that has no effect.
+	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
 
 	Policy     string       `msgpack:"policy" json:"policy"`   // name; empty: none
@@ -142,6 +147,11 @@ type RingInfo struct {
 	LostMore  bool   `msgpack:"lost_more" json:"lost_more"`
 
 	LostPositions string `msgpack:"lost_positions" json:"lost_positions"`
+
+	// Type is that of the queue. A confirm needs MinCopies synchronised copies, which are a majority of Voters if that is not 0.
+	Type      string `msgpack:"type" json:"type"`
+	MinCopies int    `msgpack:"min_copies" json:"min_copies"`
+	Voters    int    `msgpack:"voters" json:"voters"`
 
 	// Zones has an entry for each zone of the cluster. Misplaced: rebalancing would spread the copies over them better.
 	Zones     []ZoneFate `msgpack:"zones" json:"zones,omitempty"`

@@ -6,13 +6,16 @@ const (
 	toolQueues      = "rabbitmq-queues"
 	toolDiagnostics = "rabbitmq-diagnostics"
 	toolUpgrade     = "rabbitmq-upgrade"
+	toolStreams     = "rabbitmq-streams"
 	toolPlugins     = "rabbitmq-plugins"
 	toolAdmin       = "rabbitmqadmin" // works over HTTP: it is in a package of its own
 )
 
 // toolNames maps subcommands of warren to the tools that they are.
 func toolNames() map[string]string {
-	return map[string]string{"ctl": toolCtl, "queues": toolQueues, "diagnostics": toolDiagnostics, "upgrade": toolUpgrade, "plugins": toolPlugins}
+	return map[string]string{
+		"ctl": toolCtl, "queues": toolQueues, "streams": toolStreams, "diagnostics": toolDiagnostics, "upgrade": toolUpgrade, "plugins": toolPlugins,
+	}
 }
 
 // commands is the table of all commands of all tools, in the order of the help.
@@ -34,7 +37,7 @@ func commands() []command {
 		userCommands(), permissionCommands(), vhostCommands(), limitCommands(), parameterCommands(), shovelCommands(), federationCommands(),
 		membershipCommands(), upgradeCommands(),
 		clientCommands(), definitionCommands(), diagnosticCommands(), logCommands(), processCommands(), loginCommands(), runtimeCommands(),
-		quorumCommands(), clusterInfoCommands(), ringCommands(), pluginCommands(), absentCommands(),
+		quorumCommands(), streamCommands(), clusterInfoCommands(), ringCommands(), pluginCommands(), absentCommands(),
 		operationCommands(), mirroringPolicyCommands(), foreignCommands(),
 	} {
 		all = append(all, family...)
@@ -56,5 +59,5 @@ func newTool(name, script string) *tool {
 }
 
 func allTools() []string {
-	return []string{toolCtl, toolQueues, toolDiagnostics, toolUpgrade, toolPlugins}
+	return []string{toolCtl, toolQueues, toolStreams, toolDiagnostics, toolUpgrade, toolPlugins}
 }

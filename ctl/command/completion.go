@@ -70,10 +70,10 @@ _warren() {
 	fi
 	COMPREPLY=($("${tool[@]}" autocomplete -- "${words[@]}" "$2" 2>/dev/null))
 }
-complete -o default -F _warren warren rabbitmqctl rabbitmq-queues rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins
+complete -o default -F _warren warren rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins
 `
 
-const zshCompletion = `#compdef warren rabbitmqctl rabbitmq-queues rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins
+const zshCompletion = `#compdef warren rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins
 # Completion of warren and the tools for zsh: warren completion zsh > "${fpath[1]}/_warren"
 _warren() {
 	local -a tool before found

@@ -91,7 +91,7 @@ func (f *fakeNode) promoteQueue(_ context.Context, p admin.PromotionPlan) error 
 }
 
 func (f *fakeNode) rebalance(_ context.Context, r admin.Rebalancing) ([]admin.NodeMasters, error) {
-	if r.QueuePattern != "" || r.VHostPattern != "" {
+	if r.QueuePattern != "" || r.VHostPattern != "" || r.Type == "quorum" {
 		return nil, nil
 	}
 	return f.masters, nil

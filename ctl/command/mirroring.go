@@ -111,7 +111,7 @@ func rebalanceCommand() command {
 		summary: "Spreads the masters of mirrored queues evenly over the running nodes, without loss",
 		usage:   "< all | classic | quorum > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
 		details: []string{
-			"<type>", "which queues: all, classic or quorum (of which there are none)",
+			"<type>", "which queues: all, classic or quorum",
 			"--queue-pattern <pattern>", "only queues whose names match",
 			"--vhost-pattern <pattern>", "only virtual hosts whose names match",
 		},
@@ -135,21 +135,19 @@ func rebalanceCommand() command {
 	}
 }
 
-// rebalance prints what RabbitMQ prints: a drawn table whatever -q and -s say. There are no quorum queues.
+// rebalance prints what RabbitMQ prints: a drawn table whatever -q and -s say.
 func rebalance(ctx context.Context, c *call, node Client) error {
-	var counts []admin.NodeMasters
-	if c.args[0] != "quorum" {
-		var err error
-		counts, err = admin.Rebalance.All(ctx, node, admin.Rebalancing{VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"]})
-		if err != nil {
-			return err
-		}
+	counts, err := admin.Rebalance.All(ctx, node, admin.Rebalancing{
+		VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Type: c.args[0],
+	})
+	if err != nil {
+		return err
 	}
 	columns := []string{"Node name", "Number of quorum queues", "Number of replicated classic queues"}
 	if c.format == format.FormatJSON {
 		value := []any{}
 		for _, n := range counts {
-			value = append(value, []any{[]any{columns[0], n.Node}, []any{columns[1], 0}, []any{columns[2], n.Masters}})
+			value = append(value, []any{[]any{columns[0], n.Node}, []any{columns[1], n.Quorum}, []any{columns[2], n.Masters - n.Quorum}})
 		}
 		return c.document(map[string]any{"node": c.node, "result": "ok", "value": value})
 	}
@@ -162,7 +160,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 	}
 	rows := format.NewRows(c.env.Stdout, format.FormatPretty, columns, true, true)
 	for _, n := range counts {
-		if err := rows.Row([]any{n.Node, 0, n.Masters}); err != nil {
+		if err := rows.Row([]any{n.Node, n.Quorum, n.Masters - n.Quorum}); err != nil {
 			return err
 		}
 	}

@@ -40,16 +40,10 @@ func quorumCommands() []command {
 			}
 			return c.message("There is nothing to flush: the queue keeps no log in memory")
 		})
-	stream := aboutQuorumQueue("stream_status", groupMonitoring, "Not supported: Warren has no streams",
-		"Status of stream %[1]s on node %[3]s ...", "[--vhost <vhost>] [--tracking] <stream>", func(ctx context.Context, c *call, node Client) error {
-			_, err := groupMembers(ctx, c, node, "stream", "Cannot get stream status of a %s queue")
-			return err
-		})
-	stream.flags, stream.guides = []flag{{"tracking", 0, flagBool}}, []string{"streams"}
-	for _, cmd := range []*command{&status, &stream, &reclaim} {
+	for _, cmd := range []*command{&status, &reclaim} {
 		cmd.tools, cmd.least, cmd.most = []string{toolQueues, toolDiagnostics}, 1, 1
 	}
-	return []command{add, remove, peek, status, stream, reclaim, growCommand(), shrinkCommand()}
+	return []command{add, remove, peek, status, reclaim, growCommand(), shrinkCommand()}
 }
 
 // aboutQuorumQueue is a command with two arguments, of which the first is a queue. The banner may use both, and the node.

@@ -217,7 +217,7 @@ func TestHelp(t *testing.T) {
 
 // The names of a tool's commands are a column, however long the longest is.
 func TestHelpIsAligned(t *testing.T) {
-	for _, name := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins"} {
+	for _, name := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins"} {
 		columns := map[int]string{}
 		for _, line := range strings.Split(newSession(t).run(name, "help").stdout, "\n") {
 			if command, found := strings.CutPrefix(line, "   "); found {

@@ -67,8 +67,8 @@ func postUpgradeCommand() command {
 				return err
 			}
 			for _, n := range counts {
-				print(c.env.Stdout, fmt.Sprintf("[{\"Node name\", :%s}, {\"Number of quorum queues\", 0}, {\"Number of replicated classic queues\", %d}]\n",
-					n.Node, n.Masters))
+				print(c.env.Stdout, fmt.Sprintf("[{\"Node name\", :%s}, {\"Number of quorum queues\", %d}, {\"Number of replicated classic queues\", %d}]\n",
+					n.Node, n.Quorum, n.Masters-n.Quorum))
 			}
 			return nil
 		}),

@@ -90,10 +90,10 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 	if err != nil || critical.Alone {
 		return nil, critical.Alone, err
 	}
-	for _, q := range critical.Queues {
+	for i, q := range critical.Queues {
 		kind := "classic"
-		if request == admin.QuorumCritical {
-			kind = "rabbit_quorum_queue"
+		if request == admin.QuorumCritical && i < len(critical.Types) {
+			kind = "rabbit_" + critical.Types[i] + "_queue"
 		}
 		queues = append(queues, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/health"
 	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
@@ -33,14 +34,12 @@ type alarm struct {
 func (r *request) alarms(node string) ([]alarm, error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	var all []alarm
-	for _, a := range cluster.Alarms {
+	for _, a := range health.Alarms(cluster, node) {
 		resource := "disk"
 		if strings.HasPrefix(a.Text, "Memory") {
 			resource = "memory"
 		}
-		if node == "" || a.Node == node {
-			all = append(all, alarm{Node: a.Node, Resource: resource})
-		}
+		all = append(all, alarm{Node: a.Node, Resource: resource})
 	}
 	return all, err
 }
@@ -92,24 +91,19 @@ func (r *request) checkNode() (any, error) {
 	return unhealthy("resource alarm in effect: "+all[0].Resource, nil)
 }
 
-func (r *request) checkVHosts() (any, error) { return healthy() }
-
-// checkCritical fails if stopping this node would leave a mirrored queue without a synchronised copy. What RabbitMQ says of quorum queues
-// has the same answer here.
-func (r *request) checkCritical() (any, error) {
-	critical, err := admin.CriticalQueues.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil || critical.Alone || len(critical.Queues) == 0 {
+func (r *request) checkVHosts() (any, error) {
+	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil || health.VHostsRun(s) {
 		return healthyUnless(err)
 	}
-	type queue struct {
-		Name         string `json:"name"`
-		ReadableName string `json:"readable_name"`
-		Type         string `json:"type"`
-		VirtualHost  string `json:"virtual_host"`
-	}
-	var queues []queue
-	for _, q := range critical.Queues {
-		queues = append(queues, queue{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", "classic", q.VHost})
+	return unhealthy("Some virtual hosts are down", nil)
+}
+
+// checkCritical fails if stopping this node would leave a mirrored queue without a synchronised copy.
+func (r *request) checkCritical() (any, error) {
+	queues, _, err := health.Critical(r.Context(), r.node(), admin.CriticalQueues)
+	if err != nil || len(queues) == 0 {
+		return healthyUnless(err)
 	}
 	return unhealthy("There are classic mirrored queues without online synchronised mirrors", map[string]any{"queues": queues})
 }
@@ -127,23 +121,10 @@ func (r *request) checkPort() (any, error) {
 	for _, l := range s.Listeners {
 		ports = append(ports, l.Port)
 	}
-	if slices.Contains(ports, uint16(port)) {
+	if health.ListensOn(s.Listeners, port) {
 		return map[string]any{"status": "ok", "port": port}, nil
 	}
 	return unhealthy("No active listener", map[string]any{"missing": port, "ports": ports})
-}
-
-// protocolOf reads the spellings of protocols that RabbitMQ's tools know.
-func protocolOf(text string) string {
-	switch strings.ToLower(text) {
-	case "amqp", "amqp091", "amqp0.9.1", "amqp0-9-1", "amqp_0_9_1":
-		return "amqp"
-	case "amqps", "amqp/ssl", "amqp091s":
-		return "amqp/ssl"
-	case "prometheus", "http/prometheus":
-		return "http/prometheus"
-	}
-	return strings.ToLower(text)
 }
 
 func (r *request) checkProtocol() (any, error) {
@@ -151,13 +132,8 @@ func (r *request) checkProtocol() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	protocols := []string{}
-	for _, l := range s.Listeners {
-		if !slices.Contains(protocols, l.Protocol) {
-			protocols = append(protocols, l.Protocol)
-		}
-	}
-	if slices.Contains(protocols, protocolOf(r.path["protocol"])) {
+	listens, protocols := health.ListensFor(s.Listeners, r.path["protocol"])
+	if listens {
 		return map[string]any{"status": "ok", "protocol": r.path["protocol"]}, nil
 	}
 	return unhealthy("No active listener", map[string]any{"missing": r.path["protocol"], "protocols": protocols})
@@ -165,20 +141,11 @@ func (r *request) checkProtocol() (any, error) {
 
 func (r *request) checkCertificates() (any, error) {
 	within, err := strconv.Atoi(r.path["within"])
-	if err != nil || within < 1 {
+	if err != nil || within < 1 || within > health.MaxPeriod {
 		return nil, badRequest("Invalid expiration period")
 	}
-	until := time.Now()
-	switch r.path["unit"] {
-	case "days":
-		until = until.AddDate(0, 0, within)
-	case "weeks":
-		until = until.AddDate(0, 0, 7*within)
-	case "months":
-		until = until.AddDate(0, within, 0)
-	case "years":
-		until = until.AddDate(within, 0, 0)
-	default:
+	until, ok := health.Deadline(time.Now(), within, r.path["unit"])
+	if !ok {
 		return nil, badRequest("Time unit not recognised. Supported units: days, weeks, months, years.")
 	}
 	p, err := admin.Process.Ask(r.Context(), r.node(), admin.None{})
@@ -186,12 +153,10 @@ func (r *request) checkCertificates() (any, error) {
 		return nil, err
 	}
 	expired := []map[string]any{}
-	for _, c := range p.Certificates {
-		if c.NotAfter.Before(until) {
-			expired = append(expired, map[string]any{
-				"protocol": c.Protocol, "port": c.Port, "node": r.api.node.Name(), "certfile": c.File, "certfile_expires_on": c.NotAfter.UTC().Format(time.RFC3339),
-			})
-		}
+	for _, c := range health.Expiring(p.Certificates, until) {
+		expired = append(expired, map[string]any{
+			"protocol": c.Protocol, "port": c.Port, "node": r.api.node.Name(), "certfile": c.File, "certfile_expires_on": c.NotAfter.UTC().Format(time.RFC3339),
+		})
 	}
 	if len(expired) == 0 {
 		return healthy()

@@ -52,7 +52,7 @@ type storage struct {
 
 func describeQueue(q info.Queue) queue {
 	out := queue{
-		Queue: q, Type: "classic", Policy: orNull(q.Policy), OperatorPolicy: orNull(q.OperatorPolicy), EffectivePolicyDefinition: q.EffectivePolicy,
+		Queue: q, Type: q.TypeName(), Policy: orNull(q.Policy), OperatorPolicy: orNull(q.OperatorPolicy), EffectivePolicyDefinition: q.EffectivePolicy,
 		ExclusiveConsumerTag: orNull(q.ExclusiveConsumerTag), SingleActiveConsumerTag: orNull(q.SingleActiveConsumerTag),
 		MessagesPagedOut: q.Messages - min(q.Messages, q.MessagesRAM), MessageBytesPagedOut: q.MessageBytes - min(q.MessageBytes, q.MessageBytesRAM),
 		BackingQueueStatus: storage{Length: q.MessagesReady, Mode: "default", Version: 1}, MessageStats: statsOf(q.MessageStats),
@@ -71,10 +71,7 @@ func describeQueue(q info.Queue) queue {
 		out.Mirrors, out.InSync, out.Recoverable = nodesOf(q.Mirrors), nodesOf(q.InSync), nodesOf(q.InSync)
 	}
 	if len(q.Replicas) > 0 {
-		out.Leader, out.Members, out.Online = q.Node, q.Replicas, []string{}
-		if q.State != "down" {
-			out.Online = append([]string{q.Node}, nodesOf(q.Mirrors)...)
-		}
+		out.Leader, out.Members, out.Online = q.Node, q.Replicas, q.Online()
 	}
 	return out
 }

@@ -9,6 +9,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/info"
+	"warren/dataplane/stream"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -71,10 +73,16 @@ func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []a
 	for _, mark := range marks {
 		committed = min(committed, mark.Persisted)
 	}
+	readers := a.streamReaders(ctx, q)
 	for _, m := range q.Members {
 		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
 		if mark, ok := marks[m.Node]; ok {
 			one.Answered, one.Received, one.Persisted, one.Committed = true, mark.Received, mark.Persisted, committed
+			if s := mark.Stream; s != nil {
+				one.Stream = &admin.StreamCopy{
+					First: stream.Offset(s.First), Last: stream.Offset(s.End) - 1, Safe: stream.Offset(s.Safe) - 1, Files: s.Files, Readers: readers[m.Node],
+				}
+			}
 		}
 		switch {
 		case m.State == state.MemberUp && m.Node == q.Master:
@@ -88,6 +96,26 @@ func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []a
 	}
 	slices.SortFunc(out, func(a, b admin.MemberState) int { return strings.Compare(a.Node, b.Node) })
 	return out, nil
+}
+
+// streamReaders counts the consumers of a stream by the node whose copy they read. Those of nodes that do not answer are missing.
+func (a *adapter) streamReaders(ctx context.Context, q *state.Queue) map[string]int {
+	readers := map[string]int{}
+	if q.Type != state.Stream {
+		return readers
+	}
+	_ = a.listConsumers(ctx, admin.Named{VHost: q.Vhost}, func(c info.Consumer) error {
+		if c.Queue != q.Name {
+			return nil
+		}
+		if m, _ := q.Member(c.Channel.Node); m.Synchronised {
+			readers[m.Node]++
+		} else {
+			readers[q.Master]++
+		}
+		return nil
+	})
+	return readers
 }
 
 // queuePatterns makes a filter of two regular expressions; "" is every name.
@@ -156,6 +184,7 @@ func criticalOf(queues []*state.Queue, alone bool) admin.Critical {
 	out := admin.Critical{Alone: alone}
 	for _, q := range queues {
 		out.Queues = append(out.Queues, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+		out.Types = append(out.Types, q.DeclaredType().String())
 	}
 	return out
 }

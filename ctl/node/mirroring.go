@@ -7,7 +7,6 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/masters"
-	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -55,24 +54,24 @@ func (a *adapter) promoteQueue(ctx context.Context, p admin.PromotionPlan) error
 }
 
 func (a *adapter) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
-	vhosts, err := policy.NewMatcher(r.VHostPattern)
+	named, err := queuePatterns(r.VHostPattern, r.QueuePattern)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, err
 	}
-	queues, err := policy.NewMatcher(r.QueuePattern)
-	if err != nil {
-		return nil, refusal(err)
+	chosen := func(q *state.Queue) bool {
+		return (r.Type == "" || r.Type == "all" || r.Type == q.DeclaredType().String()) && named(q)
 	}
-	counts, err := a.n.Masters.Rebalance(ctx, func(q *state.Queue) bool {
-		in, err := vhosts.Match(q.Vhost)
-		if err != nil || !in {
-			return false
+	counts, err := a.n.Masters.Rebalance(ctx, chosen)
+	var queues []*state.Queue
+	a.n.View(func(s *state.State) { queues = s.Queues() })
+	quorum := map[string]int{}
+	for _, q := range queues {
+		if q.DeclaredType().ByMajority() && q.Status == state.QueueRunning && chosen(q) {
+			quorum[q.Master]++
 		}
-		in, err = queues.Match(q.Name)
-		return err == nil && in
-	})
+	}
 	for _, c := range counts {
-		out = append(out, admin.NodeMasters{Node: c.Node, Masters: c.Masters})
+		out = append(out, admin.NodeMasters{Node: c.Node, Masters: c.Masters, Quorum: min(quorum[c.Node], c.Masters)})
 	}
 	return out, byHand(err)
 }

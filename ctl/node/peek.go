@@ -10,6 +10,8 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
+	"warren/dataplane/stream"
+	"warren/metadata/state"
 )
 
 func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMessage, error) {
@@ -31,6 +33,9 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 		out[i] = admin.PeekedMessage{
 			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Taken, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
 			Returns: m.Returns,
+		}
+		if q.Type == state.Stream {
+			m.Properties = (&stream.Record{Position: m.Position, Properties: m.Properties}).Message().Properties
 		}
 		if out[i].Properties, err = propertiesJSON(m.Properties); err != nil {
 			return nil, fmt.Errorf("message %d of queue '%s' in vhost '%s': %w", m.Position, p.Name, p.VHost, err)

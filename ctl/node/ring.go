@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
 	"warren/metadata/state"
@@ -24,6 +25,14 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 	for _, note := range declare.Ineffective(args) {
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its argument '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
+	ring.Type, ring.MinCopies, ring.Voters = q.DeclaredType().String(), q.MinCopies(), q.Voters
+	if q.Type.ByMajority() {
+		a.n.View(func(s *state.State) { ring.Count = q.WantedMembers(s) })
+	}
+	for _, note := range declare.WithoutEffect(q) {
+		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
+	}
+	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)
 	}
@@ -54,6 +63,26 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 		}
 	})
 	return ring, nil
+}
+
+// policiesPassedOver names the policies that would apply to a queue if it were of another type.
+func (a *adapter) policiesPassedOver(q *state.Queue) (sentences []string) {
+	var policies []*state.Policy
+	a.n.View(func(s *state.State) {
+		if s.FeatureEnabled(state.FeatureQueueTypes) {
+			policies = s.Policies(q.Vhost, false)
+		}
+	})
+	for _, p := range policies {
+		reason := check.ForeignKey(p, q.Type)
+		if reason == "" || !p.ApplyTo.Covers(q.Type.PolicyKind()) {
+			continue
+		}
+		if matches, err := queuePatterns("", p.Pattern); err == nil && matches(q) {
+			sentences = append(sentences, fmt.Sprintf("Policy '%s' is passed over for it: %s.", p.Name, reason))
+		}
+	}
+	return sentences
 }
 
 func successor(q *state.Queue, reason state.Reason) admin.Successor {

@@ -118,6 +118,7 @@ func (a *adapter) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.Pol
 	if err != nil {
 		return out, refusal(err)
 	}
+	out.PassedOver = a.passedOver(&set.Policy)
 	for _, q := range after.VhostQueues(t.Policy.VHost) {
 		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
 			fate(&out.Matches, q, "")

@@ -30,6 +30,7 @@ const (
 	Synchronise = "sync"    // copy to the mirrors what they lack
 	Mirror      = "mirror"  // set a policy that mirrors the queue
 	Promote     = "promote" // go on from the copy of a mirror
+	Enable      = "enable"  // enable a feature flag
 )
 
 // Cure is what an operator can do about a reason. Command is a line for the shell.
@@ -66,14 +67,18 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
 	}
 	all = append(all, zones(queue, r)...)
-	return append(all,
+	all = append(all,
 		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
 		Reason{Kind: kindOf(r.OnShutdown), Text: fmt.Sprintf("If %s is stopped by an operator: %s.", r.Master, successorPhrase(r, r.OnShutdown, "ha-promote-on-shutdown"))})
+	return append(all, confirms(r)...)
 }
 
 // mirroring says how many copies the queue should have, and why.
 func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 	say := func(f string, args ...any) []Reason { return []Reason{{Kind: OK, Text: fmt.Sprintf(f, args...)}} }
+	if r.Type == "quorum" || r.Type == "stream" {
+		return group(queue, r)
+	}
 	switch r.Mode {
 	case "":
 		reason := Reason{Kind: Warn, Text: fmt.Sprintf("Queue '%s' is not mirrored: %s.", queue.Name,

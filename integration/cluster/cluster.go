@@ -52,7 +52,7 @@ func buildBinary() (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build warren: %w\n%s", err, out)
 	}
-	for _, tool := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"} {
+	for _, tool := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"} {
 		if err := os.Symlink("warren", filepath.Join(dir, tool)); err != nil {
 			return "", fmt.Errorf("link %s: %w", tool, err)
 		}

@@ -11,7 +11,7 @@ import (
 
 // tools are the names by which the binary is RabbitMQ's tools.
 func tools() []string {
-	return []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"}
+	return []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"}
 }
 
 // item is one thing that is installed: a file, a symbolic link or a directory.

@@ -74,7 +74,7 @@ func TestLines(t *testing.T) {
 			"changed: queue 'q' in vhost '/': it is a mirrored queue until the cluster has quorum queues (enable the feature flag warren_queue_types)"}},
 		{"a stream with a binding", `{"queues":[{"name":"s","vhost":"/","durable":true,"type":"stream"}],
 			"bindings":[{"source":"amq.topic","vhost":"/","destination":"s","destination_type":"queue"}]}`, Options{}, []string{
-			"ignored: queue 's' in vhost '/': it is a stream, which Warren does not have; 1 binding is left out with it (leave its clients where they are, or give them a queue)"}},
+			"ignored: queue 's' in vhost '/': it is a stream, which needs a feature flag; 1 binding is left out with it (enable warren_queue_types, and import again)"}},
 		{"what federation left", `{"exchanges":[{"name":"federation: x -> y B","vhost":"/","type":"x-federation-upstream"}],
 			"queues":[{"name":"federation: x -> y","vhost":"/","durable":true}]}`, Options{}, []string{
 			"ignored: exchange 'federation: x -> y B' in vhost '/': a federation link created it for itself (nothing: a link that still runs creates it again)",

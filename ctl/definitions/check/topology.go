@@ -109,8 +109,8 @@ func (c *checker) queue(d admin.Definition) error {
 	case federated(q.Name):
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
 		return nil
-	case declaration.Arguments[state.ArgQueueType] == state.Stream.String():
-		c.leaveOut(o, errors.New("it is a stream, which Warren does not have"), "leave its clients where they are, or give them a queue")
+	case node.Types.Pending && declaration.Arguments[state.ArgQueueType] == state.Stream.String():
+		c.leaveOut(o, errors.New("it is a stream, which needs a feature flag"), "enable "+state.FeatureQueueTypes+", and import again")
 		return nil
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {

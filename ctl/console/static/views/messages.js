@@ -28,17 +28,29 @@ export function messagesOf(view, { queue: q, at }) {
   };
   if (!view.peeked) look(0);
   const dead = messages?.some((m) => deathsOf(m).length > 0);
+  const isStream = q.type === 'stream';
+  // A stream's oldest offset rises as retention removes messages.
+  const first = isStream && messages?.length > 0 ? messages[0].position - 1 : from;
+  const range = () => (isStream ? `offsets ${count(first)}–${count(first + messages.length - 1)}` : `${count(from + 1)}–${count(from + messages.length)} of ${count(q.messages)}`);
+  const removable = !isStream && q.messages_ready > 0;
   const pages = [
-    button('‹', () => look(Math.max(0, from - shown)), 'plain', { disabled: from === 0, 'aria-label': 'Older messages' }),
-    h('span', { class: 'second small' }, messages?.length > 0 ? `${count(from + 1)}–${count(from + messages.length)} of ${count(q.messages)}` : plural('message', q.messages)),
-    button('›', () => look(from + shown), 'plain', { disabled: !(messages?.length === shown), 'aria-label': 'Newer messages' }),
+    button('‹', () => look(Math.max(0, first - shown)), 'plain', { disabled: from === 0 || first > from, 'aria-label': 'Older messages' }),
+    h('span', { class: 'second small' }, messages?.length > 0 ? range() : plural('message', q.messages)),
+    button('›', () => look(first + shown), 'plain', { disabled: !(messages?.length === shown), 'aria-label': 'Newer messages' }),
     button('Look again', () => look(from)),
-    q.messages_ready > 0 && button('Remove', () => takeOut({ queue: q, at }, () => { view.peeked = null; view.refresh(); }), 'danger'),
-    q.messages_ready > 0 && !view.move && button(dead ? 'Send them back' : 'Move', () => askToMove(view, { queue: q, at }, dead)),
+    isStream && button('Go to offset', () => askOffset(first, look)),
+    removable && button('Remove', () => takeOut({ queue: q, at }, () => { view.peeked = null; view.refresh(); }), 'danger'),
+    removable && !view.move && button(dead ? 'Send them back' : 'Move', () => askToMove(view, { queue: q, at }, dead)),
   ];
   return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pages }, view.move && inside(movement(view)),
     messages && (messages.length === 0 ? empty('There are no messages here', null) : inside(h('div', { class: 'stack' }, messages.map((m, i) => message(m, i, q.vhost))))));
 }
+
+const askOffset = (value, look) => dialog({
+  title: 'Read from an offset', action: 'Read',
+  fields: () => field('Offset', 'offset', { type: 'number', min: 0, value, required: true }),
+  run: ({ offset }) => look(Number(offset)),
+});
 
 // takeOut removes the oldest messages, such as one that no consumer can handle.
 const takeOut = ({ queue: q, at }, removed) => dialog({

@@ -22,7 +22,7 @@ export const figure = (n) => h('span', { class: n > 0 ? '' : 'zero' }, count(n))
 export const speed = (details) => h('span', { class: details?.rate > 0 ? '' : 'zero' }, rate(details?.rate));
 
 // traits are what a queue is that most are not.
-const traits = (q) => [q.exclusive && badge('', 'exclusive'), !q.durable && !q.exclusive && badge('', 'transient'), q.auto_delete && badge('', 'deletes itself')];
+const traits = (q) => [q.type && q.type !== 'classic' && badge('', q.type), q.exclusive && badge('', 'exclusive'), !q.durable && !q.exclusive && badge('', 'transient'), q.auto_delete && badge('', 'deletes itself')];
 
 // vhostFilter restricts a list to a virtual host, if there are several.
 export const vhostFilter = (vhosts, vhost = '') => vhosts.length > 1
@@ -40,7 +40,7 @@ class Queues extends ListView {
   word = 'queue';
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_unacknowledged', 'consumers', 'message_stats',
-    'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition',
+    'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
   ];
 
   from = ({ query }) => (query.vhost ? api.path`queues/${query.vhost}` : 'queues');
@@ -51,7 +51,7 @@ class Queues extends ListView {
   read = ({ rows, vhosts, nodes, summary: { node } }) => ({ ...rows, beside: { node, vhosts: vhosts.map((v) => v.name), nodes: (nodes ?? []).map((n) => n.name) } });
 
   columns({ beside }) {
-    const alone = (q) => isMirrored(q.effective_policy_definition) && !q.synchronised_slave_nodes?.length;
+    const alone = (q) => (q.members?.length > 1 || isMirrored(q.effective_policy_definition)) && !q.synchronised_slave_nodes?.length;
     const places = (q) => beside.nodes.length > 1 && copiesOf(q, beside.nodes).map((role, i) => copy(role, { title: `${beside.nodes[i]}: ${role}`, alone: role === 'master' && alone(q) }));
     return [
       { head: 'Name', sort: 'name', cell: (q) => [queueName(q), ' ', traits(q), h('span', { class: 'only-s' }, places(q), ' ', q.state !== 'running' && stateOf(q))], class: 'name' },
@@ -62,7 +62,7 @@ class Queues extends ListView {
       { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => figure(q.messages_unacknowledged) },
       { head: 'In', sort: 'message_stats.publish_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.publish_details) },
       { head: 'Out', sort: 'message_stats.deliver_get_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.deliver_get_details) },
-      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 ? badge('warn', 'none') : figure(q.consumers)) },
+      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && q.type !== 'stream' ? badge('warn', 'none') : figure(q.consumers)) },
     ].filter(Boolean);
   }
 
@@ -79,11 +79,13 @@ function declare({ vhosts, nodes, node }) {
     fields: () => h('div', { class: 'fields' },
       field('Name', 'name', { required: true, whole: true }),
       field('Virtual host', 'vhost', { options: vhosts.map((v) => [v, v]) }),
+      field('Type', 'type', { options: [['', 'default of the virtual host'], ['classic', 'classic'], ['quorum', 'quorum'], ['stream', 'stream']] }),
       nodes.length > 1 && field('Master on', 'node', { options: [['', node], ...nodes.filter((n) => n !== node).map((n) => [n, n])] }),
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
       field('Arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"x-message-ttl": 60000}' }, 'x-message-ttl, x-expires, x-max-length, x-max-length-bytes, x-overflow, x-dead-letter-exchange, x-dead-letter-routing-key, x-max-priority, x-single-active-consumer')),
-    run: async ({ name, vhost, node, durable, arguments: args }) => {
-      await api.put(api.path`queues/${vhost}/${name}`, { durable: durable === 'on', node: node || undefined, arguments: readObject(args) });
+    run: async ({ name, vhost, node, type, durable, arguments: args }) => {
+      const typed = { ...readObject(args), ...(type && { 'x-queue-type': type }) };
+      await api.put(api.path`queues/${vhost}/${name}`, { durable: durable === 'on', node: node || undefined, arguments: typed });
       location.hash = to(['queues', vhost, name]);
     },
     done: 'The queue is declared',

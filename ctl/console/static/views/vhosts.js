@@ -106,7 +106,7 @@ const settings = (v) => [
   field('Description', 'description', { value: v.description ?? '', whole: true }),
   field('Tags, separated by commas', 'tags', { value: v.tags?.join(', ') ?? '' }),
   field('Default queue type', 'default_queue_type', {
-    value: queueType(v) || 'undefined', options: [['undefined', 'not set: classic'], ['classic', 'classic'], ['quorum', 'quorum']],
+    value: queueType(v) || 'undefined', options: [['undefined', 'not set: classic'], ['classic', 'classic'], ['quorum', 'quorum'], ['stream', 'stream']],
   }),
 ];
 

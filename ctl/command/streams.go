@@ -1,0 +1,80 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+)
+
+// Commands about streams.
+
+func streamCommands() []command {
+	add := aboutStream("add_replica", "Replication", "Gives a node a copy of a stream", "Adding a replica for stream %[1]s on node %[2]s...",
+		"[--vhost <vhost>] <stream> <node>", changeReplica(admin.AddMember, "Cannot add replicas to %s queues"))
+	remove := aboutStream("delete_replica", "Replication", "Takes a node's copy of a stream away", "Removing a replica of queue %[1]s on node %[2]s...",
+		"[--vhost <vhost>] <stream> <node>", changeReplica(admin.DeleteMember, "Cannot delete replicas from a %s queue"))
+	restart := aboutStream("restart_stream", "Replication", "Moves the leader of a stream to the preferred node, and prints the leader",
+		"Restarting stream %[1]s...", "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]", restartStream)
+	restart.flags, restart.least, restart.most = []flag{{"preferred-leader-node", 0, flagText}}, 1, 1
+	status := aboutStream("stream_status", groupMonitoring, "Shows the copies of a stream, and how far each is",
+		"Status of stream %[1]s on node %[3]s ...", "[--vhost <vhost>] [--tracking] <stream>", streamStatus)
+	status.flags, status.least, status.most = []flag{{"tracking", 0, flagBool}}, 1, 1
+	status.tools = append(status.tools, toolDiagnostics)
+	const why = "retention comes from arguments and policies; set max-age with set_policy"
+	retention := absent("set_stream_retention_policy", "Policies", "Not supported: "+why, "", 0, anyNumber, nil, why, toolStreams)
+	return []command{add, remove, restart, status, retention}
+}
+
+func aboutStream(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
+	cmd := aboutQuorumQueue(name, group, summary, banner, usage, run)
+	cmd.tools, cmd.guides, cmd.details = []string{toolStreams, toolQueues}, []string{"streams"}, []string{"<stream>", "stream name"}
+	return cmd
+}
+
+func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
+	return func(ctx context.Context, c *call, node Client) error {
+		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1]}), otherType)
+	}
+}
+
+// restartStream has nothing to restart: copies that fail are repaired by themselves.
+func restartStream(ctx context.Context, c *call, node Client) error {
+	members, err := groupMembers(ctx, c, node, "stream", "Cannot restart a %s queue")
+	if err != nil {
+		return err
+	}
+	leader := ""
+	for _, m := range members {
+		if m.Role == "leader" {
+			leader = m.Node
+		}
+	}
+	switch preferred := c.text["preferred-leader-node"]; {
+	case leader == "":
+		return errorf(exitUnavailable, "stream '%s' is down; 'rabbitmqctl why' says what it waits for", c.args[0])
+	case preferred == "" || preferred == leader:
+		print(c.env.Stderr, "Nothing was restarted: the stream is running.\n")
+	default:
+		if err := admin.TransferQueue.Do(ctx, node, admin.QueueOnNode{VHost: c.vhost, Name: c.args[0], Node: preferred}); err != nil {
+			return err
+		}
+		leader = preferred
+	}
+	return c.message(leader)
+}
+
+func streamStatus(ctx context.Context, c *call, node Client) error {
+	members, err := groupMembers(ctx, c, node, "stream", "Cannot get stream status of a %s queue")
+	if err != nil {
+		return err
+	}
+	if c.set["tracking"] {
+		return c.message(fmt.Sprintf("Stream %s tracks no offsets: only clients of the stream protocol store them", c.args[0]))
+	}
+	var rows [][]admin.Field
+	for _, m := range members {
+		rows = append(rows, m.StreamFields())
+	}
+	return c.drawn(rows)
+}

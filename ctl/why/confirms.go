@@ -1,0 +1,49 @@
+package why
+
+import (
+	"fmt"
+
+	"warren/ctl/admin"
+)
+
+// group says how many members a quorum queue or stream has, and why.
+func group(queue admin.Named, r admin.RingInfo) []Reason {
+	kind := map[string]string{"quorum": "a quorum queue", "stream": "a stream"}[r.Type]
+	if r.Voters == 0 {
+		return []Reason{{Kind: Warn, Cure: &Cure{Enable, "rabbitmqctl enable_feature_flag warren_queue_types"},
+			Text: fmt.Sprintf("Queue '%s' was declared as %s, and does not wait for a majority until the cluster has queue types.", queue.Name, kind)}}
+	}
+	all := []Reason{{Kind: OK, Text: fmt.Sprintf("Queue '%s' is %s: a confirm needs %d of %d members.", queue.Name, kind, r.MinCopies, r.Voters)}}
+	if n := len(r.Members); r.Status == "running" && n < r.Count {
+		all = append(all, Reason{Kind: Warn, Text: fmt.Sprintf("It is to have %d members, and has nodes for %d.", r.Count, n)})
+	}
+	return all
+}
+
+// confirms says what a confirm of a replicated queue rests on now, if that is less than an operator may expect.
+func confirms(r admin.RingInfo) []Reason {
+	if r.Mode == "" || r.Status != "running" {
+		return nil
+	}
+	inRing, synchronised := 0, 0
+	for _, m := range r.Members {
+		if m.State == "up" {
+			inRing++
+		}
+		if m.Synchronised {
+			synchronised++
+		}
+	}
+	switch {
+	case synchronised < r.MinCopies && r.Voters > 0:
+		return []Reason{{Kind: Bad, Text: fmt.Sprintf("Publishers wait: a confirm needs %d synchronised members, and the queue has %d. "+
+			"They go on by themselves when a majority is back.", r.MinCopies, synchronised)}}
+	case synchronised < r.MinCopies:
+		return []Reason{{Kind: Bad, Text: fmt.Sprintf("Publishes are refused: ha-min-in-sync demands %d synchronised copies, and the queue has %d.",
+			r.MinCopies, synchronised)}}
+	case inRing == 1 && r.Voters == 0 && (len(r.Members) > 1 || r.Count > 1):
+		return []Reason{{Kind: Warn, Text: fmt.Sprintf("A confirm rests on one disk, that of %s. To refuse publishes instead, set ha-min-in-sync to 2 in %s.",
+			r.Master, policyPhrase(r, "a policy", "policy '%s'"))}}
+	}
+	return nil
+}

@@ -50,7 +50,6 @@ func TestQuorumQueues(t *testing.T) {
 		{declare("x", true, false, with(amqp.Table{"x-queue-mode": "lazy"})), "invalid arg 'x-queue-mode' for queue 'x' in vhost '/' of queue type rabbit_quorum_queue"},
 		{declare("x", true, false, with(amqp.Table{"x-quorum-initial-group-size": 0})), "invalid arg 'x-quorum-initial-group-size' for queue 'x' in vhost '/': {value_zero,0}"},
 		{declare("x", true, false, amqp.Table{"x-delivery-limit": 3}), "invalid arg 'x-delivery-limit' for queue 'x' in vhost '/' of queue type rabbit_classic_queue"},
-		{declare("x", true, false, amqp.Table{"x-queue-type": "stream"}), "invalid arg 'x-queue-type' for queue 'x' in vhost '/': Warren has classic and quorum queues, not 'stream'"},
 		{func(ch *amqp.Channel) error {
 			_, err := ch.Consume("plain", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
 			return err

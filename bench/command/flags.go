@@ -132,7 +132,7 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 func (o *options) setClusters(fs *flag.FlagSet) {
 	fs.Var(&o.peers, "peer", "also measure this broker: rabbitmq (started by the peer script)")
 	fs.BoolVar(&o.noWarren, "no-warren", false, "do not measure Warren")
-	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, quorum, plain (default mirrored, and quorum where available)")
+	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, quorum, plain (default mirrored and quorum)")
 	fs.Var(&o.uris, "uris", "measure the cluster at these amqp:// URIs instead of starting one")
 	fs.Var(&o.uris, "H", "short for --uris")
 	fs.StringVar(&o.ctl, "ctl", "", "with --uris: the rabbitmqctl `command` of that cluster")

@@ -222,9 +222,6 @@ func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 	var out []measure.Target
 	for _, c := range clusters {
 		for _, k := range kinds {
-			if c.Name() == "warren" && measure.Kind(k) == measure.Quorum {
-				continue // it has none
-			}
 			out = append(out, measure.Target{Cluster: c, Kind: measure.Kind(k)})
 		}
 	}

@@ -176,6 +176,19 @@ func (c *Conn) Confirm() error {
 
 // Consume starts a consumer. prefetch 0 is without limit, noAck is automatic acknowledgement. Call it before Next.
 func (c *Conn) Consume(queue string, prefetch uint16, noAck bool) error {
+	return c.consume(queue, prefetch, noAck, nil)
+}
+
+// ConsumeStream starts a consumer at an offset of a stream. Call it before Next.
+func (c *Conn) ConsumeStream(queue string, prefetch uint16, offset int64) error {
+	var table args
+	table.shortstr("x-stream-offset")
+	table.octet('l')
+	table.longlong(uint64(offset))
+	return c.consume(queue, prefetch, false, table.b)
+}
+
+func (c *Conn) consume(queue string, prefetch uint16, noAck bool, table []byte) error {
 	if prefetch > 0 {
 		err := c.call(basicQos, basicQosOk, func(a *args) { a.long(0); a.short(prefetch); a.octet(0) })
 		if err != nil {
@@ -191,7 +204,7 @@ func (c *Conn) Consume(queue string, prefetch uint16, noAck bool) error {
 			bits |= 2
 		}
 		a.octet(bits)
-		a.long(0)
+		a.longstr(string(table))
 	})
 	if err != nil {
 		return fmt.Errorf("consume from %q: %w", queue, err)

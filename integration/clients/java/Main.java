@@ -4,6 +4,7 @@ public final class Main {
         Connections.register();
         Messages.register();
         Features.register();
+        Types.register();
         Frame.main(names);
     }
 }

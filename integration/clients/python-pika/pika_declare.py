@@ -196,13 +196,6 @@ def _(c):
     c.drain(q, 1)
 
 
-@scenario("queue.quorum-and-stream")
-def _(c):
-    for kind in ("quorum", "stream"):
-        c.queues.append(c.name(kind))
-        c.attempt(kind, lambda ch: ch.queue_declare(c.name(kind), durable=True, arguments={"x-queue-type": kind}))
-
-
 @scenario("exchange.types")
 def _(c):
     for kind in ("direct", "fanout", "topic", "headers"):

@@ -6,6 +6,7 @@ import pika_routing  # noqa: F401
 import pika_queue  # noqa: F401
 import pika_consume  # noqa: F401
 import pika_publish  # noqa: F401
+import pika_types  # noqa: F401
 from scenarios import main
 
 if __name__ == "__main__":

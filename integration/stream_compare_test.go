@@ -1,0 +1,136 @@
+//go:build compare
+
+package integration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/bench/wire"
+	"warren/integration/cluster"
+)
+
+const (
+	streamBody     = 100  // bytes
+	streamWindow   = 5000 // unconfirmed publishes
+	streamPrefetch = 1000
+)
+
+// TestStreamFigures measures, and asserts no speed: streams of three copies beside RabbitMQ's, and then Warren's alone with MESSAGES
+// (20 million) in it. RabbitMQ confirms without syncing; Warren syncs all three copies first.
+func TestStreamFigures(t *testing.T) {
+	const compared = 200_000
+	c := cluster.Start(t, 3)
+	empty := c.ResidentMemory(1)
+	warren := []string{c.URI(1), c.URI(2), c.URI(3)}
+	var rates [2][2]float64
+	for i, uris := range [][]string{warren, rabbitURIs(t)} {
+		ch := channelOf(t, dial(t, uris[0]))
+		if _, err := ch.QueueDeclare("log", true, false, false, false, amqp.Table{"x-queue-type": "stream"}); err != nil {
+			t.Fatal(err)
+		}
+		rates[i][0] = perSecond(t, compared, func() error { return fillStream(t.Context(), uris[0], compared) })
+		rates[i][1] = perSecond(t, 10*compared, func() error {
+			errs := make([]error, 10)
+			var readers sync.WaitGroup
+			for k := range errs {
+				readers.Go(func() { errs[k] = readStream(t.Context(), uris[k%3], 0, compared) })
+			}
+			readers.Wait()
+			return errors.Join(errs...)
+		})
+		if i > 0 {
+			_, _ = ch.QueueDelete("log", false, false, false) // the cluster may be somebody's own
+		}
+	}
+	for k, what := range []string{"published", "read by ten"} {
+		t.Logf("%s per second: Warren %.0f, RabbitMQ %.0f, ratio %.1f", what, rates[0][k], rates[1][k], rates[0][k]/rates[1][k])
+	}
+	messages, err := strconv.Atoi(os.Getenv("MESSAGES"))
+	if err != nil {
+		messages = 20_000_000
+	}
+	t.Logf("long stream: %.0f published per second", perSecond(t, messages-compared, func() error {
+		return fillStream(t.Context(), warren[0], messages-compared)
+	}))
+	var slowest time.Duration
+	for k := range 30 {
+		began := time.Now()
+		if err := readStream(t.Context(), warren[k%3], rand.Int64N(int64(messages)), 1); err != nil {
+			t.Fatal(err)
+		}
+		slowest = max(slowest, time.Since(began))
+	}
+	t.Logf("slowest of 30 starts, with the connection: %s", slowest)
+	for _, pause := range []time.Duration{0, time.Minute} {
+		time.Sleep(pause)
+		t.Logf("MB above an empty node after %s: %d, %d, %d", pause,
+			(c.ResidentMemory(1)-empty)/1e6, (c.ResidentMemory(2)-empty)/1e6, (c.ResidentMemory(3)-empty)/1e6)
+	}
+}
+
+func perSecond(t *testing.T, messages int, do func() error) float64 {
+	t.Helper()
+	began := time.Now()
+	if err := do(); err != nil {
+		t.Fatal(err)
+	}
+	return float64(messages) / time.Since(began).Seconds()
+}
+
+func fillStream(ctx context.Context, uri string, messages int) error {
+	conn, err := wire.Dial(ctx, uri)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	err = conn.Confirm()
+	template := conn.Template("log", streamBody, true)
+	for sent, confirmed := 0, 0; err == nil && confirmed < messages; {
+		if sent-confirmed <= streamWindow/2 {
+			for ; sent < min(messages, confirmed+streamWindow); sent++ {
+				conn.Publish(template, nil)
+			}
+			err = conn.Flush()
+		}
+		e, readErr := conn.Next()
+		if err = errors.Join(err, readErr); err == nil && e.Kind != wire.Ack {
+			err = fmt.Errorf("publish %d was not confirmed", e.Tag)
+		}
+		confirmed = max(confirmed, int(e.Tag)) // one stream confirms in order
+	}
+	return err
+}
+
+func readStream(ctx context.Context, uri string, offset int64, messages int) error {
+	conn, err := wire.Dial(ctx, uri)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	err = conn.ConsumeStream("log", streamPrefetch, offset)
+	for read := 1; err == nil && read <= messages; read++ {
+		var e wire.Event
+		if e, err = conn.Next(); err == nil && read%(streamPrefetch/4) == 0 {
+			conn.Ack(e.Tag, true)
+			err = conn.Flush()
+		}
+	}
+	return err
+}
+
+// TestAdoptRabbitMQStream is TestAdoptionOfAStream with RabbitMQ as the old cluster.
+func TestAdoptRabbitMQStream(t *testing.T) {
+	startPeer(t, peerScript)
+	base, _ := strconv.Atoi(peerPort)
+	adoptStream(t, fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d", base+1), fmt.Sprintf("http://127.0.0.1:%d", base+11))
+}

@@ -64,6 +64,7 @@ func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 		{"rabbitmqctl authenticate_user app secret", 0, "Success"},
 		{"rabbitmqctl set_permissions_globally app a b c", 0, ""},
 		{"rabbitmqctl list_user_permissions app", 0, "/\ta\tb\tc\nv\ta\tb\tc"},
+		{"rabbitmq-queues check_if_new_quorum_queue_replicas_have_finished_initial_sync", 0, "no queues"},
 		{"rabbitmq-diagnostics metadata_store_status", 0, "leader\tvoter"},
 		{"rabbitmq-plugins enable rabbitmq_event_exchange", 0, ""},
 		{"rabbitmqctl list_exchanges", 0, "amq.rabbitmq.event\ttopic"},

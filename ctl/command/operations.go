@@ -17,6 +17,7 @@ import (
 func operationCommands() []command {
 	return []command{
 		setPermissionsGloballyCommand(), updateVHostMetadataCommand(), metadataStoreStatusCommand(), listDeprecatedFeaturesCommand(),
+		initialSyncCommand(),
 		diskMonitoringCommand("activate", "[Re-]activating", "Lets the node block publishers again when its disk is nearly full", true),
 		diskMonitoringCommand("deactivate", "Deactivating", "Ignores disk_free_limit on the node until it restarts", false),
 		{
@@ -167,6 +168,38 @@ func metadataStoreStatusCommand() command {
 	}
 }
 
+func initialSyncCommand() command {
+	return command{
+		name: "check_if_new_quorum_queue_replicas_have_finished_initial_sync", tools: []string{toolDiagnostics, toolQueues}, group: groupMonitoring,
+		summary: "Fails if the node has a member of a quorum queue that is not synchronised", running: true,
+		banner: line(func(c *call) string {
+			return fmt.Sprintf("Checking if node %s runs promotable replicas of any queues ...", c.node)
+		}),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
+			if err != nil {
+				return err
+			}
+			var lines []string
+			here := func(p info.PID) bool { return p.Node == c.node }
+			for _, v := range vhosts {
+				if err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: v.Name}, func(q info.Queue) error {
+					if q.Type == "quorum" && slices.Contains(q.Replicas, c.node) && !here(q.PID) && !slices.ContainsFunc(q.InSync, here) {
+						lines = append(lines, fmt.Sprintf("queue '%s' in vhost '%s' is not synchronised on node %s", q.Name, q.VHost, c.node))
+					}
+					return nil
+				}); err != nil {
+					return err
+				}
+			}
+			if len(lines) > 0 {
+				return &exitError{exitUnavailable, strings.Join(lines, "\n")}
+			}
+			return c.passed(fmt.Sprintf("Node %s reported no queues with promotable replicas", c.node))
+		}),
+	}
+}
+
 func raftState(n info.Node) format.Atom {
 	switch {
 	case n.Leader:
@@ -187,6 +220,7 @@ func foreignCommands() (all []command) {
 		{toolCtl, "add_signing_key add_uaa_key", "signing keys are configured by auth_oauth2.signing_keys.NAME"},
 		{toolCtl, "force_standalone_khepri_boot", "Warren has no Khepri; 'warren recover' starts a node without its lost peers"},
 		{toolDiagnostics, "coordinator_status", "Warren has no stream coordinator; see metadata_store_status"},
+		{toolStreams, "coordinator_status", "Warren has no stream coordinator; see stream_status"},
 		{toolDiagnostics, "consistent_hash_exchange_ring_state", "Warren keeps no hash ring; list_bindings shows the weights"},
 	} {
 		for name := range strings.FieldsSeq(family.names) {

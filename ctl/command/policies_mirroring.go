@@ -18,7 +18,7 @@ import (
 func mirroringPolicyCommands() []command {
 	both := []string{toolDiagnostics, toolQueues}
 	return []command{
-		listMirroringPoliciesCommand(userPolicies(), both), listMirroringPoliciesCommand(operatorPolicies(), both),
+		listMatchingPoliciesCommand(), listMirroringPoliciesCommand(userPolicies(), both), listMirroringPoliciesCommand(operatorPolicies(), both),
 		{
 			name: "check_if_cluster_has_classic_queue_mirroring_policy", tools: both, group: groupMonitoring,
 			summary: "Fails if a policy mirrors queues", running: true,

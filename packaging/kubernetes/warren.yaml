@@ -29,6 +29,8 @@ data:
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
     cluster_formation.peer_discovery_backend = k8s
     cluster_formation.target_cluster_size_hint = 3
+    node_tags.zone = $(NODE_ZONE)
+    warren.auto_rebalance = true
 ---
 # Source: warren/templates/services.yaml
 # For clients.
@@ -105,7 +107,7 @@ spec:
         app.kubernetes.io/instance: warren
         app.kubernetes.io/version: "0.1.0"
       annotations:
-        warren/config: "d32364b6d9fd86b4"
+        warren/config: "f725c1ab990bc869"
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 690
@@ -127,6 +129,14 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: warren
                     app.kubernetes.io/instance: warren
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: warren
+              app.kubernetes.io/instance: warren
       containers:
         - name: warren
           image: "warren:0.1.0"
@@ -140,6 +150,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: POD_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # The space stands for no zone: the configuration refuses a variable that is empty.
+            - name: NODE_ZONE
+              value: "$(POD_ZONE) "
             - name: RABBITMQ_NODENAME
               value: rabbit@$(POD_NAME).warren-nodes.$(POD_NAMESPACE).svc.cluster.local
             - name: RABBITMQ_DEFAULT_USER

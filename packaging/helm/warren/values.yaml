@@ -18,6 +18,12 @@ auth:
 # Lines for the nodes' configuration, as in rabbitmq.conf. Pods restart one after the other when it changes.
 config: ""
 
+# The cluster spreads masters and copies over its nodes by itself, also after pods were restarted.
+autoRebalance: true
+
+# The pod's label that names its zone. Kubernetes 1.35 and later copy this one from the pod's machine. Without it a node has no zone.
+zoneLabel: topology.kubernetes.io/zone
+
 tls:
   # A secret with tls.crt, tls.key and ca.crt. Clients can then use port 5671.
   secret: ""
@@ -72,4 +78,5 @@ nodeSelector: {}
 tolerations: []
 # Instead of keeping pods on different machines where that is possible.
 affinity: {}
+# Instead of spreading pods over the zones where that is possible.
 topologySpreadConstraints: []

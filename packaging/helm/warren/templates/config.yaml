@@ -9,6 +9,10 @@ data:
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
     cluster_formation.peer_discovery_backend = k8s
     cluster_formation.target_cluster_size_hint = {{ .Values.replicas }}
+    {{- if .Values.zoneLabel }}
+    node_tags.zone = $(NODE_ZONE)
+    {{- end }}
+    warren.auto_rebalance = {{ .Values.autoRebalance }}
     {{- if .Values.tls.secret }}
     listeners.ssl.default = 5671
     ssl_options.cacertfile = /etc/warren-tls/ca.crt

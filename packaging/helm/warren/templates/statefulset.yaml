@@ -18,7 +18,7 @@ spec:
       labels:
         {{- include "warren.labels" . | nindent 8 }}
       annotations:
-        warren/config: {{ printf "%s%v" .Values.config .Values.tls | sha256sum | trunc 16 | quote }}
+        warren/config: {{ printf "%s%v%v" .Values.config .Values.tls .Values.autoRebalance | sha256sum | trunc 16 | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -50,10 +50,17 @@ spec:
                   matchLabels:
                     {{- include "warren.selector" . | nindent 20 }}
         {{- end }}
-      {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- if .Values.topologySpreadConstraints }}
+        {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+        {{- else }}
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "warren.selector" . | nindent 14 }}
+        {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}
@@ -75,6 +82,15 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            {{- with .Values.zoneLabel }}
+            - name: POD_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['{{ . }}']
+            # The space stands for no zone: the configuration refuses a variable that is empty.
+            - name: NODE_ZONE
+              value: "$(POD_ZONE) "
+            {{- end }}
             - name: RABBITMQ_NODENAME
               value: rabbit@$(POD_NAME).{{ $name }}-nodes.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             - name: RABBITMQ_DEFAULT_USER

@@ -66,8 +66,13 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
 		log: n.log, queueLog: events.Summarised(n.log), ctx: ctx, cancel: cancel,
 	}
+	n.meta.LimitQueues(n.cfg.QueueTypes.Replication.MaxQueues())
 	inc.routes = routing.New(inc.log)
-	inc.queues = queuehost.New(ctx, inc.hostConfig(again))
+	host := inc.hostConfig(again)
+	if n.cfg.QueueTypes.Replication.KeepSlowMirrors {
+		host.ReplaceLeader = nil
+	}
+	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
@@ -85,6 +90,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	}
 	inc.log.Info("node is up", "incarnation", inc.self.Incarnation)
 	inc.queues.Start()
+	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
 	inc.tasks.Go(inc.runTap)
 	inc.clients.Start()

@@ -9,6 +9,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
 
@@ -58,7 +59,6 @@ func TestSilentMirrorIsLeftOut(t *testing.T) {
 			if must(t, err); !d.Wait() || time.Since(began) > silent.most {
 				t.Errorf("a confirm took %s while %s was silent, want at most %s", time.Since(began), silent.node.Name(), silent.most)
 			}
-			t.Log("the confirm took", time.Since(began))
 			master.seesInSync(1)
 			resume()
 			master.seesInSync(2) // although ha-sync-mode is manual
@@ -90,6 +90,19 @@ func TestNeededMirrorIsNotLeftOut(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowMirrorsAreKeptOnRequest(t *testing.T) {
+	t.Parallel()
+	o := usual
+	o.Configure = func(c *config.Config) { c.QueueTypes.Replication.KeepSlowMirrors = true }
+	inThree(t, o, mirrored, func(t *testing.T, _ *Cluster, _, master, other *Node) {
+		ch := master.channel()
+		time.AfterFunc(time.Second, other.suspend())
+		if took := confirmTime(t, ch); took < time.Second {
+			t.Errorf("the confirm came after %s, without the silent mirror", took)
+		}
+	})
 }
 
 // A mirror that was left out returns at once when the queue needs it.

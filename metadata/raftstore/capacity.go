@@ -6,17 +6,25 @@ import (
 	"warren/metadata/state"
 )
 
-// capacity keeps the number of queues within Config.MaxQueues. The limit is the leader's configuration, which Apply cannot know, so the
+// capacity keeps the number of queues within a limit. The limit is the leader's configuration, which Apply cannot know, so the
 // leader refuses before it proposes.
 type capacity struct {
 	mu       sync.Mutex
+	limit    int // 0: none
 	reserved int // for commands that are under way
+}
+
+// LimitQueues sets how many queues the cluster may have while this node leads; 0, the default: any number.
+func (s *Store) LimitQueues(most int) {
+	s.capacity.mu.Lock()
+	defer s.capacity.mu.Unlock()
+	s.capacity.limit = most
 }
 
 // reserveQueues makes room for the queues that a command creates, until release is called, or refuses the command.
 func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state.Error) {
 	declared := state.Declarations(cmd)
-	if s.cfg.MaxQueues == 0 || len(declared) == 0 {
+	if len(declared) == 0 {
 		return func() {}, nil
 	}
 	c, created := &s.capacity, 0
@@ -27,8 +35,8 @@ func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state
 			if _, exists := st.Queue(d.Vhost, d.Name); exists {
 				continue
 			}
-			if created++; st.QueueCount()+c.reserved+created > s.cfg.MaxQueues {
-				refused = state.QueueLimitError(d.Name, s.cfg.MaxQueues)
+			if created++; c.limit > 0 && st.QueueCount()+c.reserved+created > c.limit {
+				refused = state.QueueLimitError(d.Name, c.limit)
 				return
 			}
 		}

@@ -48,7 +48,7 @@ func (s *Store) tendOnce(ctx context.Context) error {
 	if voters := s.Voters(); len(voters) > MaxVoters { // a node of another zone has got a vote
 		surplus := placement.SurplusVoter(voters, s.cfg.Self, s.placement())
 		s.log.Info("node gives its vote up, so that the voters are spread over the zones", "node", surplus)
-		return s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(raft.ServerID(surplus), 0, enqueueTimeout) })
+		return s.serve(ctx, request{Kind: kindDemote, Name: surplus}).err()
 	}
 	fit := s.fitToVote(ctx) // first, since the members may change while it asks
 	members, err := s.Members()

@@ -75,8 +75,6 @@ type Config struct {
 	// Init is what the first leader of a new cluster proposes, with the id that its nodes agreed on: that of the first peer by name.
 	Init   *state.InitCluster
 	Logger *slog.Logger
-	// MaxQueues is how many queues the cluster may have while this node leads; 0: any number.
-	MaxQueues int
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms

@@ -11,6 +11,8 @@ type QueueTypes struct {
 	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; with true, they may be declared
 	// before the cluster has the feature flag for them.
 	QuorumAsMirrored string
+	// Replication is about the queues of all types.
+	Replication Replication
 }
 
 func queueTypeKeys() []key {
@@ -18,7 +20,7 @@ func queueTypeKeys() []key {
 	for _, short := range []string{"classic", "quorum", "stream"} {
 		names = synonym(names, "rabbit_"+short+"_queue", short)
 	}
-	return []key{
+	return append(replicationKeys(),
 		value("default_queue_type", func(c *Config) *string { return &c.QueueTypes.Default }, optional(names)),
 		value("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", func(c *Config) *bool { return &c.QueueTypes.Relaxed }, flag()),
 		value("warren.quorum_queues_as_mirrored", func(c *Config) *string { return &c.QueueTypes.QuorumAsMirrored },
@@ -26,5 +28,5 @@ func queueTypeKeys() []key {
 				on, err := parseBool(text)
 				return strconv.FormatBool(on), err
 			}, given[string]}),
-	}
+	)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/mastership"
+	"warren/dataplane/gm"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -223,11 +224,7 @@ func (c *queueCopy) watermark() (w Watermark) {
 		return w
 	}
 	w.Missing, w.More = c.replica.Lacks()
-	for _, s := range c.ring.Group().Senders() {
-		if s.Sender == mastership.RingMember(m) {
-			w.Received, w.Persisted = s.Received, s.Persisted
-		}
-	}
+	w.Received, w.Persisted = streamOf(c.ring.Group(), mastership.RingMember(m))
 	// Sender: bytes not yet received by all members. Forwarder: bytes held but not yet both forwarded and persisted.
 	st := c.ring.Group().Stats()
 	if w.Window, w.Limit = st.Held, st.Window; m.Node == c.host.cfg.Self.Name {
@@ -235,6 +232,16 @@ func (c *queueCopy) watermark() (w Watermark) {
 	}
 	w.Sending = c.ring.Sending()
 	return w
+}
+
+// streamOf is how much of a sender's stream a member has.
+func streamOf(g *gm.Group, sender gm.Member) (received, persisted uint64) {
+	for _, s := range g.Senders() {
+		if s.Sender == sender {
+			return s.Received, s.Persisted
+		}
+	}
+	return 0, 0
 }
 
 // acting says whether this copy is the queue's acting master.

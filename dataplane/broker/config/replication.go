@@ -1,0 +1,68 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"strings"
+)
+
+// DefaultMaxQueues is how many queues a cluster may have unless cluster_queue_limit says otherwise.
+const DefaultMaxQueues = 120_000
+
+// Replication says how many queues the cluster carries, and what it does about their copies by itself. The zero value has the defaults.
+type Replication struct {
+	// QueueLimit counts while this node leads the metadata. 0: DefaultMaxQueues; negative: no limit.
+	QueueLimit int
+	// KeepSlowMirrors: masters on this node wait for a silent or slow mirror even if their queue can spare it.
+	KeepSlowMirrors bool
+	// Zone names the nodes that may fail together with this one; "": none.
+	Zone string
+	// AutoRebalance: while this node leads the metadata it spreads masters and copies.
+	AutoRebalance bool
+}
+
+// MaxQueues is how many queues the cluster may have; 0: any number.
+func (r Replication) MaxQueues() int { return max(cmp.Or(r.QueueLimit, DefaultMaxQueues), 0) }
+
+func replicationKeys() []key {
+	of := func(c *Config) *Replication { return &c.QueueTypes.Replication }
+	return []key{
+		value("cluster_queue_limit", func(c *Config) *int { return &of(c).QueueLimit }, form[int]{parseQueueLimit, queueLimitText}),
+		value("warren.keep_slow_mirrors", func(c *Config) *bool { return &of(c).KeepSlowMirrors }, flag()),
+		value("node_tags.zone", func(c *Config) *string { return &of(c).Zone }, form[string]{parseZone, given[string]}),
+		value("warren.auto_rebalance", func(c *Config) *bool { return &of(c).AutoRebalance }, flag()),
+	}
+}
+
+func parseQueueLimit(s string) (int, error) {
+	switch s {
+	case "infinity":
+		return -1, nil
+	case "0":
+		return 0, errors.New(`0 would refuse all queues; "infinity" sets no limit`)
+	}
+	n, err := parseUint(s, 1, 1<<30)
+	if n == DefaultMaxQueues {
+		n = 0
+	}
+	return int(n), err
+}
+
+func queueLimitText(n int) (string, bool) {
+	if n < 0 {
+		return "infinity", true
+	}
+	return always(cmp.Or(n, DefaultMaxQueues))
+}
+
+// zoneName allows what Kubernetes allows in a label's value.
+var zoneName = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?)?$`)
+
+// parseZone takes a blank for no zone, which is what the Helm chart sets in a pod without the label.
+func parseZone(s string) (string, error) {
+	if s = strings.TrimSpace(s); !zoneName.MatchString(s) {
+		return "", errors.New("a zone has at most 63 letters, digits, dots, hyphens and underscores, and begins and ends with a letter or a digit")
+	}
+	return s, nil
+}

@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// zonePause is how long a node waits before it tries again to record its zone.
+const zonePause = 5 * time.Second
+
+// recordZone has the metadata name the zone that this node's configuration names.
+func (inc *incarnation) recordZone(ctx context.Context) error {
+	n, recorded, enabled := inc.node, "", false
+	n.meta.View(func(s *state.State) {
+		if self, ok := s.Node(inc.self.Name); ok {
+			recorded = self.Zone
+		}
+		enabled = s.FeatureEnabled(state.FeatureZones)
+	})
+	switch {
+	case recorded == n.cfg.QueueTypes.Replication.Zone:
+		return nil
+	case !enabled:
+		return errors.New("the feature flag " + state.FeatureZones + " is not enabled; enable it with enable_feature_flag")
+	}
+	ctx, cancel := context.WithTimeout(ctx, zonePause)
+	defer cancel()
+	r, err := n.meta.Propose(ctx, &state.SetZone{Node: inc.self.Name, Zone: n.cfg.QueueTypes.Replication.Zone})
+	return errors.Join(err, r.Refusal())
+}
+
+// startPlacement records this node's zone, at once if that is possible, and begins to spread queues if the configuration asks for it.
+func (inc *incarnation) startPlacement(ctx context.Context) {
+	n := inc.node
+	if n.cfg.QueueTypes.Replication.AutoRebalance {
+		inc.tasks.Go(func() { n.Masters.KeepBalanced(inc.ctx, n.meta.IsLeader) })
+	}
+	err := inc.recordZone(ctx)
+	if err == nil {
+		return
+	}
+	inc.log.Warn("node_tags.zone has no effect yet", "reason", err)
+	inc.tasks.Go(func() {
+		for err != nil {
+			select {
+			case <-time.After(zonePause):
+				err = inc.recordZone(inc.ctx)
+			case <-inc.ctx.Done():
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,146 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/bench/proc"
+	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
+)
+
+// importQueues imports so many empty queues.
+func (n *Node) importQueues(count int) error {
+	var queues []string
+	for i := range count {
+		queues = append(queues, fmt.Sprintf(`{"name":"q%d","vhost":"/","durable":true,"auto_delete":false,"arguments":{}}`, i))
+	}
+	packed, err := admin.PackDefinitions([]byte(`{"queues":[` + strings.Join(queues, ",") + `]}`))
+	if err != nil {
+		return err
+	}
+	return n.Ask(func(ctx context.Context, n admin.Node) error {
+		report, err := admin.ApplyDefinitions.Ask(ctx, n, admin.DefinitionsFile{Packed: packed})
+		if err == nil && !report.Imported {
+			err = fmt.Errorf("refused: %+v", report.Lines[0])
+		}
+		return err
+	})
+}
+
+// allInSync waits until the node knows of so many queues, each with so many synchronised mirrors.
+func (n *Node) allInSync(queues, mirrors int) {
+	n.c.t.Helper()
+	time.Sleep(5 * time.Second) // lists cost more than waiting
+	n.c.await(time.Minute, "all queues have their mirrors", func() error {
+		return n.Ask(func(ctx context.Context, a admin.Node) error {
+			all, err := admin.ListCopies.All(ctx, a, admin.Named{VHost: "/"})
+			for _, q := range all {
+				if len(q.Copies) <= mirrors || slices.ContainsFunc(q.Copies, func(c admin.Copy) bool { return !c.Synchronised }) {
+					return fmt.Errorf("%+v", q)
+				}
+			}
+			if err == nil && len(all) != queues {
+				err = fmt.Errorf("there are %d queues", len(all))
+			}
+			return err
+		})
+	})
+}
+
+// effort is what a step costs the whole cluster.
+type effort struct {
+	goroutines int64 // at most, beyond those at rest
+	lines      int   // of the log
+}
+
+// measure runs a step and logs its cost for each queue.
+func (c *Cluster) measure(name string, queues int, step func()) effort {
+	var before, after runtime.MemStats
+	var most atomic.Int64
+	runtime.ReadMemStats(&before)
+	usual, lines, began, done := runtime.NumGoroutine(), strings.Count(c.log.text(), "\n"), proc.Self(), make(chan struct{})
+	c.all.Go(func() {
+		for ; !isDone(done) && c.client.alive(); time.Sleep(5 * time.Millisecond) {
+			most.Store(max(most.Load(), int64(runtime.NumGoroutine()-usual)))
+		}
+	})
+	step()
+	close(done)
+	took := proc.Self() - began
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	e := effort{most.Load(), strings.Count(c.log.text(), "\n") - lines}
+	c.t.Logf("%-8s %8s and %6d bytes allocated per queue; %5d goroutines, %5d lines of log; heap %d bytes per queue", name,
+		took/time.Duration(queues), (after.TotalAlloc-before.TotalAlloc)/uint64(queues), e.goroutines, e.lines, after.HeapAlloc/uint64(queues))
+	return e
+}
+
+// TestManyQueues: neither goroutines nor lines of the log grow with the number of queues, which QUEUES= sets. With -v it prints what each
+// step costs three nodes together.
+func TestManyQueues(t *testing.T) {
+	queues := number("QUEUES", 500)
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		ch := other.channel()
+		for _, step := range []struct {
+			name string
+			do   func()
+		}{
+			{"import", func() { must(t, master.importQueues(queues)); time.Sleep(5 * time.Second) }},
+			{"rest", func() { time.Sleep(time.Duration(number("REST", 1)) * time.Second) }},
+			{"death", func() {
+				confirmTime(t, ch)
+				master.Kill()
+				if took := confirmTime(t, ch); took > time.Second/2 {
+					t.Errorf("the queue in use confirmed after %s", took)
+				}
+				time.Sleep(5 * time.Second)
+			}},
+			{"return", func() { master.Start(); master.allInSync(queues+1, 2) }},
+			{"restart", func() {
+				for _, n := range c.Nodes {
+					n.Kill()
+				}
+				for _, n := range c.Nodes {
+					n.Start()
+				}
+				leader.allInSync(queues+1, 2)
+			}},
+		} {
+			if e := c.measure(step.name, queues, step.do); e.goroutines > 400 || e.lines > 2000 {
+				t.Errorf("%s: %d more goroutines, %d lines of log", step.name, e.goroutines, e.lines)
+			}
+		}
+		if log := c.log.text(); strings.Contains(log, "holds up the queue") || strings.Contains(log, "without being synchronised") {
+			t.Error("a mirror was dropped, or promoted with loss")
+		}
+	})
+}
+
+func TestClusterQueueLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := New(t, Options{Nodes: 1, Configure: func(c *config.Config) { c.QueueTypes.Replication.QueueLimit = 3 }})
+		n := c.Nodes[0]
+		n.Start()
+		ch := n.channel()
+		const refusal = "queue limit in cluster (3) is reached"
+		if err := n.importQueues(4); err == nil || !strings.Contains(err.Error(), refusal) {
+			t.Errorf("importing four queues: %v", err)
+		}
+		must(t, n.importQueues(3))
+		_, err := ch.QueueDeclare("q0", true, false, false, false, nil)
+		must(t, err)
+		_, err = ch.QueueDeclare("more", true, false, false, false, nil)
+		if err == nil || !strings.Contains(err.Error(), "PRECONDITION_FAILED - cannot declare queue 'more': "+refusal) {
+			t.Errorf("declaring a fourth queue: %v", err)
+		}
+	})
+}

@@ -1,0 +1,74 @@
+//go:build ci
+
+package simulation
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+func TestAnyZoneMayFail(t *testing.T) {
+	for _, zone := range []string{"a", "b", "c"} {
+		t.Run(zone, func(t *testing.T) { loseZone(t, zone) })
+	}
+}
+
+// Of nine nodes the first seven would vote, of which five are in one zone.
+func TestVotersAreSpreadOverZones(t *testing.T) {
+	inZones(t, "aaaaabbcc", func(t *testing.T, c *Cluster) {
+		c.Eventually(time.Minute, "no zone has a majority of the seven voters", func() bool {
+			voters := ""
+			must(t, c.Nodes[0].Ask(func(ctx context.Context, a admin.Node) error {
+				status, err := admin.ClusterStatus.Ask(ctx, a, admin.None{})
+				for _, n := range status.Nodes {
+					if n.Voter {
+						voters += n.Zone
+					}
+				}
+				return err
+			}))
+			return len(voters) == 7 && strings.Count(voters, "a") == 3
+		})
+	})
+}
+
+// loseZone has six nodes lose a zone under load. Queues have two copies, which without zones would be on neighbours.
+func loseZone(t *testing.T, zone string) {
+	inZones(t, "aabbcc", func(t *testing.T, c *Cluster) {
+		rng := rand.New(rand.NewPCG(uint64(zone[0]), 1))
+		routes := &Topology{Routes: topology.Routes[:2], Queues: topology.Queues[:3]}
+		s := &stage{clients: &clients{c: c, t: routes, h: &History{began: time.Now()}}, rng: rng}
+		must(t, setPolicy(c.Nodes[0], fewer))
+		for i, q := range routes.Queues {
+			c.fill(c.Nodes[2*i], q.Name, 0) // a master in each zone
+		}
+		must(t, routes.declare(c))
+		must(t, setPolicy(c.Nodes[0], fewer))
+		publishing, stop := context.WithCancel(context.Background())
+		consuming, end := context.WithCancel(context.Background())
+		defer func() { stop(); end(); c.client.kill(true); s.senders.Wait(); s.all.Wait() }()
+		s.ctx, s.done = publishing, consuming
+		s.start(rng)
+		s.serving("at first", routes.publishers())
+		c.whole(routes)
+		s.pace.rush(20 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
+		for _, n := range c.Nodes {
+			if n.conf.QueueTypes.Replication.Zone == zone {
+				n.PowerOff()
+			}
+		}
+		s.serving("without zone "+zone, routes.publishers())
+		stop()
+		s.finish(&s.senders)
+		c.Eventually(recovery, "all that was confirmed is delivered", func() bool { return len(routes.Missing(s.h.Events())) == 0 })
+		end()
+		s.finish(&s.all)
+		s.judge(nil)
+	})
+}

@@ -77,7 +77,11 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	mentions(t, c.Ctl(1, "adopt", "back"), "shovel 'relay' runs in the old cluster again")
 	onChannel(t, c.URI(1), func(ch *amqp.Channel) error { publishNumbers(t, ch, "in", 5); return nil })
 	checkNumbers(t, old, "out", 5, 0)
+	callSwitchOff(t, old, c)
+	loseOldCluster(t, old, c)
+}
 
+func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
 	c.Ctl(1, "set_vm_memory_high_watermark", "absolute", "1") // the switch stands still as soon as it copies
 	begun := c.Shell("exec bin/warren adopt switch -n " + c.Name(1))
 	if err := begun.Start(); err != nil {
@@ -92,7 +96,9 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
 	mentions(t, c.Ctl(1, "adopt", "back"), "served by the old cluster")
 	checkNumbers(t, old, "long", 3000, 1000)
+}
 
+func loseOldCluster(t *testing.T, old, c *cluster.Cluster) {
 	old.Kill(1)
 	cluster.Eventually(t, hang, "the node says that it refuses clients", func() bool {
 		var overview struct {

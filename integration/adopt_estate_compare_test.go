@@ -12,11 +12,11 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -42,7 +42,12 @@ type singlePeer struct {
 func startSinglePeer(t *testing.T) *singlePeer {
 	t.Setenv("PLUGINS", "rabbitmq_management rabbitmq_consistent_hash_exchange")
 	base, _ := strconv.Atoi(peerPort)
-	p := &singlePeer{&peer{peerScript, t.TempDir()}, fmt.Sprint("127.0.0.1:", base+1), fmt.Sprint("http://127.0.0.1:", base+11)}
+	dir, err := os.MkdirTemp("", "warren-peer-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // RabbitMQ may write a last line to its log meanwhile, which would fail t.TempDir
+	p := &singlePeer{&peer{peerScript, dir}, fmt.Sprint("127.0.0.1:", base+1), fmt.Sprint("http://127.0.0.1:", base+11)}
 	t.Cleanup(func() { _, _ = p.command(context.Background(), "", "wipe").CombinedOutput() })
 	p.start(t)
 	return p
@@ -92,7 +97,7 @@ func moveEstate(t *testing.T, p *singlePeer, c *cluster.Cluster, seed int) {
 	}
 	kills := []func(mover int){
 		func(int) { p.kill(t, "1"); p.start(t) },
-		func(mover int) { c.Signal(mover, syscall.SIGKILL); c.StartNode(mover) },
+		func(mover int) { c.Kill(mover); c.StartNode(mover) },
 	}
 	random.Shuffle(2, func(i, j int) { kills[i], kills[j] = kills[j], kills[i] })
 	for i, verb := range []string{"switch", "back"} {
@@ -260,9 +265,11 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 		}
 	}
 	v.must(ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: "hash", Type: "x-consistent-hash", Durable: true}))
+	weight := 1 // RabbitMQ sorts the bindings when it restarts, and would itself give keys other queues if they came in another order
 	for i := range 2 + r.IntN(3) {
+		weight += r.IntN(3)
 		v.declare(ch, fmt.Sprint("shard", i), amqp.Table{}, false)
-		v.must(ch.QueueBind(amqp.Binding{Source: "hash", Destination: fmt.Sprint("shard", i), RoutingKey: fmt.Sprint(1 + r.IntN(3))}, false))
+		v.must(ch.QueueBind(amqp.Binding{Source: "hash", Destination: fmt.Sprint("shard", i), RoutingKey: fmt.Sprint(weight)}, false))
 	}
 	fill(100, v.hashed)
 	v.declare(ch, "live", amqp.Table{}, false)
@@ -525,4 +532,18 @@ func TestAdoptLargeEstate(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAdoptWithoutStatistics: clients that are left are seen, and told from those that are passed through, in a RabbitMQ that collects nothing.
+func TestAdoptWithoutStatistics(t *testing.T) {
+	conf := filepath.Join(t.TempDir(), "extra.conf")
+	if err := os.WriteFile(conf, []byte("management_agent.disable_metrics_collector = true\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("EXTRA_CONF", conf)
+	p := startSinglePeer(t)
+	o := newTakeOver(t, 1, []string{"amqp://guest:guest@" + p.address}, []string{p.management})
+	o.standBeside()
+	o.move("to Warren", 2000, o.forth)
+	o.move("back", 2000, o.back)
 }

@@ -133,7 +133,10 @@ func adoptStream(t *testing.T, old, management string) {
 	cluster.Eventually(t, hang, "retention has removed messages", func() bool { return oldest(old) > 0 })
 	o.does("2. Stand beside", "get the time at which they are copied")
 	o.await("no client is left", func(a info.Adoption) bool { return a.Old.Clients == 0 })
-	o.forth()
+	o.refuses("4. Switch", "", "--accept streams")
+	if _, err := o.try("4. Switch", "--accept streams"); err != nil {
+		t.Fatal(err)
+	}
 	publish(o.c.URI(1), 10)
 	oldest(o.c.URI(1))
 	o.refuses("The way back", "", "--accept streams")

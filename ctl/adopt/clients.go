@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/url"
@@ -108,10 +109,21 @@ func (s *Service) outgoing(ctx context.Context) map[string]string {
 // consumer is one as the HTTP API lists it.
 type consumer struct {
 	Queue   struct{ Name string }
-	Acks    bool `json:"ack_required"`
-	Channel struct {
-		Connection string `json:"connection_name"`
-	} `json:"channel_details"`
+	Acks    bool           `json:"ack_required"`
+	Channel channelDetails `json:"channel_details"`
+}
+
+type channelDetails struct {
+	Connection string `json:"connection_name"`
+}
+
+// UnmarshalJSON also takes the empty list that RabbitMQ gives for a channel that has just closed.
+func (d *channelDetails) UnmarshalJSON(text []byte) error {
+	if string(text) == "[]" {
+		return nil
+	}
+	type plain channelDetails
+	return json.Unmarshal(text, (*plain)(d))
 }
 
 // consumers lists nothing, with known false, where the statistics are switched off.

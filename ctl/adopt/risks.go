@@ -75,6 +75,9 @@ func (e estate) findings() (all []finding) {
 	if e.back {
 		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, or if the move is interrupted",
 			queues(queue.isStream))
+	} else {
+		add("streams", "RabbitMQ keeps up to a segment more than these streams' max-length-bytes, and Warren removes that at once",
+			queues(func(q queue) bool { return q.isStream() && q.has("max-length-bytes") }))
 	}
 	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {

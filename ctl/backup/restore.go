@@ -163,6 +163,9 @@ func (r *restoration) plan(ctx context.Context) (early, late []object, err error
 	if r.Queue != "" && len(r.queues) == 0 {
 		r.out.Notes = append(r.out.Notes, "the backup has no message of the queue; --id chooses an earlier backup")
 	}
+	if err := r.checkTypes(); err != nil {
+		return nil, nil, err
+	}
 	if err := r.checkEmpty(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -208,6 +211,17 @@ func (r *restoration) lackingDefinitions(ctx context.Context) ([]object, error) 
 	return lacking, err
 }
 
+// checkTypes refuses to mix streams and queues: a stream's messages have their time where others have their expiry.
+func (r *restoration) checkTypes() error {
+	for _, q := range r.queues {
+		if now, exists := r.records[q.Name]; exists && (now.Type == "stream") != (q.source.Type == "stream") {
+			return fmt.Errorf("%s is of type %s, and the messages are from one of type %s; nothing was restored: delete it, or use --queue with "+
+				"--to-queue and a new name", q.Name, cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))
+		}
+	}
+	return nil
+}
+
 // checkEmpty applies IfNotEmpty to the queues that have messages of others than this restore.
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := slices.DeleteFunc(slices.Clone(r.queues), func(q *destination) bool { _, ok := r.records[q.Name]; return !ok })
@@ -227,6 +241,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 			refused.Queues = append(refused.Queues, RestoredQueue{q.Name, q.occupied})
 		}
 		r.out.Notes = append(r.out.Notes, fmt.Sprintf("%s has %d messages: %s", q.Name, q.occupied, r.IfNotEmpty))
+		if q.source.Type == "stream" && r.IfNotEmpty != Skip {
+			r.out.Notes = append(r.out.Notes, fmt.Sprintf("%s has passed the offsets of the backup: its readers get the messages again, at new offsets", q.Name))
+		}
 	}
 	if err == nil && len(refused.Queues) > 0 {
 		return &refused

@@ -105,13 +105,15 @@ func noQueue(c *call, err error) error {
 }
 
 func rebalanceCommand() command {
-	supported := func(kind string) bool { return kind == "all" || kind == "classic" || kind == "quorum" }
+	supported := func(kind string) bool {
+		return kind == "all" || kind == "classic" || kind == "quorum" || kind == "stream"
+	}
 	return command{
 		name: "rebalance", tools: []string{toolQueues}, group: "Queues",
 		summary: "Spreads the masters of mirrored queues evenly over the running nodes, without loss",
-		usage:   "< all | classic | quorum > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
+		usage:   "< all | classic | quorum | stream > [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
 		details: []string{
-			"<type>", "which queues: all, classic or quorum",
+			"<type>", "which queues: all, classic, quorum or stream",
 			"--queue-pattern <pattern>", "only queues whose names match",
 			"--vhost-pattern <pattern>", "only virtual hosts whose names match",
 		},
@@ -124,11 +126,14 @@ func rebalanceCommand() command {
 			if !supported(c.args[0]) {
 				return nil
 			}
+			if c.args[0] == "stream" {
+				return []string{"Re-balancing leaders of streams..."}
+			}
 			return []string{fmt.Sprintf("Re-balancing leaders of %s queues...", c.args[0])}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			if !supported(c.args[0]) {
-				return errorf(exitUnavailable, "type %s is not supported. Try one of all, classic, quorum.", c.args[0])
+				return errorf(exitUnavailable, "type %s is not supported. Try one of all, classic, quorum, stream.", c.args[0])
 			}
 			return rebalance(ctx, c, node)
 		}),
@@ -144,6 +149,9 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 		return err
 	}
 	columns := []string{"Node name", "Number of quorum queues", "Number of replicated classic queues"}
+	if c.args[0] == "stream" {
+		columns[1] = "Number of streams"
+	}
 	if c.format == format.FormatJSON {
 		value := []any{}
 		for _, n := range counts {

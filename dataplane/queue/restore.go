@@ -91,8 +91,10 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 		if m.Delivered {
 			delivered = addRange(delivered, seq)
 		}
-		if m.Returns > 0 {
+		// A dead letter that waited goes on as one only where letters are kept, too. Elsewhere it is a message again.
+		if dead := m.Returns > deathMark; m.Returns > 0 && (!dead || p.set.KeepLetters) {
 			p.b.SetReturns(seq, m.Returns)
+			p.expiring = p.expiring || dead
 		}
 		if p.holding() && p.ready.scanned {
 			heap.Push(&p.later, later{m.Message.Expiry, seq})

@@ -17,7 +17,7 @@ const (
 	pollLast  = 100 * time.Millisecond
 	// startPatience is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
 	startPatience = time.Second
-	// startTimeout is how long it waits for a master that knows what is safe.
+	// startTimeout is how long it waits for an answer of the master.
 	startTimeout = 30 * time.Second
 	// readTimeout bounds one call for a batch, which may be one very large message.
 	readTimeout = time.Minute
@@ -32,6 +32,7 @@ type StreamReader struct {
 	queue    uint64
 	filter   *stream.Filter
 	position uint64
+	start    *startRequest // not nil until position is known
 	view     logView
 }
 
@@ -44,21 +45,30 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	request, began := startRequest{Queue: queue, Start: start}, time.Now()
+	r.start = &startRequest{Queue: queue, Start: start}
+	began := time.Now()
 	for pause := pollFirst; ; pause = min(2*pause, pollLast) {
-		var a startAnswer
-		err := r.askMaster(ctx, callTimeout, callStreamStart, &request, &a)
-		if err == nil && (a.Safe >= a.End || a.Safe > 0 && time.Since(began) > startPatience) {
-			r.position = a.Position
+		impatient := time.Since(began) > startPatience
+		err := r.findStart(ctx, impatient)
+		if err == nil && (r.start == nil || impatient) { // a new master without a majority knows nothing yet; Read asks again
 			return r, nil
-		}
-		if err == nil {
-			request.End = a.End
 		}
 		if errors.Is(err, errStreamGone) || !sleep(ctx, pause, nil) {
 			return nil, fmt.Errorf("find where a consumer of a stream starts: %w", errors.Join(err, ctx.Err()))
 		}
 	}
+}
+
+// findStart asks the master once. Unless it is impatient, it takes no answer while earlier publishes are not safe.
+func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
+	var a startAnswer
+	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
+		return err
+	}
+	if r.start.End = a.End; a.Safe >= a.End || a.Safe > 0 && impatient {
+		r.position, r.start = a.Position, nil
+	}
+	return nil
 }
 
 // Read waits for the next messages, through failovers. It fails only when ctx ends or the stream has been deleted.
@@ -84,6 +94,9 @@ func (r *StreamReader) Read(ctx context.Context) ([]stream.Record, error) {
 
 // fetch reads a batch, which may be empty. If changed is not nil, there is nothing to read before it is closed.
 func (r *StreamReader) fetch(ctx context.Context) (b stream.Batch, changed <-chan struct{}, err error) {
+	if r.start != nil {
+		return b, nil, r.findStart(ctx, true)
+	}
 	if r.position < r.view.safe {
 		if b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter); err == nil && b.Next > r.position {
 			return b, nil, nil

@@ -34,6 +34,7 @@ func clusterEndpoints() []endpoint {
 		{"nodes/{node}/drain", []method{post(admins, "put it into maintenance", (*request).drain)}},
 		{"nodes/{node}/revive", []method{post(admins, "take it out of maintenance", (*request).revive)}},
 		{"what-if/stop/{node}", []method{get(monitor, "what would become of queues if it stopped, or failed (?reason=failure)", (*request).tryStop)}},
+		{"what-if/zone/{zone}", []method{get(monitor, "what would become of queues if all nodes of the zone failed", (*request).tryZone)}},
 		{"feature-flags", []method{get(user, "feature flags", (*request).listFeatureFlags)}},
 		{"feature-flags/{flag}/enable", []method{put(admins, "enable a feature flag", (*request).enableFeatureFlag)}},
 		{"deprecated-features", []method{get(user, "always empty", (*request).nothing)}},

@@ -8,7 +8,7 @@ import { ListView } from '../lib/list.js';
 import { badge, button, empty, mark } from '../lib/parts.js';
 import { amend } from '../lib/view.js';
 import { figure, queueName } from './queues.js';
-import { fateOf, outcome, spread } from './stopping.js';
+import { fateOf, outcome, spread, zoneChoice, zoneOutcome } from './stopping.js';
 
 const roleOf = (queue, place) => {
   if (!place) return 'none';
@@ -42,13 +42,16 @@ class Copies extends ListView {
   about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lose messages without it.';
   nothing = () => empty('There are no queues yet', 'Each queue has a row here, and each node a column.');
 
-  // Without a node: what would become of the queues.
-  beside = ({ query: { without, planned } }) => ({ outcome: without && api.path`what-if/stop/${without}` + api.query({ reason: planned !== 'true' && 'failure' }) });
+  // Without a node or a zone: what would become of the queues.
+  beside = ({ query: { without, planned, zone } }) => ({
+    outcome: zone ? api.path`what-if/zone/${zone}` : without && api.path`what-if/stop/${without}` + api.query({ reason: planned !== 'true' && 'failure' }),
+  });
 
-  read = ({ rows, outcome }, { query }) => ({ ...rows, beside: outcome && { node: query.without, failure: query.planned !== 'true', outcome } });
+  read = ({ rows, outcome }, { query }) => ({ ...rows, beside: outcome && { node: query.without, zone: query.zone, failure: query.planned !== 'true', outcome } });
 
   above = ({ beside, nodes }) => [
-    beside && outcome(beside, nodes.map((n) => n.name)), legend(),
+    api.may(this.where.user, 'monitoring') && zoneChoice(nodes, beside?.zone),
+    beside && (beside.zone ? zoneOutcome(beside) : outcome(beside, nodes.map((n) => n.name))), legend(),
     nodes.filter(rests).map((n) => h('p', { class: 'only-s small' }, mark('warn'), ` ${n.name} is in maintenance`)), // the grid has no room for it there
   ];
 
@@ -57,14 +60,15 @@ class Copies extends ListView {
     const resting = nodes.filter(rests).map((n) => n.name);
     const most = Math.max(1, ...nodes.map((n) => n.masters));
     const mayAsk = api.may(this.where.user, 'monitoring');
-    const gone = (n) => beside?.node === n.name;
+    const gone = (n) => (beside?.zone ? beside.zone === n.zone : beside?.node === n.name);
     const column = (n) => ({
       class: `cell ${gone(n) ? 'gone' : ''}`,
       head: h('button', {
-        type: 'button', class: 'node-head', disabled: !mayAsk, 'aria-pressed': String(gone(n)), onclick: () => amend({ without: gone(n) ? '' : n.name, planned: '' }),
+        type: 'button', class: 'node-head', disabled: !mayAsk, 'aria-pressed': String(gone(n)), onclick: () => amend({ without: gone(n) ? '' : n.name, planned: '', zone: '' }),
         title: gone(n) ? 'Show all nodes as they are' : `What if ${n.name} stops?`,
       },
       h('span', { class: 'node-name' }, n.status !== 'running' && mark(n.status === 'down' ? 'bad' : 'warn'), shortNode(n.name, names)),
+      n.zone && h('small', { class: 'wide-s' }, n.zone),
       rests(n) && h('small', { class: 'rests wide-s' }, 'in maintenance'),
       h('span', { class: 'masters' }, h('i', { style: { width: `${(100 * n.masters) / most}%` } })),
       h('small', {}, plural('master', n.masters)),
@@ -80,7 +84,7 @@ class Copies extends ListView {
       { head: 'Queue', sort: 'name', cell: (q) => [queueName(q), beside && h('span', { class: 'only-s' }, fateWords(fateOf(beside, q), names, true))], class: 'name' },
       ...nodes.map(column),
       beside
-        ? { head: `Without ${shortNode(beside.node, names)}`, cell: (q) => fateWords(fateOf(beside, q), names), from: 's' }
+        ? { head: `Without ${beside.zone || shortNode(beside.node, names)}`, cell: (q) => fateWords(fateOf(beside, q), names), from: 's' }
         : { head: 'Spare', sort: this.where.query.sort && this.where.query.sort !== 'risk' && 'risk', cell: (q) => (q.state === 'down' ? badge('bad', 'down') : q.mirrored ? badge(...riskOf(q, resting)) : badge('', 'not mirrored', 'Without its master’s node the queue stops')), from: 's' },
       { head: 'Policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
       { head: 'Messages', sort: 'messages', number: true, from: 's', cell: (q) => figure(q.messages) },

@@ -73,6 +73,7 @@ class Queue extends View {
   cure({ queue: q, at }, { action }) {
     if (action === 'mirror') return api.may(this.where.user, 'policymaker') && link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it');
     if (!api.may(this.where.user, 'administrator')) return null;
+    if (action === 'rebalance') return null; // the command is for this queue alone, which the HTTP API cannot ask for
     if (action === 'promote') return button('Go on from a mirror', () => this.promote(q, at), 'danger');
     if (q.state === 'syncing') return syncing(q, () => this.act(() => api.post(at + '/actions', { action: 'cancel_sync' }), 'The synchronisation is cancelled'));
     const { by_hand: manual, policy } = this.data.ring;

@@ -15,13 +15,14 @@ export function fateOf({ node, outcome }, q) {
     if (found) return { kind, to: found.to };
   }
   // An outcome names the first queues only.
-  return q.copies?.[node]?.role === 'master' && q.risk < 2 ? { kind: 'move' } : null;
+  return (outcome.nodes ?? [node]).some((n) => q.copies?.[n]?.role === 'master') && q.risk < 2 ? { kind: 'move' } : null;
 }
 
 const sentences = {
   lose: (n) => [`${plural('queue', n)} would lose messages`, 'The mirror that takes over is not synchronised.'],
   stop: (n) => [`${plural('queue', n)} would stop`, 'Their messages are safe on the node’s disk, but nobody can use them until it is back.'],
   delete: (n) => [`${plural('queue', n)} would be deleted`, 'They are not durable and have no mirror.'],
+  refuse: (n) => [`${plural('queue', n)} would refuse publishes`, 'Too few copies would be left to confirm them.'],
   alone: (n) => [`${plural('queue', n)} would have no spare until it is back`, 'One synchronised copy is left: one more fault stops the queue, or costs messages.'],
   move: (n) => [`${plural('queue', n)} would go on elsewhere`, 'A synchronised mirror becomes the master. Nothing is lost.'],
 };
@@ -36,7 +37,7 @@ function names({ count: n, queues }) {
 
 // verdict says in a list what would become of queues, the worst first.
 function verdict({ outcome }) {
-  const kinds = ['lose', 'delete', 'stop', 'alone', 'move'].filter((k) => outcome[k]?.count > 0 && !(k === 'move' && outcome.move.count === outcome.lose.count));
+  const kinds = ['lose', 'delete', 'stop', 'refuse', 'alone', 'move'].filter((k) => outcome[k]?.count > 0 && !(k === 'move' && outcome.move.count === outcome.lose.count));
   if (kinds.length === 0) return notice('ok', 'No queue has its master there: nothing changes for clients of other nodes.');
   return h('ul', { class: 'why' }, kinds.map((kind) => {
     const lossless = kind === 'move'; // those that move and lose messages have their own line
@@ -44,7 +45,7 @@ function verdict({ outcome }) {
     const [first, then] = sentences[kind](n);
     const loses = (q) => outcome.lose.queues?.some((l) => l.name === q.name && l.vhost === q.vhost);
     const shown = outcome[kind].queues.filter((q) => !lossless || !loses(q));
-    return h('li', { key: kind }, mark({ lose: 'bad', delete: 'bad', stop: 'warn', alone: 'warn', move: 'ok' }[kind]), h('div', {},
+    return h('li', { key: kind }, mark({ lose: 'bad', delete: 'bad', stop: 'warn', refuse: 'warn', alone: 'warn', move: 'ok' }[kind]), h('div', {},
       h('p', {}, h('strong', {}, first + '. '), h('span', { class: 'second' }, then)),
       names({ count: n, queues: shown })));
   }));
@@ -61,6 +62,20 @@ export function outcome(trial, nodes) {
       link(to(['nodes', node]), 'Put it into maintenance'), button('Close', () => amend({ without: '', planned: '' }), 'plain')],
   }, inside(verdict(trial)));
 }
+
+// zoneChoice has a button for each zone of the cluster.
+export function zoneChoice(nodes, chosen) {
+  const zones = [...new Set(nodes.map((n) => n.zone).filter(Boolean))].sort();
+  const ask = (zone) => h('button', {
+    type: 'button', key: zone, 'aria-pressed': String(zone === chosen), onclick: () => amend({ zone: zone === chosen ? '' : zone, without: '', planned: '' }),
+  }, `What if ${zone} fails?`);
+  return zones.length > 0 && h('div', { class: 'actions' }, h('div', { class: 'choice', role: 'group', 'aria-label': 'Zones' }, zones.map(ask)));
+}
+
+// zoneOutcome is the panel above the grid of copies for a zone.
+export const zoneOutcome = (trial) => panel(`If zone ${trial.zone} fails`, { actions: button('Close', () => amend({ zone: '' }), 'plain') }, inside(trial.outcome.no_majority
+  ? notice('bad', 'The cluster would lose its majority: all nodes would pause until the zone is back. Put the nodes into three zones, or add a witness in a third one.')
+  : verdict(trial)));
 
 // service is the panel of a node's page with which it is put into maintenance and taken out of it.
 export function service(view, data) {

@@ -63,6 +63,7 @@ func (n *Node) enterCluster(id string) error {
 
 // register says what this node does with what arrives; the links are not started yet.
 func register(n *Node) {
+	n.links.SetEncryption(map[string]link.Encryption{"always": link.EncryptAlways, "off": link.EncryptNever}[n.cfg.Internode.Encryption])
 	n.links.Watch(watcher{n})
 	n.links.HandleCall(callPropose, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return n.meta.HandleForward(ctx, body)

@@ -235,6 +235,9 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		if s.FeatureEnabled(state.FeatureIdentity) {
 			n.identified.Store(true)
 		}
+		if s.FeatureEnabled(state.FeatureEncryptedLinks) {
+			n.links.RequireEncryption()
+		}
 		if s.FeatureEnabled(state.FeatureStorage) {
 			n.storage.Store().Upgrade()
 		}

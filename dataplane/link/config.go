@@ -109,8 +109,6 @@ type Config struct {
 	Cookie []byte
 	// Cookies is asked in every handshake for the secrets that count now: at least one, the preferred one first. Default: Cookie.
 	Cookies func() [][]byte
-	// Encryption says which peer links are encrypted where no TLS is configured; see also Transport.RequireEncryption.
-	Encryption Encryption
 	// Hello is asked in every handshake; its Node is overwritten with Node. When the answer changes, call Rehello.
 	Hello func() Hello
 	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.

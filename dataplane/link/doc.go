@@ -39,7 +39,7 @@
 //
 // # Peer links
 //
-// A node asks for 'E' or 'L' as [Config.Encryption] says, and for the other one if it gets status 2. After [Transport.RequireEncryption] it
+// A node asks for 'E' or 'L' as [Transport.SetEncryption] says, and for the other one if it gets status 2. After [Transport.RequireEncryption] it
 // neither serves nor asks for 'L' where it wants encryption, so nobody in between can force clear text.
 //
 // On an 'L' or 'E' connection three messages follow, each a uint32 length (big endian, at most 16 KiB) and a msgpack map whose

@@ -27,7 +27,10 @@ const (
 // ErrUnencrypted means that the peer cannot encrypt the link, and RequireEncryption was called.
 var ErrUnencrypted = errors.New("link: the other side does not encrypt, and this node requires it")
 
-// RequireEncryption ends the tolerance for older peers: from now on a link that Config.Encryption wants encrypted is encrypted or not made.
+// SetEncryption says which links are encrypted; the default is EncryptBetweenHosts. Call it before Start.
+func (t *Transport) SetEncryption(e Encryption) { t.encryption.Store(uint32(e)) }
+
+// RequireEncryption ends the tolerance for older peers: from now on a link that SetEncryption wants encrypted is encrypted or not made.
 // Links that were made without are made again. It does not wait, and may be called many times.
 func (t *Transport) RequireEncryption() {
 	if t.encryptionRequired.Swap(true) {
@@ -49,7 +52,8 @@ func (t *Transport) wantsEncryption(conn net.Conn) bool {
 	if t.cfg.ClientTLS != nil {
 		return false // it is encrypted already
 	}
-	return t.cfg.Encryption == EncryptAlways || t.cfg.Encryption == EncryptBetweenHosts && !sameHost(conn)
+	e := Encryption(t.encryption.Load())
+	return e == EncryptAlways || e == EncryptBetweenHosts && !sameHost(conn)
 }
 
 func (t *Transport) allowsClearText(conn net.Conn) bool {

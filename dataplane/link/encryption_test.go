@@ -55,15 +55,13 @@ type end struct {
 }
 
 func (e end) start(t *testing.T, node string, edit func(*Config)) *testNode {
-	n := start(t, node, func(cfg *Config) {
-		cfg.Encryption = e.encryption
-		edit(cfg)
-	})
+	n := start(t, node, edit)
+	n.SetEncryption(e.encryption)
 	if e.required {
 		n.RequireEncryption()
 	}
 	if e.older {
-		n.cfg.Encryption = EncryptNever
+		n.SetEncryption(EncryptNever)
 		n.auth.served = func(_ net.Conn, p Proto) bool { return p == ProtoPeer }
 	}
 	return n
@@ -153,7 +151,10 @@ func TestRequiredEncryptionEndsAndRefusesClearText(t *testing.T) {
 }
 
 func TestEncryptedLinkCarriesAnySize(t *testing.T) {
-	a, b := pair(t, func(cfg *Config) { cfg.Encryption = EncryptAlways })
+	always := end{encryption: EncryptAlways}
+	a, b := always.start(t, "a@h", nil), always.start(t, "b@h", nil)
+	connect(a, b)
+	a.rec.waitUps(t, 1)
 	for i, size := range []int{0, 1, tlsRecord - 6, tlsRecord, tlsRecord + 1, 3 << 20} {
 		body := bytes.Repeat([]byte{'a' + byte(i)}, size)
 		a.sendTo(t, b, []byte("head"), body, []byte("tail"))
@@ -220,13 +221,14 @@ func benchmarkLink(b *testing.B, encryption Encryption, receive func(PeerID, []b
 	rec := newRecorder()
 	for i := range nodes {
 		n, err := New(Config{
-			Addr: "127.0.0.1:0", Node: string('a'+rune(i)) + "@h", Cookie: []byte(testCookie), Encryption: encryption,
+			Addr: "127.0.0.1:0", Node: string('a'+rune(i)) + "@h", Cookie: []byte(testCookie),
 			Log: slog.New(slog.DiscardHandler), Hello: func() Hello { return Hello{Incarnation: 1} },
 		})
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.Cleanup(func() { _ = n.Close() })
+		n.SetEncryption(encryption)
 		n.HandleFrame(testKind, receive)
 		nodes[i] = n
 	}

@@ -39,6 +39,7 @@ type Transport struct {
 	sent     atomic.Uint64
 	received atomic.Uint64
 
+	encryption         atomic.Uint32 // an Encryption
 	encryptionRequired atomic.Bool
 
 	mu       sync.RWMutex

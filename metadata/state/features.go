@@ -16,6 +16,8 @@ const (
 	// FeatureIdentity: both ends of a connection between nodes, or of a tool, prove who they are; the handshake of older versions, which
 	// somebody in between can relay, is refused.
 	FeatureIdentity = "warren_identity"
+	// FeatureEncryptedLinks: nodes refuse a link in clear text where they want it encrypted.
+	FeatureEncryptedLinks = "warren_encrypted_links"
 	// FeatureMoves: mirrors that give their place to another node.
 	FeatureMoves = "warren_move_mirrors"
 	// FeatureStorage: new files of messages have a format that older versions cannot read.
@@ -48,6 +50,7 @@ func SupportedFeatures() []string {
 		FeatureAdoption,
 		FeatureBatches,
 		FeatureBridges,
+		FeatureEncryptedLinks,
 		FeatureIdentity,
 		FeatureImport,
 		FeatureIncarnations,

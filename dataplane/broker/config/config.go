@@ -140,6 +140,8 @@ type Internode struct {
 	Address string
 	// TLS, if set, wraps every connection between nodes, and of operators' tools, with mutual authentication.
 	TLS TLS
+	// Encryption says which links are encrypted with the cookie alone: between_hosts (also if empty), always or off.
+	Encryption string
 }
 
 // TLS names PEM files: all three, or none for connections without TLS.

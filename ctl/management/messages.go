@@ -56,6 +56,7 @@ func (r *request) getMessages() (any, error) {
 	messages := []message{}
 	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
 		var last uint64
+		answer := fetched{request: r}
 		for range min(count, mostMessages) {
 			d, ok, err := ch.Get(r.path["name"])
 			if err != nil {
@@ -69,6 +70,12 @@ func (r *request) getMessages() (any, error) {
 				return err
 			}
 			last, messages = d.Tag, append(messages, m)
+			// Decoded headers take up to 16 times the bytes of encoded ones.
+			if full, err := answer.add(jsonSize(m.Payload) + 16*len(d.Properties)); err != nil {
+				return err
+			} else if full {
+				break
+			}
 		}
 		if last == 0 {
 			return nil

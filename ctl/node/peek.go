@@ -29,6 +29,7 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	out := make([]admin.PeekedMessage, len(messages))
+	size := 0
 	for i, m := range messages {
 		out[i] = admin.PeekedMessage{
 			Position: m.Position, Redelivered: m.Delivered, Unacknowledged: m.Taken, Exchange: m.Exchange, RoutingKey: m.RoutingKey, Body: m.Body, Size: m.Size,
@@ -39,6 +40,9 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 		}
 		if out[i].Properties, err = propertiesJSON(m.Properties); err != nil {
 			return nil, fmt.Errorf("message %d of queue '%s' in vhost '%s': %w", m.Position, p.Name, p.VHost, err)
+		}
+		if size += len(out[i].Properties); size > admin.MaxAnswer {
+			return nil, admin.Errorf(admin.CodeBadRequest, "the messages' properties have more than %d MiB as JSON; lower count", admin.MaxAnswer>>20)
 		}
 	}
 	return out, nil

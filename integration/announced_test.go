@@ -1,10 +1,13 @@
 package integration
 
 import (
+	"bufio"
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,6 +54,7 @@ func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 		{"rabbitmqctl why orders", 0, "'x-ha-policy' has no effect: only policies mirror queues"},
 		{`rabbitmqctl set_policy ha ^o {"ha-mode":"all","max-length":5}`, 0, ""},
 		{"rabbitmqctl list_queues effective_policy_definition", 0, `[{<<"ha-mode">>, all}, {<<"max-length">>, 5}]`},
+		{"rabbitmq-diagnostics list_policies_that_match orders", 0, "/\tha\t^o\t"},
 		{"rabbitmq-queues list_policies_with_classic_queue_mirroring", 0, "/\tha\t^o\tall\t[{"},
 		{"rabbitmq-diagnostics check_if_cluster_has_classic_queue_mirroring_policy", 69, "Policy ha enables classic queue mirroring"},
 		{"rabbitmqctl remove_classic_queue_mirroring_from_policies", 0, ""},
@@ -68,6 +72,9 @@ func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 		{"rabbitmq-diagnostics metadata_store_status", 0, "leader\tvoter"},
 		{"rabbitmq-plugins enable rabbitmq_event_exchange", 0, ""},
 		{"rabbitmqctl list_exchanges", 0, "amq.rabbitmq.event\ttopic"},
+		{"rabbitmqctl list_exchanges", 0, "amq.rabbitmq.trace\ttopic"},
+		{"rabbitmqctl trace_on -p v", 0, "Trace enabled for vhost v"},
+		{"rabbitmqctl list_vhosts name tracing", 0, "/\tfalse\nv\ttrue"},
 		{"rabbitmqctl set_disk_free_limit 1000000GB", 0, ""},
 		{"rabbitmqctl deactivate_free_disk_space_monitoring", 0, ""},
 		{"rabbitmq-diagnostics check_local_alarms", 0, ""},
@@ -87,6 +94,42 @@ func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 		if got := fetch(t, client, address); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s: %.2000s", address, want, got)
 		}
+	}
+}
+
+// What scripts parse of rabbitmqadmin's output, and the firehose through the HTTP API.
+func TestRabbitmqadminAndTracing(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	port := c.HTTPAddress(1)[strings.LastIndexByte(c.HTTPAddress(1), ':')+1:]
+	admin := func(line, want string) {
+		t.Helper()
+		out, _ := exec.Command(filepath.Join(filepath.Dir(cluster.Binary(t)), "rabbitmqadmin"),
+			strings.Fields("-H 127.0.0.1 -P "+port+" "+line)...).CombinedOutput()
+		if !regexp.MustCompile(want).Match(out) {
+			t.Errorf("rabbitmqadmin %s printed %s, want %s", line, out, want)
+		}
+	}
+	admin("-f raw_json show overview", `^\[\{.*"management_version"`)
+	admin("get queue=absent", "Not found")
+	admin("declare vhost name=/ tracing=true", "vhost declared")
+
+	request, err := http.NewRequestWithContext(t.Context(), "GET", c.HTTPAddress(1)+"/api/trace/%2F", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.SetBasicAuth("guest", "guest")
+	answer, err := (&http.Client{Timeout: hang}).Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	admin("publish routing_key=nobody payload=hello", "NOT routed")
+	lines := bufio.NewScanner(answer.Body)
+	for lines.Scan() && !strings.HasPrefix(lines.Text(), "data:") {
+	}
+	if got := lines.Text(); !strings.Contains(got, `"routing_key":"publish."`) || !strings.Contains(got, `"payload":"hello"`) {
+		t.Errorf("the trace has %q (%v, status %d)", got, lines.Err(), answer.StatusCode)
 	}
 }
 

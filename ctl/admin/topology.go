@@ -19,6 +19,8 @@ const (
 	SetVHostTags Action[info.VHost] = "set_vhost_tags"
 	// SetEventExchange creates amq.rabbitmq.event in the virtual host that the node is configured with, or deletes it.
 	SetEventExchange Action[Switch] = "set_event_exchange"
+	// SetTracing turns the firehose of a virtual host on or off. Error: CodeNoSuchVHost.
+	SetTracing Action[info.VHost] = "set_tracing"
 	// DeleteVHost deletes a virtual host with everything in it, and closes its connections. Error: CodeNoSuchVHost.
 	DeleteVHost Action[Named] = "delete_vhost"
 

@@ -33,16 +33,10 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 }
 
 func absentCommands() []command {
-	const tracing = "message tracing (the firehose) is not supported by Warren"
 	const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
 	const encryption = "encrypted configuration values are not supported by Warren"
 	cipher := []flag{{"cipher", 0, flagText}, {"hash", 0, flagText}, {"iterations", 0, flagInteger}}
 	return []command{
-		absent("trace_on", "Virtual hosts", "Not supported: message tracing", "[--vhost <vhost>]", 0, 0,
-			line(func(c *call) string { return fmt.Sprintf(`Starting tracing for vhost "%s" ...`, c.vhost) }), tracing),
-		needless("trace_off", []string{toolCtl}, "Virtual hosts", "Does nothing: message tracing is not supported", "[--vhost <vhost>]", 0, 0,
-			line(func(c *call) string { return fmt.Sprintf(`Stopping tracing for vhost "%s" ...`, c.vhost) }),
-			"Tracing is never on: Warren does not support it"),
 		absent("eval", "Operations", "Not supported: Warren does not run on Erlang", "<expression>", 1, anyNumber, nil, erlang),
 		absent("eval_file", "Operations", "Not supported: Warren does not run on Erlang", "<file path>", 1, 1, nil, erlang),
 		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, erlang).

@@ -103,7 +103,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var held holdings
 	defer held.release()
 	result := a.serve(w, r, path, &held)
-	if _, endless := result.(live); endless {
+	if _, goesOn := result.(endless); goesOn {
 		held.release()
 	}
 	a.answer(w, r, result)
@@ -197,7 +197,7 @@ func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 		h.Set(name, value)
 	}
 	switch v := result.(type) {
-	case live:
+	case endless:
 		if r.Method == http.MethodGet {
 			v.serve(a, w, r)
 		}

@@ -143,6 +143,7 @@ func userEndpoints() []endpoint {
 			remove(admins, "remove them all", (*request).deleteTopicPermissions),
 		}},
 		{"topic-permissions/{vhost}/{user}/{exchange}", []method{
+			get(admins, "the same list", (*request).getTopicPermissions), put(admins, "set those that the body names", (*request).putTopicPermission),
 			remove(admins, "remove those for an exchange", (*request).deleteTopicPermissions),
 		}},
 		{"user-limits", []method{get(admins, "limits of users", (*request).listUserLimits)}},

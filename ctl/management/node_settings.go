@@ -18,6 +18,7 @@ func nodeEndpoints() []endpoint {
 		{"nodes/{node}/memory/ets", []method{noETS}},
 		{"nodes/{node}/memory/ets/{table}", []method{noETS}},
 		{"nodes/{node}/memory/ets/{table}/relative", []method{noETS}},
+		{"trace/{vhost}", []method{get(inVHost, "its publishes and deliveries as server-sent events, while tracing is on", (*request).trace)}},
 		{"reset", []method{reset}},
 		{"reset/{node}", []method{reset}},
 	}

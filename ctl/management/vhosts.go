@@ -132,7 +132,7 @@ func (r *request) putVHost() (any, error) {
 	if kind, err := b.text("default_queue_type"); err != nil || !slices.Contains([]string{"", "undefined", "classic", "quorum", "stream"}, kind) {
 		return nil, badRequest("default_queue_type must be classic, quorum or stream, not %s", b["default_queue_type"])
 	}
-	return changed(existed), r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata})
+	return changed(existed), r.define(admin.SectionVHosts, body{}, map[string]any{"name": name, "metadata": metadata, "tracing": b["tracing"]})
 }
 
 // define creates or replaces one object, in the form that it has in a file of definitions.

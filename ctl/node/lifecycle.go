@@ -106,6 +106,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureParameters:   "Runtime parameters of virtual hosts: shovels and federation",
 		state.FeatureAdoption:     "Virtual hosts can be taken over from another cluster; exchanges of type x-recent-history",
 		state.FeatureProtection:   "Queues and virtual hosts can be protected from deletion",
+		state.FeatureTracing:      "Virtual hosts have the exchange amq.rabbitmq.trace, and trace_on works",
 		state.FeatureTransient:    "A transient queue without a mirror that may be promoted is deleted with its master",
 		state.FeatureIncarnations: "A node can take the name of a forgotten one, whatever its clock shows",
 		state.FeatureBackup:       "Backups can be restored",

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
@@ -19,4 +20,17 @@ func (a *adapter) setEventExchange(ctx context.Context, to admin.Switch) error {
 		return nil
 	}
 	return refusal(err)
+}
+
+// setTracing proposes nothing if there is nothing to change, so that turning tracing off needs no feature flag.
+func (a *adapter) setTracing(ctx context.Context, to info.VHost) error {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return refusal(err)
+	}
+	var now *state.Vhost
+	a.n.View(func(s *state.State) { now, _ = s.Vhost(to.Name) })
+	if now != nil && now.Tracing == to.Tracing {
+		return nil
+	}
+	return a.propose(ctx, &state.SetTracing{Vhost: to.Name, On: to.Tracing})
 }

@@ -14,6 +14,7 @@ func (a *adapter) topologyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListExchanges.From(a.listExchanges), admin.ListBindings.From(a.listBindings), admin.ListVHosts.From(a.listVHosts),
 		admin.PutVHost.By(a.putVHost), admin.SetVHostTags.By(a.setVHostTags), admin.SetEventExchange.By(a.setEventExchange),
+		admin.SetTracing.By(a.setTracing),
 		admin.Protect.By(func(ctx context.Context, p admin.Protection) error {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
@@ -61,6 +62,7 @@ func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ e
 			}
 			out = append(out, info.VHost{
 				Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: kind, ClusterState: running, Protected: v.Protected,
+				Tracing: v.Tracing,
 			})
 		}
 	})

@@ -29,7 +29,7 @@ func rules() []rule {
 		{`\\"(rabbitmq|warren)-cluster-id-[\w-]+`, `\"CLUSTER-ID`},
 		// RabbitMQ's tool logs to standard error what it then reports.
 		{`(?m)^\n?\d\d:\d\d:\d\d\.\d+ \[\w+\].*\n`, ""},
-		// Tracing (the firehose) and its exchange are not there in Warren.
+		// The exchange of the firehose is there only with its feature flag.
 		{`(?m)^,?.*amq\.rabbitmq\.trace.*\n`, ""},
 		// The order of the nodes in one value is that of their answers.
 		{`\[(\{[\w-]+@[\w.-]+, running\}(, )?)+\]`, "[ALL RUNNING]"},

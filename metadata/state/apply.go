@@ -125,6 +125,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.addVhost(index, c)
 	case *DeleteVhost:
 		return s.deleteVhost(c)
+	case *SetTracing:
+		return s.setTracing(c)
 	case *Protect:
 		return s.protect(c)
 	case *PutUser:

@@ -32,6 +32,9 @@ const (
 	ParametersChanged
 	// Reset: everything may have changed (a snapshot was installed): reconcile with the whole state.
 	Reset
+	// TracingStarted, TracingStopped: in Vhost.
+	TracingStarted
+	TracingStopped
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.

@@ -62,6 +62,7 @@ func SupportedFeatures() []string {
 		FeatureQueueTypes,
 		FeatureQuorum,
 		FeatureStorage,
+		FeatureTracing,
 		FeatureTransient,
 		FeatureZones,
 	}
@@ -99,6 +100,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureZones
 	case n == numMoveMirror:
 		return FeatureMoves
+	case n == numSetTracing:
+		return FeatureTracing
 	case n == numProtect:
 		return FeatureProtection
 	case n == numImport:

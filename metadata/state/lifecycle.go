@@ -55,6 +55,9 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 		s.adoptTypes(index, c.Vhosts)
 	}
 	s.addFeatures(c.Names)
+	for _, v := range s.vhosts.all() {
+		s.addTraceExchange(v.Name)
+	}
 	for _, q := range s.queues.all() {
 		if s.lostForGood(q) {
 			s.dropQueue(q)

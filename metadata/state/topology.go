@@ -31,6 +31,7 @@ func (s *State) createVhost(index uint64, name string) {
 		{"amq.headers", "headers"}, {"amq.match", "headers"}, {"amq.topic", "topic"}} {
 		s.putExchange(&Exchange{Vhost: name, Name: x.name, Type: x.kind, Durable: true}, ExchangeCreated)
 	}
+	s.addTraceExchange(name)
 }
 
 func (s *State) addVhost(index uint64, c *AddVhost) Result {

@@ -1,5 +1,11 @@
 package state
 
+// numSetTracing is the number of SetTracing; see command.go.
+const numSetTracing = 110
+
+// FeatureTracing is the flag of the firehose: with it every virtual host has TraceExchange.
+const FeatureTracing = "warren_tracing"
+
 // Exchanges to which only nodes publish.
 const (
 	// TraceExchange gets a copy of each publish and delivery while its virtual host is traced.
@@ -8,7 +14,38 @@ const (
 	EventExchange = "amq.rabbitmq.event"
 )
 
+// SetTracing turns the firehose of a virtual host on or off, on all nodes. CodeNotFound.
+type SetTracing struct {
+	Vhost string `msgpack:"v"`
+	On    bool   `msgpack:"o"`
+}
+
+func (*SetTracing) number() uint16 { return numSetTracing }
+
 // DeclareEventExchange is the command that creates EventExchange in a virtual host.
 func DeclareEventExchange(vhost string) *DeclareExchange {
 	return &DeclareExchange{Vhost: vhost, Name: EventExchange, Type: "topic", Durable: true, Internal: true}
+}
+
+func (s *State) setTracing(c *SetTracing) Result {
+	was, ok := s.vhosts.get(c.Vhost)
+	if !ok {
+		return refused(CodeNotFound, KindVhost, "", c.Vhost)
+	}
+	now := *was
+	now.Tracing = c.On
+	s.vhosts.put(c.Vhost, &now)
+	kind := TracingStopped
+	if c.On {
+		kind = TracingStarted
+	}
+	s.changes = append(s.changes, Change{Kind: kind, Vhost: c.Vhost})
+	return Result{}
+}
+
+// addTraceExchange does nothing until the flag is enabled, because older nodes must arrive at the same state.
+func (s *State) addTraceExchange(vhost string) {
+	if _, exists := s.Exchange(vhost, TraceExchange); !exists && s.FeatureEnabled(FeatureTracing) {
+		s.putExchange(&Exchange{Vhost: vhost, Name: TraceExchange, Type: "topic", Durable: true, Internal: true}, ExchangeCreated)
+	}
 }

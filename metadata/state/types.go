@@ -81,6 +81,8 @@ type Vhost struct {
 	DefaultQueueType string `msgpack:"q,omitempty"`
 	// Protected: it cannot be deleted.
 	Protected bool `msgpack:"x,omitempty"`
+	// Tracing: its publishes and deliveries are copied to TraceExchange.
+	Tracing bool `msgpack:"tr,omitempty"`
 }
 
 // User is a user with a salted hash as RabbitMQ stores it. Immutable.

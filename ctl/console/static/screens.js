@@ -10,6 +10,7 @@ import './views/queue.js';
 import './views/clients.js';
 import './views/channel.js';
 import './views/exchanges.js';
+import './views/trace.js';
 import './views/shovels.js';
 import './views/federation.js';
 import './views/policies.js';
@@ -47,6 +48,7 @@ export const screens = [
   screen('connections/:name', 'view-connection', last, { under: 'Connections' }),
   screen('channels', 'view-channels', 'Channels', { menu: { group: 'Messages', name: 'Channels', total: 'channels' } }),
   screen('channels/:name', 'view-channel', last, { under: 'Channels' }),
+  screen('trace', 'view-trace', 'Live messages', { menu: { group: 'Messages', name: 'Live messages' } }),
   screen('shovels', 'view-shovels', 'Shovels', { menu: { group: 'Messages', name: 'Shovels', tag: ['policymaker', 'monitoring'] } }),
   screen('dynamic-shovels', 'view-shovels', 'Shovels', { under: 'Shovels' }),
   screen('federation', 'view-federation', 'Federation', { menu: { group: 'Messages', name: 'Federation', tag: ['policymaker', 'monitoring'] } }),

@@ -89,7 +89,20 @@ func (c *checker) replace(cmd state.Command, subject string, exists bool, differ
 }
 
 // vhostJSON is a virtual host; RabbitMQ writes what describes it once, twice or not at all, depending on its version.
+// looseBool is true or false, also as a string, which is how rabbitmqadmin sends it.
+type looseBool bool
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (b *looseBool) UnmarshalJSON(text []byte) error {
+	word := strings.Trim(string(text), `"`)
+	if *b = word == "true"; !*b && word != "false" {
+		return fmt.Errorf("tracing must be true or false, not %s", text)
+	}
+	return nil
+}
+
 type vhostJSON struct {
+	Tracing     *looseBool `json:"tracing"`
 	Name        string     `json:"name"`
 	Description *string    `json:"description"`
 	Tags        *info.Tags `json:"tags"`
@@ -137,7 +150,11 @@ func (c *checker) vhost(d admin.Definition) error {
 	if now.Description != was.Description || !slices.Equal(now.Tags, was.Tags) || now.DefaultQueueType != was.DefaultQueueType {
 		differs = []string{"description, tags and default queue type"}
 	}
-	if err := c.replace(now, subject(d), exists, differs); err != nil || !v.Metadata.Protected || was.Protected {
+	err = c.replace(now, subject(d), exists, differs)
+	if err == nil && v.Tracing != nil && bool(*v.Tracing) != was.Tracing {
+		err = c.do(&state.SetTracing{Vhost: v.Name, On: bool(*v.Tracing)}, true)
+	}
+	if err != nil || !v.Metadata.Protected || was.Protected {
 		return err
 	}
 	return c.do(&state.Protect{Vhost: v.Name, On: true}, true)

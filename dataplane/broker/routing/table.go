@@ -48,6 +48,7 @@ func (t *Table) Reload(s *state.State) {
 	defer t.mu.Unlock()
 	t.vhosts = map[string]*vhost{}
 	for _, v := range s.Vhosts() {
+		t.vhost(v.Name).tracing = v.Tracing
 		for _, x := range s.Exchanges(v.Name) {
 			t.declare(x)
 		}
@@ -87,6 +88,9 @@ func (t *Table) Apply(c state.Change) {
 		if b, ok := t.binding(c.Binding); ok {
 			t.vhost(c.Binding.Vhost).table.Unbind(b)
 		}
+	case state.TracingStarted, state.TracingStopped:
+		t.vhost(c.Vhost).tracing = c.Kind == state.TracingStarted
+		t.findListeners()
 	case state.VhostDeleted:
 		delete(t.vhosts, c.Vhost)
 		t.findListeners()

@@ -8,6 +8,7 @@ import { rate } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, facts, head, inside, link, panel } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
+import { unroutable } from './discards.js';
 import { bindingsFrom, bindingsTo } from './bindings.js';
 import { publish } from './messages.js';
 import { readObject, speed, vhostFilter } from './queues.js';
@@ -72,6 +73,7 @@ class Exchange extends View {
         { name: 'Published', points: rates(x.message_stats?.publish_in_details), shape: 'area' },
         { name: 'Passed to queues', points: rates(x.message_stats?.publish_out_details), shape: 'line' },
       ], { format: rate, nothing: 'Nobody has published to this exchange' }))),
+      unroutable(x.message_stats),
       bindingsFrom(x, from, changed),
       x.name !== '' && toIt.length > 0 && bindingsTo('e', x, toIt, changed),
       panel('Settings', {}, inside(facts([

@@ -9,6 +9,7 @@ import { badge, button, command, ctl, empty, facts, head, inside, link, mark, me
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
 import { bindingsTo } from './bindings.js';
+import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
 import { messagesOf, publish } from './messages.js';
 import { stateOf } from './queues.js';
@@ -49,6 +50,7 @@ class Queue extends View {
           { name: 'Delivered', points: rates(q.message_stats?.deliver_get_details), shape: 'line' },
           { name: 'Acknowledged', points: rates(q.message_stats?.ack_details), shape: 'line' },
         ], { format: rate, nothing: 'No traffic', marks: (data.events ?? []).map(markOf) })))),
+      discards(q.messages_discarded),
       tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'ring' ? '' : id })),
       content(),
     ];

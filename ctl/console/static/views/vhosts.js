@@ -92,6 +92,7 @@ class VHostView extends View {
       }, inside(facts([
         ['Description', v.description], ['Tags', v.tags?.join(', ')], ['Default queue type', queueType(v) || 'classic'],
         ['Limits', limitWords('vhost', limits[0]?.value)], ['Protected', guarded && 'nobody can delete it'],
+        ['Tracing', v.tracing && link(to(['trace'], { vhost: v.name }), 'on')],
       ]))),
     ];
   }

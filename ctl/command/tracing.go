@@ -1,0 +1,31 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+func tracingCommands() []command {
+	return []command{
+		tracingCommand("trace_on", "Copies each publish and delivery of a virtual host to amq.rabbitmq.trace, on all nodes", "Starting", "enabled"),
+		tracingCommand("trace_off", "Ends the tracing of a virtual host", "Stopping", "disabled"),
+	}
+}
+
+func tracingCommand(name, summary, doing, done string) command {
+	return command{
+		name: name, tools: []string{toolCtl}, group: "Virtual hosts", summary: summary, usage: "[--vhost <vhost>]", running: true,
+		banner: line(func(c *call) string { return fmt.Sprintf(`%s tracing for vhost "%s" ...`, doing, c.vhost) }),
+		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			on := name == "trace_on"
+			err := admin.SetTracing.Do(ctx, node, info.VHost{Name: c.vhost, Tracing: on})
+			if err != nil && (on || admin.CodeOf(err) != admin.CodeUnsupported) { // an older node never traces
+				return err
+			}
+			return c.message(fmt.Sprintf("Trace %s for vhost %s", done, c.vhost))
+		}),
+	}
+}

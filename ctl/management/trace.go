@@ -1,0 +1,106 @@
+package management
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/state"
+)
+
+// Limits of following the firehose. The oldest messages are dropped for a client that does not keep up.
+const (
+	traceDuration = 10 * time.Minute // after which the client has to ask again, and so to show its rights again
+	traceBacklog  = 1000
+	traceBytes    = 16 << 20
+	tracePrefetch = 16
+	tracePayload  = 1024 // bytes of a body that are sent
+)
+
+// endless is a result that goes on until the client leaves.
+type endless interface {
+	serve(a *API, w http.ResponseWriter, r *http.Request)
+}
+
+// traceStream sends the traced messages of a virtual host as server-sent events. It reads them through a channel of the user's own,
+// so it needs the permissions that a client needs for that.
+type traceStream struct{ request *request }
+
+// tracedMessage is a publish or a delivery. Its properties' headers are those of the firehose.
+type tracedMessage struct {
+	Time int64 `json:"time"` // Unix milliseconds
+	message
+}
+
+func (r *request) trace() (any, error) {
+	v, _, err := r.findVHostInfo(r.path["vhost"])
+	if err == nil && !v.Tracing {
+		err = badRequest("tracing is off in vhost '%s'; an administrator turns it on with rabbitmqctl trace_on", v.Name)
+	}
+	return traceStream{r}, err
+}
+
+func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
+	release, ok := a.admission.live.TryTake(t.request.user.Name, 1)
+	if !ok {
+		a.answer(w, r, &fault{status: http.StatusServiceUnavailable, kind: "unavailable",
+			reason: fmt.Sprintf("the node sends live answers to %d pages already; close some, or try again later", livePages)})
+		return
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(r.Context(), traceDuration)
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	t.request.Request = r.WithContext(ctx)
+	err := t.request.withChannel(func(ch *amqp.OutboundChannel) error {
+		err := consumeTrace(ch)
+		if err == nil {
+			sendTrace(ctx, newEventStream(w, r), ch)
+		}
+		return err
+	})
+	if err != nil {
+		a.answer(w, r, err)
+	}
+}
+
+func consumeTrace(ch *amqp.OutboundChannel) error {
+	q, err := ch.QueueDeclare(amqp.QueueDeclare{Exclusive: true, Arguments: amqp.Table{
+		"x-queue-type": "classic", "x-max-length": traceBacklog, "x-max-length-bytes": traceBytes,
+	}})
+	if err == nil {
+		err = ch.QueueBind(amqp.Binding{Source: state.TraceExchange, Destination: q.Name, RoutingKey: "#"}, false)
+	}
+	if err == nil {
+		_, err = ch.Consume(q.Name, "", tracePrefetch, nil)
+	}
+	return err
+}
+
+func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel) {
+	defer s.close()
+	heartbeat := time.NewTicker(liveHeartbeat)
+	defer heartbeat.Stop()
+	for s.flush() {
+		select {
+		case <-ch.News():
+		case <-heartbeat.C:
+		case <-ctx.Done():
+			return
+		}
+		deliveries, cancelled := ch.Deliveries()
+		for _, d := range deliveries {
+			m, _ := describeMessage(d, "auto", tracePayload) // the node has written these properties itself
+			if text, err := json.Marshal(tracedMessage{time.Now().UnixMilli(), m}); err == nil {
+				s.write("data: %s\n\n", text)
+			}
+			_ = ch.Ack(d.Tag, false) // Err tells
+		}
+		if cancelled || ch.Err() != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package pcre
+
+import "strings"
+
+// class reads what follows an opening bracket.
+func (p *parser) class(o options) piece {
+	switch {
+	case p.take("[:<:]]"):
+		p.dialect = true
+		return assertion(`\b(?=\w)`)
+	case p.take("[:>:]]"):
+		p.dialect = true
+		return assertion(`\b(?<=\w)`)
+	}
+	if _, ok := p.posixName(p.at - 1); ok {
+		p.failAt("POSIX named classes are supported only within a class", p.at-1)
+	}
+	for p.take(`\E`) || p.take(`\Q\E`) {
+	}
+	negate := p.take("^")
+	var s byteSet
+	for first := true; ; first = false {
+		for p.skipQuoteMarks() {
+		}
+		if !p.more() {
+			p.fail("missing terminating ] for character class")
+			return piece{}
+		}
+		if !first && !p.quoted && p.take("]") {
+			break
+		}
+		p.classItem(&s, o)
+	}
+	if negate {
+		s = s.negated()
+	}
+	return oneOf(s)
+}
+
+// classItem adds a character, a range or a named set.
+func (p *parser) classItem(s *byteSet, o options) {
+	from, named, isSet := p.classMember(o)
+	if isSet {
+		s.merge(named)
+		if p.sees("-") && !p.sees("-]") { // PCRE reads the hyphen as a character, in ways that depend on the set
+			p.at++
+			s.add('-', '-')
+			if p.sees("-") && !p.sees("-]") {
+				p.unsupported("a range that begins with the hyphen after a named set")
+			}
+		}
+		return
+	}
+	to := from
+	for p.take(`\E`) {
+		p.quoted = false
+	}
+	if hyphen := p.at; !p.quoted && p.take("-") {
+		for p.skipQuoteMarks() {
+		}
+		if !p.more() || !p.quoted && p.sees("]") {
+			p.at, p.quoted = hyphen, false
+		} else if to, _, isSet = p.classMember(o); isSet {
+			p.failAt("invalid range in character class", p.at-1)
+		} else if to < from {
+			p.failAt("range out of order in character class", p.at-1)
+		}
+	}
+	if o.caseless {
+		s.addCaseless(from, to)
+	} else {
+		s.add(from, to)
+	}
+}
+
+// classMember reads a character or a named set.
+func (p *parser) classMember(o options) (c byte, s byteSet, isSet bool) {
+	c = p.text[p.at]
+	p.dialect = p.dialect || c >= 0x80 || c == '[' // .NET subtracts with -[…], and skips [:name:]
+	if name, ok := p.posixName(p.at); ok && !p.quoted {
+		return 0, p.posixClass(name, o), true
+	}
+	if p.at++; p.quoted || c != '\\' {
+		return c, s, false
+	}
+	if s, isSet = p.escapedSet(); isSet {
+		return 0, s, true
+	}
+	switch {
+	case p.take("b"):
+		return '\b', s, false
+	case p.sees("N"):
+		p.fail(`\N is not supported in a class`)
+	}
+	return p.escapedCharacter(), s, false
+}
+
+// posixName finds [:name:], [.name.] or [=name=] at an offset, and returns it without the brackets.
+func (p *parser) posixName(offset int) (name string, ok bool) {
+	rest := p.text[offset:]
+	if len(rest) < 2 || rest[0] != '[' || strings.IndexByte(":.=", rest[1]) < 0 {
+		return "", false
+	}
+	for i, mark := 2, rest[1]; i+1 < len(rest); i++ {
+		switch c, next := rest[i], rest[i+1]; {
+		case c == '\\' && (next == ']' || next == '\\'):
+			i++
+		case c == ']', c == '[' && next == mark:
+			return "", false
+		case c == mark && next == ']':
+			return rest[1 : i+1], true
+		}
+	}
+	return "", false
+}
+
+func (p *parser) posixClass(marked string, o options) byteSet {
+	if marked[0] != ':' {
+		p.fail("POSIX collating elements are not supported")
+		return byteSet{}
+	}
+	name, negate := strings.CutPrefix(marked[1:len(marked)-1], "^")
+	if o.caseless && (name == "upper" || name == "lower") {
+		name = "alpha"
+	}
+	ranges, known := posixClasses[name]
+	if !known {
+		p.failAt("unknown POSIX class name", p.at+2)
+		return byteSet{}
+	}
+	p.at += len(marked) + 2
+	if negate {
+		return setOf(ranges).negated()
+	}
+	return setOf(ranges)
+}

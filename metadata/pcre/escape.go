@@ -1,0 +1,179 @@
+package pcre
+
+import (
+	"strconv"
+	"strings"
+)
+
+const (
+	octalDigits = "01234567"
+	hexDigits   = digits + "abcdefABCDEF"
+	noNames     = `PCRE does not support \L, \l, \N{name}, \U, or \u`
+)
+
+// escape reads what follows a backslash outside a class.
+func (p *parser) escape(o options) piece {
+	if s, ok := p.escapedSet(); ok {
+		return oneOf(s)
+	}
+	if number, ok := p.backreference(); ok {
+		return p.reference(number, o)
+	}
+	switch letter := p.span("AGzZbBKNCRX", 1); letter {
+	case "":
+		return p.literal(p.escapedCharacter(), o)
+	case "G": // a match begins at the start of the name
+		return assertion(`\A`)
+	case "K": // it changes only where a match is said to begin
+		return piece{}
+	case "N":
+		from := p.at
+		if _, _, repeated := p.quantifier(); !repeated && p.sees("{") {
+			p.failAt(noNames, from-1)
+		}
+		if p.err == nil {
+			p.at = from
+		}
+		return piece{".", 1, true}
+	case "C":
+		return oneOf(byteSet{}.negated())
+	case "R":
+		return piece{`(?>\r\n|` + setOf(escapeClasses['v']).String() + ")", variable, true}
+	case "X":
+		return p.unsupported(`\X`)
+	default: // among the first 256 characters, regexp2's \b knows the same letters as Erlang's
+		return assertion(`\` + letter)
+	}
+}
+
+// escapedSet reads \d, \p{L} and their like after the backslash.
+func (p *parser) escapedSet() (s byteSet, ok bool) {
+	letter := p.span("dswhvpDSWHVP", 1)
+	if letter == "" {
+		return s, false
+	}
+	lower, negate := letter[0]|0x20, letter[0] < 'a'
+	p.dialect = p.dialect || lower == 'v'
+	if s = setOf(escapeClasses[lower]); lower == 'p' {
+		var name string
+		if p.take("{") {
+			negate = negate != p.take("^")
+			if name = p.span(nameCharacters+"&", maxName); !p.take("}") {
+				p.fail(`malformed \P or \p sequence`)
+			}
+		} else {
+			name = p.span(nameCharacters, 1)
+		}
+		if s, ok = property(name); !ok {
+			p.failAt(`unknown property name after \P or \p`, p.at-1)
+		}
+	}
+	if negate {
+		s = s.negated()
+	}
+	return s, true
+}
+
+// backreference reads \1, \g{-1}, \k<name> and their like after the backslash, and returns the group's number.
+func (p *parser) backreference() (number int, ok bool) {
+	from := p.at
+	switch {
+	case p.take("k<"):
+		return p.names[p.name(">")], true
+	case p.take("k'"):
+		return p.names[p.name("'")], true
+	case p.take("k{"):
+		return p.names[p.name("}")], true
+	case p.sees("k"):
+		p.fail(`\k is not followed by a braced, angle-bracketed, or quoted name`)
+	case p.sees("g<"), p.sees("g'"):
+		p.unsupported("recursion")
+	case p.take("g"):
+		braced := p.take("{")
+		relative, text := p.take("-"), p.span(digits, len(p.text))
+		if braced && !relative && text == "" {
+			return p.names[p.name("}")], true
+		}
+		if number, _ = strconv.Atoi(text); number == 0 || braced && !p.take("}") {
+			p.fail("a numbered reference must not be zero")
+		}
+		if relative {
+			number = p.groups + 1 - number
+		}
+		return number, true
+	case !p.sees("0"):
+		text := p.span(digits, len(p.text))
+		if number, _ = strconv.Atoi(text); text != "" && (number < 8 || number <= p.groups) {
+			p.numbered = true
+			return number, true
+		}
+		p.at = from // a character in octal
+	}
+	return 0, false
+}
+
+// escapedCharacter reads one character after the backslash. A letter without a meaning stands for itself.
+func (p *parser) escapedCharacter() byte {
+	if !p.more() {
+		p.fail(`\ at end of pattern`)
+		return 0
+	}
+	if text := p.span(octalDigits, 3); text != "" {
+		return p.code(text, 8, `octal value is greater than \377 in 8-bit non-UTF-8 mode`)
+	}
+	c := p.text[p.at]
+	p.at++
+	if i := strings.IndexByte("aefnrt", c); i >= 0 {
+		return "\a\x1b\f\n\r\t"[i]
+	}
+	switch c {
+	case 'x':
+		if p.take("{") {
+			return p.bracedCode(hexDigits, 16, `non-hex character in \x{} (closing brace missing?)`)
+		}
+		return p.code("0"+p.span(hexDigits, 2), 16, "")
+	case 'o':
+		if !p.take("{") {
+			p.failAt(`missing opening brace after \o`, p.at-1)
+		}
+		return p.bracedCode(octalDigits, 8, `non-octal character in \o{} (closing brace missing?)`)
+	case 'c':
+		return p.control()
+	case 'L', 'l', 'U', 'u':
+		p.failAt(noNames, p.at-1)
+	case '<', '\'': // .NET reads \<name> as a reference
+		p.dialect = true
+	}
+	return c
+}
+
+func (p *parser) bracedCode(chars string, base int, malformed string) byte {
+	text := p.span(chars, len(p.text))
+	if text == "" || !p.take("}") {
+		p.fail(malformed)
+	}
+	return p.code(text, base, `character value in \x{} or \o{} is too large`)
+}
+
+func (p *parser) code(text string, base int, tooLarge string) byte {
+	n, err := strconv.ParseUint(text, base, 8)
+	if err != nil {
+		p.failAt(tooLarge, p.at-1)
+	}
+	p.dialect = p.dialect || n >= 0x80
+	return byte(n)
+}
+
+// control reads the letter of \cA.
+func (p *parser) control() byte {
+	switch {
+	case !p.more():
+		p.fail(`\c at end of pattern`)
+	case p.text[p.at] >= 0x80:
+		p.fail(`\c must be followed by an ASCII character`)
+	default:
+		p.at++
+		return strings.ToUpper(p.text[p.at-1 : p.at])[0] ^ 0x40
+	}
+	return 0
+}

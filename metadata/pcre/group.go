@@ -1,0 +1,173 @@
+package pcre
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+const (
+	nameCharacters = digits + "_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	maxName        = 32
+)
+
+// group reads what follows an opening parenthesis.
+func (p *parser) group(o *options) piece {
+	if p.sees("*") && p.at+1 < len(p.text) && strings.IndexByte(nameCharacters[len(digits)+1:]+":", p.text[p.at+1]) >= 0 {
+		return p.unsupported("(*VERB)")
+	}
+	if !p.take("?") {
+		return p.capture("", *o)
+	}
+	for _, kind := range []string{"=", "!", "<=", "<!"} {
+		if p.take(kind) {
+			return p.lookaround(kind, *o)
+		}
+	}
+	switch {
+	case p.take(">"):
+		return enclose("(?>", p.body(*o))
+	case p.take("P<"), p.take("<"):
+		return p.capture(p.name(">"), *o)
+	case p.take("'"):
+		return p.capture(p.name("'"), *o)
+	case p.take("P="):
+		return p.reference(p.names[p.name(")")], *o)
+	case p.take("("):
+		return p.conditional(*o)
+	case p.sees("|"):
+		return p.unsupported("a branch reset group")
+	case p.sees("C"):
+		return p.unsupported("a callout")
+	case p.sees("R"), p.sees("&"), p.sees("P>"), p.span(digits+"+", 1) != "":
+		return p.unsupported("recursion")
+	}
+	return p.setOptions(o)
+}
+
+// body reads the branches of a group, and its closing parenthesis.
+func (p *parser) body(o options) []piece {
+	if p.depth++; p.depth > maxDepth {
+		p.fail("parentheses are too deeply nested")
+	}
+	branches := p.alternatives(o)
+	p.depth--
+	if !p.take(")") {
+		p.fail("missing )")
+	}
+	return branches
+}
+
+func enclose(opening string, branches []piece) piece {
+	inner := join(branches)
+	inner.text = opening + inner.text + ")"
+	return inner
+}
+
+func (p *parser) capture(name string, o options) piece {
+	p.groups++
+	number := p.groups
+	if name != "" {
+		if p.names[name] != 0 {
+			p.failAt("two named subpatterns have the same name", p.at-1)
+		}
+		p.names[name] = number
+	}
+	out := enclose("(", p.body(o))
+	p.closed[number] = out.length
+	return out
+}
+
+func (p *parser) lookaround(kind string, o options) piece {
+	branches := p.body(o)
+	for _, b := range branches {
+		if kind[0] == '<' && b.length == variable {
+			p.failAt("lookbehind assertion is not fixed length", p.at-1)
+		}
+	}
+	return piece{"(?:" + enclose("(?"+kind, branches).text + ")", 0, true}
+}
+
+// name reads the name of a group, and the character that ends it.
+func (p *parser) name(end string) string {
+	from := p.at
+	name := p.span(nameCharacters, len(p.text))
+	switch {
+	case name != "" && name[0] <= '9':
+		p.failAt("group name must start with a non-digit", from)
+	case len(name) > maxName:
+		p.fail("subpattern name is too long (maximum 32 characters)")
+	case name == "" || !p.take(end):
+		p.fail("syntax error in subpattern name (missing terminator)")
+	}
+	return name
+}
+
+// needGroup refuses a reference to a group that has not ended: the engines differ in what such a group holds.
+func (p *parser) needGroup(number int) {
+	if number < 1 || number > p.groups {
+		p.fail("reference to non-existent subpattern")
+	} else if _, ok := p.closed[number]; !ok {
+		p.unsupported("a reference to a group from within it")
+	}
+}
+
+func (p *parser) reference(number int, o options) piece {
+	p.needGroup(number)
+	if o.caseless {
+		return piece{fmt.Sprintf(`(?i:\k<%d>)`, number), variable, true}
+	}
+	return piece{fmt.Sprintf(`(?:\k<%d>)`, number), variable, true}
+}
+
+// conditional reads (?(GROUP)yes|no) from its condition on.
+func (p *parser) conditional(o options) piece {
+	var number int
+	switch text := p.span(digits, 5); {
+	case text != "":
+		number, _ = strconv.Atoi(text) // digits only
+		p.numbered = true
+	case p.take("<"):
+		number = p.names[p.name(">")]
+	case p.take("'"):
+		number = p.names[p.name("'")]
+	default:
+		number = p.names[p.span(nameCharacters, maxName)]
+	}
+	if number == 0 || !p.take(")") {
+		return p.unsupported("a condition other than an earlier group")
+	}
+	p.needGroup(number)
+	branches := p.body(o)
+	if len(branches) > 2 {
+		p.failAt("conditional group contains more than two branches", p.at-1)
+	}
+	out := enclose(fmt.Sprintf("(?(%d)", number), append(branches, piece{})[:2])
+	out.length = variable
+	return out
+}
+
+// setOptions reads (?i-x), which holds up to the end of the enclosing group, or (?i-x:…).
+func (p *parser) setOptions(outer *options) piece {
+	o, on := *outer, true
+	flags := map[byte]*bool{'i': &o.caseless, 'm': &o.multiline, 's': &o.dotAll, 'x': &o.extended, 'U': &o.ungreedy}
+	for {
+		switch {
+		case p.take(")"):
+			*outer = o
+			return piece{}
+		case p.take(":"):
+			return enclose("(?:", p.body(o))
+		case p.take("-"):
+			on = false
+		case p.sees("J"), p.sees("X"):
+			return p.unsupported("the option " + p.text[p.at:p.at+1])
+		case p.more() && flags[p.text[p.at]] != nil:
+			*flags[p.text[p.at]] = on
+			p.at++
+		default:
+			p.fail("unrecognized character after (? or (?-")
+			return piece{}
+		}
+	}
+}

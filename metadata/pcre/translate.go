@@ -1,0 +1,308 @@
+package pcre
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// PCRE's limits.
+const (
+	maxDepth  = 250
+	maxRepeat = 65535
+)
+
+// Error is a fault of a pattern, in PCRE's words if PCRE refuses it too.
+type Error struct {
+	Text   string
+	Offset int // in bytes
+}
+
+// Error implements error.
+func (e *Error) Error() string { return fmt.Sprintf("%s at character %d", e.Text, e.Offset) }
+
+// Translation is a pattern for regexp2 without options. Match it against [Subject].
+type Translation struct {
+	Expression string
+	// Dialect reports that the pattern has a construct which regexp2 on its own reads in another way.
+	Dialect bool
+}
+
+// Subject returns the characters of a name: one for each byte.
+func Subject(name string) []rune {
+	out := make([]rune, len(name))
+	for i := range len(name) {
+		out[i] = rune(name[i])
+	}
+	return out
+}
+
+// Translate reads a pattern, in time linear in its length and depth. The error is an *Error.
+func Translate(pattern string) (Translation, error) {
+	p := &parser{text: pattern, names: map[string]int{}, closed: map[int]int{}}
+	if i := strings.IndexByte(pattern, 0); i >= 0 { // PCRE would take it for the end
+		return Translation{}, &Error{`a NUL character is not supported; write \x00`, i}
+	}
+	branches := p.alternatives(options{})
+	if p.more() {
+		p.fail("unmatched parentheses")
+	}
+	if p.err != nil {
+		return Translation{}, p.err
+	}
+	// .NET numbers named groups after all others.
+	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered}, nil
+}
+
+// options are those that (?imsxU) sets.
+type options struct{ caseless, multiline, dotAll, extended, ungreedy bool }
+
+// piece is a translated part of a pattern.
+type piece struct {
+	text string
+	// length is how many characters it matches, or variable. A lookbehind needs to know.
+	length int
+	// repeatable: a quantifier may follow.
+	repeatable bool
+}
+
+const variable = -1
+
+func assertion(text string) piece { return piece{text: text} }
+
+func oneOf(s byteSet) piece { return piece{s.String(), 1, true} }
+
+// parser keeps the first fault, and then behaves as at the end of the pattern.
+type parser struct {
+	text string
+	at   int
+	err  *Error
+
+	depth    int
+	quoted   bool // between \Q and \E
+	groups   int
+	names    map[string]int
+	closed   map[int]int // the lengths of the groups that have ended
+	numbered bool        // a group is referred to by its number
+	dialect  bool
+}
+
+func (p *parser) fail(text string) { p.failAt(text, p.at) }
+
+func (p *parser) failAt(text string, offset int) {
+	if p.err == nil {
+		p.err = &Error{text, offset}
+	}
+	p.at = len(p.text)
+}
+
+func (p *parser) unsupported(what string) piece {
+	p.fail(what + " is not supported")
+	return piece{}
+}
+
+func (p *parser) more() bool { return p.at < len(p.text) }
+
+func (p *parser) sees(prefix string) bool { return strings.HasPrefix(p.text[p.at:], prefix) }
+
+// take skips a prefix if it is there.
+func (p *parser) take(prefix string) bool {
+	ok := p.sees(prefix)
+	if ok {
+		p.at += len(prefix)
+	}
+	return ok
+}
+
+// span takes up to most characters that are among chars.
+func (p *parser) span(chars string, most int) string {
+	from := p.at
+	for p.more() && p.at-from < most && strings.IndexByte(chars, p.text[p.at]) >= 0 {
+		p.at++
+	}
+	return p.text[from:p.at]
+}
+
+const digits = "0123456789"
+
+// skipQuoteMarks passes over \Q and \E, and reports whether there was one.
+func (p *parser) skipQuoteMarks() bool {
+	switch {
+	case p.take(`\E`):
+		p.quoted = false
+	case !p.quoted && p.take(`\Q`):
+		p.quoted = true
+	default:
+		return false
+	}
+	return true
+}
+
+// skipBlanks passes over what matches nothing: quote marks, comments, and with (?x) white space.
+func (p *parser) skipBlanks(o options) {
+	for p.more() {
+		switch {
+		case p.skipQuoteMarks():
+		case p.quoted:
+			return
+		case p.take("(?#"):
+			if !p.skipPast(")") {
+				p.fail("missing ) after comment")
+			}
+		case o.extended && p.take("#"):
+			p.skipPast("\n")
+		case !o.extended || p.span(" \t\n\v\f\r", len(p.text)) == "":
+			return
+		}
+	}
+}
+
+func (p *parser) skipPast(end string) (found bool) {
+	_, rest, found := strings.Cut(p.text[p.at:], end)
+	p.at = len(p.text) - len(rest)
+	return found
+}
+
+// alternatives reads up to a closing parenthesis or the end. An option that one branch sets holds in the later ones too.
+func (p *parser) alternatives(o options) (branches []piece) {
+	for {
+		var b strings.Builder
+		length := 0
+		for p.skipBlanks(o); p.more() && (p.quoted || !p.sees("|") && !p.sees(")")); p.skipBlanks(o) {
+			item := p.item(&o)
+			item = p.repeat(item, o)
+			b.WriteString(item.text)
+			if length += item.length; item.length == variable || length < item.length {
+				length = variable
+			}
+		}
+		branches = append(branches, piece{text: b.String(), length: length})
+		if !p.take("|") {
+			return branches
+		}
+	}
+}
+
+func join(branches []piece) piece {
+	texts, length := make([]string, len(branches)), branches[0].length
+	for i, b := range branches {
+		if texts[i] = b.text; b.length != length {
+			length = variable
+		}
+	}
+	return piece{strings.Join(texts, "|"), length, true}
+}
+
+// item reads what a quantifier could follow.
+func (p *parser) item(o *options) piece {
+	c := p.text[p.at]
+	if p.quoted {
+		p.at++
+		return p.literal(c, *o)
+	}
+	if _, _, ok := p.quantifier(); ok {
+		p.failAt("nothing to repeat", p.at-1)
+		return piece{}
+	}
+	if p.err != nil {
+		return piece{}
+	}
+	p.at++
+	switch {
+	case c == '(':
+		return p.group(o)
+	case c == '[':
+		return p.class(*o)
+	case c == '\\':
+		return p.escape(*o)
+	case c == '.' && o.dotAll:
+		return oneOf(byteSet{}.negated())
+	case c == '.':
+		return piece{".", 1, true}
+	case c == '^' && o.multiline:
+		return assertion(`(?:\A|(?<=\n)(?!\z))`)
+	case c == '^':
+		return assertion(`\A`)
+	case c == '$' && o.multiline:
+		return assertion(`(?=\n|\z)`)
+	case c == '$':
+		return assertion(`\Z`)
+	}
+	return p.literal(c, *o)
+}
+
+func (p *parser) literal(c byte, o options) piece {
+	if c >= 0x80 && (o.caseless || p.more() && strings.IndexByte("*+?{", p.text[p.at]) >= 0) { // about one byte, not about its letter
+		p.dialect = true
+	}
+	switch {
+	case o.caseless:
+		var s byteSet
+		s.addCaseless(c, c)
+		return oneOf(s)
+	case c|0x20 >= 'a' && c|0x20 <= 'z':
+		return piece{string(rune(c)), 1, true}
+	}
+	return piece{fmt.Sprintf(`\x%02x`, c), 1, true}
+}
+
+// quantifier takes *, +, ?, {n}, {n,} or {n,m}. Other braces are ordinary characters.
+func (p *parser) quantifier() (least, most int, ok bool) {
+	from := p.at
+	switch {
+	case p.take("*"):
+		return 0, variable, true
+	case p.take("+"):
+		return 1, variable, true
+	case p.take("?"):
+		return 0, 1, true
+	case !p.take("{"):
+		return 0, 0, false
+	}
+	first := p.span(digits, len(p.text))
+	second := first
+	if p.take(",") {
+		second = p.span(digits, len(p.text))
+	}
+	if first == "" || !p.take("}") {
+		p.at = from
+		return 0, 0, false
+	}
+	least, _ = strconv.Atoi(first) // too large a number gives the largest
+	most, _ = strconv.Atoi(second)
+	switch {
+	case max(least, most) > maxRepeat:
+		p.failAt("number too big in {} quantifier", p.at-1)
+	case second == "":
+		most = variable
+	case most < least:
+		p.failAt("numbers out of order in {} quantifier", p.at-1)
+	}
+	return least, most, p.err == nil
+}
+
+// repeat applies the quantifier that follows an item, if there is one.
+func (p *parser) repeat(item piece, o options) piece {
+	if p.skipBlanks(o); p.quoted || !item.repeatable {
+		return item
+	}
+	least, most, ok := p.quantifier()
+	if !ok {
+		return item
+	}
+	out := piece{text: fmt.Sprintf("%s{%d,%d}", item.text, least, most), length: variable}
+	if most == variable {
+		out.text = fmt.Sprintf("%s{%d,}", item.text, least)
+	} else if least == most && item.length != variable && item.length*least <= maxRepeat {
+		out.length = item.length * least
+	}
+	if o.extended {
+		p.span(" \t\n\v\f\r", len(p.text))
+	}
+	if p.take("+") {
+		out.text = "(?>" + out.text + ")"
+	} else if p.take("?") != o.ungreedy {
+		out.text += "?"
+	}
+	return out
+}

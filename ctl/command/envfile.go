@@ -1,18 +1,28 @@
 package command
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
+
+	"warren/dataplane/broker/config"
 )
 
 // withEnvFile adds to the environment what a file like RabbitMQ's rabbitmq-env.conf sets: lines NAME=VALUE, which stand for the variable
 // RABBITMQ_NAME. The environment itself takes precedence. The file is a shell script, of which only such lines count.
 func withEnvFile(getenv func(string) string, file string) func(string) string {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return getenv // most have none
-	}
-	set := map[string]string{}
+	set, _ := readEnvFile(file)
+	return func(name string) string { return cmp.Or(getenv(name), set[name]) }
+}
+
+// readEnvFile returns the variables of a file, and the names of those whose values would need a shell.
+func readEnvFile(file string) (set map[string]string, unread []string) {
+	content, _ := os.ReadFile(file) // most have none; checkEnvFile reports one that cannot be read
+	set = map[string]string{}
 	for text := range strings.Lines(string(content)) {
 		name, value, found := strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "export "), "=")
 		if !found || strings.ContainsAny(name, " \t#$") {
@@ -23,14 +33,38 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 		} else {
 			value, _, _ = strings.Cut(value, " ")
 		}
-		if !strings.Contains(value, "$") { // it would need a shell
-			set["RABBITMQ_"+strings.TrimPrefix(name, "RABBITMQ_")] = value
+		if name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_"); strings.ContainsAny(value, "$`") {
+			unread = append(unread, name)
+		} else {
+			set[name] = value
 		}
 	}
-	return func(name string) string {
-		if value := getenv(name); value != "" {
-			return value
-		}
-		return set[name]
+	return set, unread
+}
+
+// rabbitEnvFile is where rabbitmq-env.conf is; etc may be empty.
+func rabbitEnvFile(getenv func(string) string, etc string) string {
+	if named := getenv("RABBITMQ_CONF_ENV_FILE"); named != "" || etc == "" {
+		return named
 	}
+	return filepath.Join(etc, "rabbitmq", "rabbitmq-env.conf")
+}
+
+// checkEnvFile refuses a rabbitmq-env.conf of which a part that may restrict access cannot be read.
+func checkEnvFile(env Env) error {
+	file := rabbitEnvFile(env.Getenv, env.Etc)
+	if _, err := os.ReadFile(file); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w; let the node's user read it, or name another file in RABBITMQ_CONF_ENV_FILE", err)
+	}
+	restricting := []string{
+		"RABBITMQ_NODE_IP_ADDRESS", "RABBITMQ_CONFIG_FILE", "RABBITMQ_CONFIG_FILES", "RABBITMQ_ADVANCED_CONFIG_FILE",
+		"RABBITMQ_DEFAULT_USER", "RABBITMQ_DEFAULT_PASS", "RABBITMQ_ENABLED_PLUGINS_FILE",
+	}
+	_, unread := readEnvFile(file)
+	for _, name := range unread {
+		if env.Getenv(name) == "" && slices.Contains(slices.Concat(restricting, config.ArgumentVariables()), name) {
+			return fmt.Errorf("%s: the value of %s needs a shell; write it out, or set the variable in the environment", file, name)
+		}
+	}
+	return nil
 }

@@ -22,7 +22,8 @@ import (
 // SystemEnv is the world as it is.
 func SystemEnv() Env {
 	// The packaged service reads the first of these files itself; tools need the name of its node, too.
-	getenv := withEnvFile(withEnvFile(os.Getenv, "/etc/default/warren"), "/etc/rabbitmq/rabbitmq-env.conf")
+	getenv := withEnvFile(os.Getenv, "/etc/default/warren")
+	getenv = withEnvFile(getenv, rabbitEnvFile(getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,

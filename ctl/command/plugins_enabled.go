@@ -20,14 +20,17 @@ import (
 // eventPlugin is the one built-in function that is off until it is enabled: its events tell of all virtual hosts.
 const eventPlugin = "rabbitmq_event_exchange"
 
+// trustStorePlugin has every TLS client show a certificate. The keys of trust_store turn that on here.
+const trustStorePlugin = "rabbitmq_trust_store"
+
 var (
 	erlangComment = regexp.MustCompile(`%.*`)
 	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
 )
 
 // readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange if that is among them, and returns
-// a warning for each one whose function Warren lacks.
-func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning) {
+// a warning for each one whose function Warren lacks. The error is a trust store whose directory is not named.
+func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
 	source, text := "environment variable RABBITMQ_ENABLED_PLUGINS", env.Getenv("RABBITMQ_ENABLED_PLUGINS")
 	if text == "" {
 		source = enabledPluginsFile(s.ConfigFile, env)
@@ -38,12 +41,16 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning) {
 		text = erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
 	}
 	names := pluginName.FindAllString(text, -1)
-	for _, name := range missingPlugins(names) {
+	if slices.Contains(names, trustStorePlugin) && len(s.Config.SSLListeners) > 0 && s.Config.ClientTLS.TrustStore == "" {
+		return nil, fmt.Errorf("%s: %s without trust_store.directory is not supported; name the directory with the trusted certificates",
+			source, trustStorePlugin)
+	}
+	for _, name := range missingPlugins(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == trustStorePlugin })) {
 		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: name + " has no effect: " + whyNoPlugin(name)})
 	}
 	own, _ := (&call{env: env}).explicitPlugins() // rabbitmq-plugins reports a list that cannot be read
 	s.Config.EventExchange = slices.Contains(names, eventPlugin) || slices.Contains(own, eventPlugin)
-	return warnings
+	return warnings, nil
 }
 
 // enabledPluginsFile is the file that the environment names, or the one beside the configuration.

@@ -1,10 +1,12 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"warren/ctl/launch"
@@ -18,6 +20,9 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if s.ConfigFile, s.ConfigFiles, err = configFiles(flag, env); err != nil {
 		return nil, err
 	}
+	if err := checkEnvFile(env); err != nil {
+		return nil, configError(err)
+	}
 	sources := config.Sources{Getenv: env.Getenv, Node: s.Node, Open: config.OpenFiles}
 	for _, name := range s.ConfigFiles {
 		content, err := os.ReadFile(name)
@@ -30,43 +35,66 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if s.Config, warnings, err = config.Read(sources); err != nil {
 		return nil, configError(err)
 	}
-	return append(warnings, readEnabledPlugins(s, env)...), nil
+	ofPlugins, err := readEnabledPlugins(s, env)
+	if err != nil {
+		return nil, configError(err)
+	}
+	return slices.Concat(warnings, ofPlugins, filesLeftOut(s.ConfigFiles, env)), nil
 }
 
-// configFiles lists the files to read, in order: the one that the flag or RABBITMQ_CONFIG_FILE names, and no other; or, if none is named,
-// those in the usual places.
+// configFiles lists the files to read, in order: the one that the flag names, and no other; or those in the usual places, of which
+// environment variables may name RabbitMQ's.
 func configFiles(flag string, env Env) (named string, all []string, err error) {
-	if flag == "" {
-		flag = env.Getenv("RABBITMQ_CONFIG_FILE")
-	}
-	if flag != "" {
-		if named, err = filepath.Abs(findConfig(flag)); err != nil {
+	main := cmp.Or(flag, env.Getenv("RABBITMQ_CONFIG_FILE"))
+	if main != "" {
+		if named, err = filepath.Abs(findConfig(main)); err != nil {
 			return "", nil, fmt.Errorf("configuration: %w", err)
 		}
-		return named, []string{named}, nil
+		all = []string{named}
 	}
-	if env.Etc == "" {
-		return "", nil, nil
+	if flag != "" {
+		return named, all, nil
 	}
-	main := "rabbitmq/rabbitmq.conf"
-	if _, err := os.Stat(filepath.Join(env.Etc, main)); errors.Is(err, os.ErrNotExist) {
-		main = "rabbitmq/rabbitmq.config"
+	usual := func(pattern string) string {
+		if env.Etc == "" {
+			return ""
+		}
+		return filepath.Join(env.Etc, pattern)
 	}
-	advanced := env.Getenv("RABBITMQ_ADVANCED_CONFIG_FILE")
-	if advanced == "" {
-		advanced = filepath.Join(env.Etc, "rabbitmq", "advanced.config")
+	more := cmp.Or(env.Getenv("RABBITMQ_CONFIG_FILES"), usual("rabbitmq/conf.d/*.conf"))
+	if info, err := os.Stat(more); err == nil && info.IsDir() {
+		more = filepath.Join(more, "*")
 	}
-	for _, pattern := range []string{
-		filepath.Join(env.Etc, main), filepath.Join(env.Etc, "rabbitmq/conf.d/*.conf"), advanced,
-		filepath.Join(env.Etc, "warren/warren.conf"), filepath.Join(env.Etc, "warren/conf.d/*.conf"),
-	} {
+	patterns := []string{
+		more, cmp.Or(env.Getenv("RABBITMQ_ADVANCED_CONFIG_FILE"), usual("rabbitmq/advanced.config")),
+		usual("warren/warren.conf"), usual("warren/conf.d/*.conf"),
+	}
+	if main == "" {
+		patterns = append([]string{usual("rabbitmq/rabbitmq.conf"), usual("rabbitmq/rabbitmq.config")}, patterns...)
+	}
+	for _, pattern := range patterns {
 		found, err := filepath.Glob(pattern) // sorted
 		if err != nil {
 			return "", nil, fmt.Errorf("find configuration %s: %w", pattern, err)
 		}
-		all = append(all, found...)
+		for _, name := range found {
+			if info, err := os.Stat(name); (err != nil || !info.IsDir()) && !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
 	}
-	return "", all, nil
+	return named, all, nil
+}
+
+// filesLeftOut warns of the files that --config keeps from being read.
+func filesLeftOut(read []string, env Env) (warnings []config.Warning) {
+	_, usual, _ := configFiles("", env) // it has been no error for the files that were read
+	for _, name := range usual {
+		if !slices.Contains(read, name) {
+			warnings = append(warnings, config.Warning{File: name, Line: 1, Text: "this file is not read: --config names the only one"})
+		}
+	}
+	return warnings
 }
 
 // findConfig adds .conf or .config where RABBITMQ_CONFIG_FILE leaves it out, as RabbitMQ allows.

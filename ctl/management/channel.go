@@ -19,6 +19,9 @@ func (r *request) withChannel(f func(*amqp.OutboundChannel) error) error {
 }
 
 func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChannel) error) error {
+	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator gets this far without permissions
+		return unauthorised("Access refused.")
+	}
 	login := r.principal.User()
 	login.Home = r.home
 	nc, err := r.api.node.Dial(login)

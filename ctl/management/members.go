@@ -13,12 +13,12 @@ import (
 func memberEndpoints() []endpoint {
 	return []endpoint{
 		{"queues/quorum/{vhost}/{queue}/status", []method{get(inVHost, "the members of a quorum queue", (*request).memberStatus)}},
-		{"queues/quorum/{vhost}/{queue}/replicas/add", []method{post(admins, "add a member on `node`", (*request).addMember)}},
-		{"queues/quorum/{vhost}/{queue}/replicas/delete", []method{remove(admins, "delete the member on `node`", (*request).deleteMember)}},
+		{"queues/quorum/{vhost}/{queue}/replicas/add", []method{post(admins, "add a member on `node`", unlessMembersFixed((*request).addMember))}},
+		{"queues/quorum/{vhost}/{queue}/replicas/delete", []method{remove(admins, "delete the member on `node`", unlessMembersFixed((*request).deleteMember))}},
 		{"queues/quorum/replicas/on/{node}/grow", []method{
-			post(admins, "add a member there to the queues of `vhost_pattern`, `queue_pattern` and `strategy`", (*request).grow),
+			post(admins, "add a member there to the queues of `vhost_pattern`, `queue_pattern` and `strategy`", unlessMembersFixed((*request).grow)),
 		}},
-		{"queues/quorum/replicas/on/{node}/shrink", []method{remove(admins, "delete all members there", (*request).shrink)}},
+		{"queues/quorum/replicas/on/{node}/shrink", []method{remove(admins, "delete all members there", unlessMembersFixed((*request).shrink))}},
 	}
 }
 
@@ -133,4 +133,15 @@ func (r *request) checkQuorumCritical() (any, error) {
 		return healthyUnless(err)
 	}
 	return unhealthy("There are quorum queues that would lose their quorum if the target node is shut down", map[string]any{"queues": queues})
+}
+
+// unlessMembersFixed keeps to management.restrictions.quorum_queue_replica_operations.disabled.
+func unlessMembersFixed(run func(*request) (any, error)) func(*request) (any, error) {
+	return func(r *request) (any, error) {
+		if r.api.cfg.MembersFixed {
+			return nil, &fault{status: http.StatusMethodNotAllowed, kind: "method_not_allowed",
+				reason: "management.restrictions.quorum_queue_replica_operations.disabled keeps members from being changed here"}
+		}
+		return run(r)
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/state"
@@ -49,17 +50,22 @@ func accessRefusal(err error) error {
 	return refusal(err)
 }
 
-// hash salts and hashes a password; an empty one is a password too, with which nobody may log in.
-func hash(password string) ([]byte, error) {
-	var salt [4]byte
-	if _, err := rand.Read(salt[:]); err != nil {
-		return nil, fmt.Errorf("generate a salt: %w", err)
+// hasher returns what checks a new password, and salts and hashes it. An empty one is a password too, with which nobody may log in.
+func hasher(cfg *config.Config) func(password string) ([]byte, error) {
+	return func(password string) ([]byte, error) {
+		if err := cfg.Passwords.Check(password); err != nil {
+			return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+		}
+		var salt [4]byte
+		if _, err := rand.Read(salt[:]); err != nil {
+			return nil, fmt.Errorf("generate a salt: %w", err)
+		}
+		return state.HashPasswordWith(cfg.Passwords.Hashing, salt, password), nil
 	}
-	return state.HashPassword(salt, password), nil
 }
 
 func (a *adapter) addUser(ctx context.Context, u admin.Credentials) error {
-	h, err := hash(u.Password)
+	h, err := hasher(a.cfg.Config)(u.Password)
 	if err != nil {
 		return err
 	}
@@ -67,7 +73,7 @@ func (a *adapter) addUser(ctx context.Context, u admin.Credentials) error {
 }
 
 func (a *adapter) changePassword(ctx context.Context, u admin.Credentials) error {
-	h, err := hash(u.Password)
+	h, err := hasher(a.cfg.Config)(u.Password)
 	if err != nil {
 		return err
 	}

@@ -111,6 +111,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureIncarnations: "A node can take the name of a forgotten one, whatever its clock shows",
 		state.FeatureBackup:       "Backups can be restored",
 		state.FeatureImport:       "Definitions are imported as a whole or not at all",
+		state.FeaturePatterns:     "Permissions and policies may have patterns that older versions misread, such as [[:digit:]]",
 		state.FeatureOperators:    "Limits, topic permissions, global parameters, promotion by hand",
 	}
 	a.n.View(func(s *state.State) {

@@ -52,7 +52,7 @@ func checkDefinitions(all []admin.Definition, cfg *config.Config) error {
 	if cfg.DefinitionsSkip {
 		return nil
 	}
-	r := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: hash})
+	r := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: hasher(cfg)})
 	return refusedDefinitions(&r.Report)
 }
 

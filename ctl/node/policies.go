@@ -102,7 +102,7 @@ func (a *adapter) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []a
 
 // matched returns the queues whose names match a pattern. Error: it is not a regular expression.
 func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
-	m, err := policy.NewMatcher(pattern)
+	m, err := policy.StoredMatcher(pattern)
 	if err != nil {
 		return nil, err
 	}

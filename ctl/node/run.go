@@ -101,6 +101,7 @@ func runNode(ctx context.Context, settings broker.Config, adapt func(*broker.Nod
 	defer cancel()
 	var notifying sync.WaitGroup
 	notifying.Go(func() { a.notify(loading) })
+	notifying.Go(func() { a.reportPatterns(loading) })
 	defer notifying.Wait()
 	loaded := make(chan error, 1)
 	go func() {

@@ -54,17 +54,19 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 		return ch.answer(nil, m.NoWait, &basicConsumeOk{ConsumerTag: tag})
 	}
 	c := &consumer{tag: tag, noAck: m.NoAck, waiting: true}
-	o := &ch.out
+	cfg, o := &ch.conn.srv.cfg, &ch.out
 	o.mu.Lock()
-	used := o.consumers[tag] != nil
-	if !used {
+	used, full := o.consumers[tag] != nil, cfg.MaxConsumers > 0 && len(o.consumers) >= cfg.MaxConsumers
+	if !used && !full {
 		o.consumers[tag] = c
 	}
 	o.mu.Unlock()
 	if used {
 		return Errorf(NotAllowed, "attempt to reuse consumer tag '%s'", tag)
 	}
-	cfg := &ch.conn.srv.cfg
+	if full {
+		return Errorf(NotAllowed, "reached maximum (%d) of consumers per channel", cfg.MaxConsumers)
+	}
 	err = ch.backend.Consume(ctx, Consume{Queue: queue, Tag: tag, NoLocal: m.NoLocal, NoAck: m.NoAck, Exclusive: m.Exclusive,
 		Prefetch: ch.prefetch, Arguments: m.Arguments, WindowMessages: cfg.WindowMessages, WindowBytes: cfg.WindowBytes})
 	ch.consuming(c, err, m.NoWait)

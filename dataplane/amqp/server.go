@@ -27,6 +27,8 @@ type Config struct {
 	WindowBytes      int64         // their bodies; 1 MiB
 	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
 	MaxConnections   int           // at once; 0: no limit
+	MaxChannels      int           // of all connections together, which the backend counts; 0: no limit
+	MaxConsumers     int           // of a channel; 0: no limit
 	MaxHandshakes    int           // connections that have not opened a vhost; 1024
 	Patience         time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit

@@ -151,7 +151,9 @@ func (n *Node) openMetadata() (err error) {
 func (n *Node) openParts() {
 	here := present{n}
 	n.relay = relay.New(n.log, n.links, here.relay)
-	n.Proposer = proposer.New(proposer.Config{Self: n.cfg.Node, Log: n.log, Metadata: n.meta, Nodes: n.detector, Links: n.links, Up: here.context})
+	n.Proposer = proposer.New(proposer.Config{
+		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Nodes: n.detector, Links: n.links, Up: here.context,
+	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here}
 	n.Masters = masters.New(n.cfg.Node, n.log, n.Proposer, queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues})
 	n.Salvage = salvage.New(salvage.Config{

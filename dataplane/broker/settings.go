@@ -92,7 +92,7 @@ func (c Config) initCluster() (*state.InitCluster, error) {
 	}
 	return &state.InitCluster{
 		ID: hex.EncodeToString(b[4:]), Name: name, User: c.DefaultUser,
-		PasswordHash: state.HashPassword([4]byte(b[:4]), string(c.DefaultPassword)), Features: c.features(),
+		PasswordHash: state.HashPasswordWith(c.Passwords.Hashing, [4]byte(b[:4]), string(c.DefaultPassword)), Features: c.features(),
 		Default: initialData(c.Config),
 	}, nil
 }

@@ -66,10 +66,9 @@ func CompactJSON(text string) (string, error) {
 
 // PatternFault is what is wrong with a pattern, in PCRE's words, and where; ok is false if nothing is.
 func PatternFault(pattern string) (text string, offset int, ok bool) {
-	_, err := compilePattern(pattern)
-	if err == nil {
+	_, _, fault := compilePattern(pattern)
+	if fault == nil {
 		return "", 0, false
 	}
-	text, offset = pcreText(pattern, err)
-	return text, offset, true
+	return fault.Text, fault.Offset, true
 }

@@ -3,9 +3,10 @@ package policy
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/dlclark/regexp2"
+
+	"warren/metadata/pcre"
 )
 
 // MatchTimeout limits one match, in nanoseconds: a pattern that backtracks for longer is not let near the queues.
@@ -18,81 +19,57 @@ const matchTries = 3
 var ErrTimeout = errors.New("policy: the pattern takes too long to match")
 
 // Matcher is a compiled pattern. It may be used by several goroutines at once.
-type Matcher struct{ re *regexp2.Regexp }
-
-// NewMatcher compiles a pattern; it is searched in the name, not anchored. The error is a *ValidationError
-// with PCRE's words for the usual mistakes.
-func NewMatcher(pattern string) (*Matcher, error) {
-	re, err := compilePattern(pattern)
-	if err != nil {
-		return nil, patternError(pattern, err)
-	}
-	re.MatchTimeout = MatchTimeout
-	return &Matcher{re}, nil
+type Matcher struct {
+	pattern string
+	re      *regexp2.Regexp
+	// subject turns a name into the characters that re matches.
+	subject func(name string) []rune
 }
 
-func compilePattern(pattern string) (*regexp2.Regexp, error) {
-	return regexp2.Compile(pattern, regexp2.None)
+// NewMatcher compiles a pattern with the meaning that it has in PCRE; it is searched in the name, not anchored. The error is a
+// *ValidationError with PCRE's words.
+func NewMatcher(pattern string) (*Matcher, error) {
+	m, _, fault := compilePattern(pattern)
+	if fault != nil {
+		return nil, patternError(fault.Text, fault.Offset)
+	}
+	return m, nil
+}
+
+func compilePattern(pattern string) (m *Matcher, dialect bool, fault *pcre.Error) {
+	translation, err := pcre.Translate(pattern)
+	if errors.As(err, &fault) {
+		return nil, false, fault
+	}
+	re, err := regexp2.Compile(translation.Expression, regexp2.None)
+	if err != nil {
+		return nil, false, &pcre.Error{Text: "the pattern is not supported"}
+	}
+	re.MatchTimeout = MatchTimeout
+	return &Matcher{pattern, re, pcre.Subject}, translation.Dialect, nil
 }
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long.
 func (m *Matcher) Match(name string) (bool, error) {
+	subject := m.subject(name)
 	for range matchTries {
-		if ok, err := m.re.MatchString(name); err == nil {
+		if ok, err := m.re.MatchRunes(subject); err == nil {
 			return ok, nil
 		}
 	}
-	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.re.String(), name)
+	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.pattern, name)
 }
 
 const patternText = "pattern should be regular expression but is invalid: "
 
 // patternError words an error of the regular expression compiler as RabbitMQ prints PCRE's: {"text",Offset}, broken after
 // 80 columns as Erlang's ~p does.
-func patternError(pattern string, err error) error {
-	text, offset := pcreText(pattern, err)
+func patternError(text string, offset int) error {
 	tuple := fmt.Sprintf("{%s,%d}", quote(text), offset)
 	if len(patternText)+len(tuple) > 80 {
 		tuple = fmt.Sprintf("{%s,\n%*s%d}", quote(text), len(patternText)+1, "", offset)
 	}
 	return refuse("%s", patternText+tuple)
-}
-
-func pcreText(pattern string, err error) (text string, offset int) {
-	msg := err.Error()
-	switch {
-	case strings.Contains(msg, "missing closing )"):
-		return "missing )", len(pattern)
-	case strings.Contains(msg, "unterminated []"):
-		return "missing terminating ] for character class", len(pattern)
-	case strings.Contains(msg, "missing argument to repetition operator"), strings.Contains(msg, "invalid nested repetition"):
-		return "nothing to repeat", firstBad(pattern)
-	case strings.Contains(msg, "unexpected )"):
-		return "unmatched parentheses", firstBad(pattern)
-	case strings.Contains(msg, "illegal \\ at end"):
-		return "\\ at end of pattern", len(pattern)
-	}
-	if _, reason, ok := strings.Cut(msg, "error parsing regexp: "); ok {
-		msg, _, _ = strings.Cut(reason, " in `")
-	}
-	return msg, firstBad(pattern)
-}
-
-// firstBad is the offset of the character with which the pattern becomes one that cannot be completed.
-func firstBad(pattern string) int {
-	_, whole := regexp2.Compile(pattern, regexp2.None)
-	for i := range pattern {
-		_, err := regexp2.Compile(pattern[:i+1], regexp2.None)
-		if err != nil && whole != nil && reason(err) == reason(whole) {
-			return i
-		}
-	}
-	return len(pattern)
-}
-
-func reason(err error) string {
-	msg, _, _ := strings.Cut(err.Error(), " in `")
-	return msg
 }
 
 // Rule is a policy as Choose sees it.

@@ -116,33 +116,27 @@ func (s *State) policyTable(operator bool) *table[string, *Policy] {
 // HashPassword is RabbitMQ's rabbit_password_hashing_sha256: the salt followed by SHA-256(salt + password). The salt has four
 // random bytes.
 func HashPassword(salt [4]byte, password string) []byte {
-	sum := sha256.Sum256(append(salt[:], password...))
-	return append(salt[:], sum[:]...)
+	return HashPasswordWith(HashSHA256, salt, password)
+}
+
+// HashPasswordWith is HashPassword with HashSHA512 or HashMD5, if algorithm is one of them.
+func HashPasswordWith(algorithm string, salt [4]byte, password string) []byte {
+	h := sha256.New()
+	switch algorithm {
+	case HashSHA512:
+		h = sha512.New()
+	case HashMD5:
+		h = md5.New()
+	}
+	_, _ = h.Write(append(salt[:], password...)) // a hash takes everything
+	return h.Sum(salt[:])
 }
 
 // CheckPassword says whether the password fits; never if the user has none, nor if it is empty, as in RabbitMQ: users whom a certificate
 // names are given an empty one. It does not take the time of the comparison into account: the hash is salted.
 func (u *User) CheckPassword(password string) bool {
-	const salt = 4
-	if len(u.PasswordHash) < salt || password == "" {
-		return false
-	}
-	salted := append(slices.Clone(u.PasswordHash[:salt]), password...)
-	var sum []byte
-	switch u.HashingAlgorithm() {
-	case HashSHA256:
-		h := sha256.Sum256(salted)
-		sum = h[:]
-	case HashSHA512:
-		h := sha512.Sum512(salted)
-		sum = h[:]
-	case HashMD5:
-		h := md5.Sum(salted)
-		sum = h[:]
-	default:
-		return false
-	}
-	return slices.Equal(u.PasswordHash[salt:], sum)
+	algorithm := u.HashingAlgorithm()
+	return algorithm != "" && password != "" && slices.Equal(u.PasswordHash, HashPasswordWith(algorithm, [4]byte(u.PasswordHash), password))
 }
 
 // RabbitMQ's names of the ways to hash a password.

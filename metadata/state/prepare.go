@@ -137,7 +137,7 @@ func (p *Preparation) matcher() (rules, error) {
 func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
 	out := map[policy.ApplyTo][]policy.Rule{}
 	for _, p := range ps {
-		m, err := policy.NewMatcher(p.Pattern)
+		m, err := policy.StoredMatcher(p.Pattern)
 		if err != nil {
 			return nil, fmt.Errorf("compile policy '%s': %w", p.Name, err)
 		}

@@ -38,9 +38,12 @@ func (c *checker) user(d admin.Definition) error {
 		}
 	case u.Password != nil && exists && was.CheckPassword(*u.Password):
 		now.PasswordHash = was.PasswordHash
-	case u.Password != nil && *u.Password != "":
-		if now.PasswordHash, err = c.o.Hash(*u.Password); err != nil {
+	case u.Password != nil:
+		if now.PasswordHash, err = c.o.Hash(*u.Password); err != nil { // a validator may refuse an empty one, too
 			return err
+		}
+		if *u.Password == "" {
+			now.PasswordHash = nil
 		}
 	}
 	limits := &state.SetUserLimits{User: u.Name}

@@ -31,7 +31,7 @@ func (a *Account) User() amqp.User {
 }
 
 // service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error
-// is a refusal.
+// is a refusal. An empty password means that a certificate has proved the name.
 type service interface {
 	logIn(ctx context.Context, name, password string) (*Account, error)
 }

@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -43,9 +44,9 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 func newService(name string, cfg config.Auth, a *asked) (service, error) {
 	switch name {
 	case config.BackendLDAP:
-		return newDirectory(cfg.LDAP)
+		return newDirectory(cfg.LDAP, a)
 	case config.BackendHTTP:
-		return newWeb(cfg.HTTP, a), nil
+		return newWeb(cfg.HTTP, a)
 	case config.BackendOAuth2:
 		return newIssuer(cfg.OAuth2, a.log)
 	}
@@ -58,6 +59,15 @@ func (c *Checker) LogIn(ctx context.Context, name, password string) *Account {
 	if password == "" { // directories take an empty password for an anonymous login
 		return nil
 	}
+	return c.firstAccepting(ctx, name, password)
+}
+
+// Certified is LogIn for the user whom a client's certificate names. The services are asked without a password.
+func (c *Checker) Certified(ctx context.Context, name string) *Account {
+	return c.firstAccepting(ctx, name, "")
+}
+
+func (c *Checker) firstAccepting(ctx context.Context, name, password string) *Account {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	for _, b := range c.backends {
@@ -68,43 +78,47 @@ func (c *Checker) LogIn(ctx context.Context, name, password string) *Account {
 	return nil
 }
 
-// Certified returns the user whom a client's certificate names, who must be one of the cluster; nil: there is none.
-func (c *Checker) Certified(name string) *Account {
-	if user := c.find(name); user != nil {
-		return &Account{Name: user.Name, Tags: user.Tags}
-	}
-	return nil
-}
-
 // try logs a user in with one entry of auth_backends. If another service than the one that knows the password says what the user may do,
-// the user has the tags of both.
+// the user has the tags of both; but as in RabbitMQ, an HTTP service that only authorises gives none.
 func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password string) *Account {
-	var who *Account
-	if b.Authn == config.BackendInternal {
-		user := c.find(name)
-		if user == nil || !user.CheckPassword(password) {
-			return nil
-		}
-		who = &Account{Name: user.Name}
-	} else if who = c.services[b.Authn].logIn(ctx, name, password); who == nil {
-		return nil
-	}
-	if b.Authz == b.Authn && b.Authn != config.BackendInternal {
+	who := c.ask(ctx, b.Authn, name, password)
+	if who == nil || b.Authz == b.Authn {
 		return who
 	}
-	var granted *Account
 	if b.Authz == config.BackendInternal {
-		if granted = c.Certified(who.Name); granted == nil {
+		password = ""
+	}
+	granted := c.ask(ctx, b.Authz, who.Name, password)
+	if granted == nil {
+		if b.Authz == config.BackendInternal {
 			c.log.Warn("login refused: the password is right, but the cluster has no such user; add the user with add_user and set_permissions",
 				"service", b.Authn, "user", who.Name)
-			return nil
 		}
-	} else if granted = c.services[b.Authz].logIn(ctx, who.Name, password); granted == nil {
 		return nil
 	}
-	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: who.Pass}
-	if both.Pass == nil {
-		both.Pass = granted.Pass
+	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: cmp.Or(who.Pass, granted.Pass)}
+	if w, ok := c.serviceOf(b.Authz).(*web); ok {
+		both.Tags, both.Rights = who.Tags, w.rights(who.Name, who.Tags)
 	}
 	return both
+}
+
+// ask asks one back end.
+func (c *Checker) ask(ctx context.Context, backend, name, password string) *Account {
+	if backend != config.BackendInternal {
+		return c.services[backend].logIn(ctx, name, password)
+	}
+	user := c.find(name)
+	if user == nil || password != "" && !user.CheckPassword(password) {
+		return nil
+	}
+	return &Account{Name: user.Name, Tags: user.Tags}
+}
+
+// serviceOf is nil for the cluster itself.
+func (c *Checker) serviceOf(backend string) service {
+	if a := c.services[backend]; a != nil {
+		return a.service
+	}
+	return nil
 }

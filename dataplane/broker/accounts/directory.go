@@ -1,82 +1,126 @@
 package accounts
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"strconv"
-	"strings"
 
 	"github.com/go-ldap/ldap/v3"
 
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 )
 
-// directory logs in to an LDAP server as the user.
+// directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
 type directory struct {
-	cfg         config.LDAP
-	authorities *x509.CertPool // nil: the system's
+	cfg    config.LDAP
+	secure *tls.Config
+	asked  *asked
 }
 
-func newDirectory(cfg config.LDAP) (*directory, error) {
-	d := &directory{cfg: cfg}
-	if cfg.CAFile == "" {
-		return d, nil
-	}
-	pem, err := os.ReadFile(cfg.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("auth_ldap.ssl_options.cacertfile: %w", err)
-	}
-	d.authorities = x509.NewCertPool()
-	if !d.authorities.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("auth_ldap.ssl_options.cacertfile: %s has no certificate", cfg.CAFile)
-	}
-	return d, nil
+// directoryUser is a user who has logged in. The password is kept only if the queries are evaluated in the user's name.
+type directoryUser struct {
+	name, dn string
+	queries  config.LDAPBind
 }
 
-// logIn tries the servers until one answers.
+func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
+	secure, err := clienttls.ServiceConfig("auth_ldap.ssl_options", cfg.TLS, a.log)
+	return &directory{cfg, secure, a}, err
+}
+
 func (d *directory) logIn(ctx context.Context, name, password string) (*Account, error) {
-	dn := strings.ReplaceAll(d.cfg.DNPattern, "${username}", ldap.EscapeDN(name))
-	var errs []error
-	for _, server := range d.cfg.Servers {
-		err := d.bind(ctx, server, dn, password)
-		switch {
-		case err == nil:
-			return &Account{Name: name}, nil
-		case ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
-			return nil, nil
-		}
-		errs = append(errs, fmt.Errorf("LDAP server %s: %w", server, err))
+	s := &ldapSession{directory: d, ctx: ctx}
+	defer s.close()
+	user := directoryUser{name: name, queries: d.cfg.OtherBind}
+	var err error
+	if password == "" {
+		user.dn, err = d.identify(s, name)
+	} else {
+		user.dn, err = d.authenticate(s, name, password)
 	}
-	return nil, errors.Join(errs...)
+	if errors.Is(err, errWrongPassword) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if user.queries.AsUser() { // under the name that the directory has just accepted
+		user.queries = s.userBind
+	}
+	account := &Account{Name: name, Rights: &serviceRights{asked: d.asked, name: name, identity: user.dn, decide: d.decider(user)}}
+	for _, t := range d.cfg.TagQueries {
+		has, err := evaluate(s, user, userVariables(name, user.dn), t.Query)
+		if err != nil {
+			return nil, fmt.Errorf("query of the tag %s: %w", t.Tag, err)
+		}
+		if has {
+			account.Tags = append(account.Tags, t.Tag)
+		}
+	}
+	return account, nil
 }
 
-func (d *directory) bind(ctx context.Context, server, dn, password string) error {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timeout)
-	defer cancel()
-	address := net.JoinHostPort(server, strconv.Itoa(int(d.cfg.Port)))
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return err
+// authenticate binds as the user, and returns the user's distinguished name.
+func (d *directory) authenticate(s *ldapSession, name, password string) (dn string, err error) {
+	vars := userVariables(name, "")
+	if d.cfg.LookupAttribute != "" && !d.cfg.LookupBind.AsUser() {
+		if dn, err = d.lookUp(s, d.cfg.LookupBind, vars); err != nil {
+			return "", err
+		}
+		return dn, s.bindUser(dn, password)
 	}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	defer stop()
-	secure := &tls.Config{ServerName: server, RootCAs: d.authorities, MinVersion: tls.VersionTLS12}
-	if d.cfg.SSL {
-		nc = tls.Client(nc, secure)
+	if err := s.bindUser(vars.fillDN(cmp.Or(d.cfg.BindPattern, d.cfg.DNPattern)), password); err != nil {
+		return "", err
 	}
-	conn := ldap.NewConn(nc, d.cfg.SSL)
-	conn.Start()
-	defer conn.Close()
-	conn.SetTimeout(d.cfg.Timeout)
-	if d.cfg.StartTLS {
-		if err := conn.StartTLS(secure); err != nil {
-			return err
+	return d.lookUp(s, s.userBind, vars)
+}
+
+// identify returns the distinguished name of a user whom a certificate has named.
+func (d *directory) identify(s *ldapSession, name string) (string, error) {
+	if d.cfg.OtherBind.AsUser() {
+		return "", errors.New("a login by certificate has no password to search the directory with; set auth_ldap.other_bind")
+	}
+	as := d.cfg.LookupBind
+	if as.AsUser() {
+		as = d.cfg.OtherBind
+	}
+	return d.lookUp(s, as, userVariables(name, ""))
+}
+
+// lookUp finds a user's distinguished name. As in RabbitMQ, the filled pattern stands for it unless exactly one entry is found.
+func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (string, error) {
+	if d.cfg.LookupAttribute != "" {
+		filter := equality(d.cfg.LookupAttribute, vars.fill(d.cfg.DNPattern))
+		entries, err := s.search(as, d.cfg.LookupBase, ldap.ScopeWholeSubtree, filter, noAttributes)
+		if err != nil {
+			return "", fmt.Errorf("look the user up below auth_ldap.dn_lookup_base: %w", err)
+		}
+		if len(entries) == 1 {
+			return entries[0].DN, nil
 		}
 	}
-	return conn.Bind(dn, password)
+	return vars.fillDN(d.cfg.DNPattern), nil
+}
+
+// decider answers the questions about a user's permissions.
+func (d *directory) decider(user directoryUser) func(context.Context, amqp.Question) (bool, error) {
+	return func(ctx context.Context, q amqp.Question) (bool, error) {
+		vars := userVariables(user.name, user.dn)
+		vars["vhost"] = q.VHost
+		query := d.cfg.VHostQuery
+		if q.Kind != amqp.KindVHost {
+			vars["resource"], vars["name"], vars["permission"] = q.Kind, q.Name, q.Permission
+			query = d.cfg.ResourceQuery
+		}
+		if q.Kind == amqp.KindTopic {
+			vars["routing_key"], vars["variable_map.username"], vars["variable_map.vhost"] = q.RoutingKey, user.name, q.VHost
+			query = d.cfg.TopicQuery
+		}
+		s := &ldapSession{directory: d, ctx: ctx}
+		defer s.close()
+		return evaluate(s, user, vars, query)
+	}
 }

@@ -46,7 +46,7 @@ func TestLDAPOverTLS(t *testing.T) {
 		{"a server without StartTLS", "127.0.0.1", authority, plain, false},
 	} {
 		cfg := directoryAt(tc.port, tc.server)
-		cfg.LDAP.SSL, cfg.LDAP.StartTLS, cfg.LDAP.CAFile = tc.port == secure, tc.port == plain, tc.authority
+		cfg.LDAP.SSL, cfg.LDAP.StartTLS, cfg.LDAP.TLS.CACertFile = tc.port == secure, tc.port == plain, tc.authority
 		c, log := newChecker(t, cfg, "a")
 		if got := c.LogIn(t.Context(), "a", "right") != nil; got != tc.want {
 			t.Errorf("%s: logs in %v; log: %s", tc.name, got, log)
@@ -54,7 +54,7 @@ func TestLDAPOverTLS(t *testing.T) {
 	}
 	for _, file := range []string{authority + ".missing", os.DevNull} {
 		cfg := directoryAt(secure, "127.0.0.1")
-		cfg.LDAP.CAFile = file
+		cfg.LDAP.TLS.CACertFile = file
 		if _, err := New(cfg, nil, nil); err == nil || !strings.Contains(err.Error(), "auth_ldap.ssl_options.cacertfile") {
 			t.Errorf("%s as the authority: %v", file, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 )
 
@@ -21,20 +23,42 @@ type web struct {
 	asked  *asked
 }
 
-func newWeb(cfg config.AuthHTTP, a *asked) *web {
+// newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
+func newWeb(cfg config.AuthHTTP, a *asked) (*web, error) {
+	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", cfg.TLS, a.log)
+	if err != nil {
+		return nil, err
+	}
 	return &web{cfg, &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute},
-		Timeout:       5 * time.Second,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a password goes nowhere else
-	}, a}
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext, TLSClientConfig: secure,
+			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
+		},
+		Timeout:       cfg.Timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}, a}, nil
 }
 
 func (w *web) logIn(ctx context.Context, name, password string) (*Account, error) {
-	tags, ok, err := w.ask(ctx, w.cfg.UserPath, url.Values{"username": {name}, "password": {password}})
+	values := url.Values{"username": {name}}
+	if password != "" {
+		values.Set("password", password)
+	}
+	tags, ok, err := w.ask(ctx, w.cfg.UserPath, values)
 	if err != nil || !ok {
 		return nil, err
 	}
-	return &Account{Name: name, Tags: tags, Rights: &guest{web: w, name: name, tags: strings.Join(tags, " ")}}, nil
+	return &Account{Name: name, Tags: tags, Rights: w.rights(name, tags)}, nil
+}
+
+// rights are those of a user, whose tags the service is told with each question.
+func (w *web) rights(name string, tags []string) *serviceRights {
+	joined := strings.Join(tags, " ")
+	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q amqp.Question) (bool, error) {
+		path, values := w.question(name, joined, q)
+		_, ok, err := w.ask(ctx, path, values)
+		return ok, err
+	}}
 }
 
 // ask returns the words after allow: a user's tags.
@@ -81,53 +105,9 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 	return nil, false, fmt.Errorf("%s answered neither allow nor deny", path)
 }
 
-// guest is a user whose permissions the service knows.
-type guest struct {
-	web        *web
-	name, tags string
-	answers    answers
-}
-
-// Allows implements amqp.Rights.
-func (g *guest) Allows(q amqp.Question) bool {
-	if g.answers.has(q) {
-		return true
-	}
-	a := g.web.asked
-	key := a.memory.key(a.name, "permission", g.name, g.tags, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey, q.Address)
-	known, until := a.memory.get(key)
-	if known == nil {
-		if !g.ask(q) {
-			return false
-		}
-		until = a.memory.put(key, &Account{Name: g.name})
-	}
-	g.answers.add(q, until)
-	return true
-}
-
-// ask asks the service, whose connection would be waited for in any case: a client that is gone does not cut it short.
-func (g *guest) ask(q amqp.Question) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
-	defer cancel()
-	log := g.web.asked.log.With("service", g.web.asked.name, "user", g.name, "vhost", q.VHost, "permission", q.Permission, "kind", q.Kind, "name", q.Name)
-	done, ok := g.web.asked.turn(ctx)
-	if !ok {
-		log.Warn("permission refused: too many requests are waiting for the authorisation service")
-		return false
-	}
-	defer done()
-	path, values := g.web.question(g, q)
-	_, ok, err := g.web.ask(ctx, path, values)
-	if err != nil {
-		log.Warn("permission refused: the authorisation service is unavailable", "error", err)
-	}
-	return ok
-}
-
 // question is where and how the service is asked.
-func (w *web) question(g *guest, q amqp.Question) (path string, values url.Values) {
-	values = url.Values{"username": {g.name}, "vhost": {q.VHost}, "tags": {g.tags}}
+func (w *web) question(name, tags string, q amqp.Question) (path string, values url.Values) {
+	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
 	if q.Kind == amqp.KindVHost {
 		values.Set("ip", q.Address)
 		return w.cfg.VHostPath, values
@@ -139,7 +119,7 @@ func (w *web) question(g *guest, q amqp.Question) (path string, values url.Value
 		return w.cfg.ResourcePath, values
 	}
 	values.Set("routing_key", q.RoutingKey)
-	values.Set("variable_map.username", g.name)
+	values.Set("variable_map.username", name)
 	values.Set("variable_map.vhost", q.VHost)
 	return w.cfg.TopicPath, values
 }

@@ -176,7 +176,7 @@ func TestBothHalvesMustAgree(t *testing.T) {
 			t.Errorf("%s: a wrong password logs in", answer)
 		}
 		a := c.LogIn(t.Context(), "u", "right")
-		if (a == nil) != (answer == "deny") || a != nil && (a.Rights == nil || !slices.Equal(a.Tags, []string{"monitoring"})) {
+		if (a == nil) != (answer == "deny") || a != nil && (a.Rights == nil || !slices.Equal(a.Tags, []string{"administrator"})) {
 			t.Errorf("%s: %+v", answer, a)
 		}
 	}

@@ -30,7 +30,7 @@ func (b backend) Authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.User, error) {
 	var user *accounts.Account
 	if c.Mechanism == "EXTERNAL" {
-		user = b.s.cfg.Accounts.Certified(c.Username)
+		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
 	} else {
 		user = b.s.cfg.Accounts.LogIn(ctx, c.Username, c.Password)
 	}

@@ -41,6 +41,13 @@ func (t *connections) list() []*connection {
 	return slices.Collect(maps.Keys(t.all))
 }
 
+func (t *connections) channels() (n int) {
+	for _, c := range t.list() {
+		n += c.Channels()
+	}
+	return n
+}
+
 // count counts those of this node.
 func (s *Server) count(q countQuestion) (n counts) {
 	for _, c := range s.open.list() {
@@ -83,9 +90,12 @@ func (s *Server) admit(ctx context.Context, c *connection) error {
 	return err
 }
 
-// admitChannel refuses a channel beyond its user's limit; the channel is counted already.
+// admitChannel refuses a channel beyond its user's limit or the node's; the channel is counted already.
 func (s *Server) admitChannel(ctx context.Context, c *connection) error {
 	vhost, user := c.Info().VHost, c.Info().User.Name
+	if most := s.cfg.AMQP.MaxChannels; most > 0 && !c.Info().User.System && s.open.channels() > most {
+		return amqp.Errorf(amqp.NotAllowed, "number of channels opened on node '%s' has reached the maximum allowed limit of (%d)", s.cfg.Self.Name, most)
+	}
 	var limit int64
 	var limited bool
 	s.cfg.Node.View(func(st *state.State) { limit, limited = st.UserLimits(user).Get(state.LimitChannels) })

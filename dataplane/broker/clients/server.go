@@ -283,7 +283,7 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 	c := amqp.Config{
 		FrameMax: cfg.FrameMax, ChannelMax: cfg.ChannelMax, Heartbeat: cfg.Heartbeat, Product: amqp.Product(cfg.Product),
 		ConsumerTimeout: cfg.ConsumerTimeout, HandshakeTimeout: cfg.HandshakeTimeout, MaxMessageSize: cfg.MaxMessageSize,
-		MaxConnections: cfg.ConnectionMax, MaxDescriptor: int(Descriptors()),
+		MaxConnections: cfg.ConnectionMax, MaxChannels: cfg.NodeChannelMax, MaxConsumers: cfg.ChannelConsumerMax, MaxDescriptor: int(Descriptors()),
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
 		Capabilities: []string{"consumer_priorities", "direct_reply_to", amqp.Resends},

@@ -20,6 +20,8 @@ const lookInterval = time.Second
 type Files struct {
 	options config.ClientTLS
 	log     *slog.Logger
+	trusted *directory[*x509.Certificate] // nil: there is no trust store
+	revoked *revocation
 
 	mu      sync.Mutex
 	current *tls.Config
@@ -37,7 +39,15 @@ type stamp struct {
 func Open(o config.ClientTLS, log *slog.Logger) (*Files, error) {
 	f := &Files{options: o, log: log, seen: stamps(o), looked: time.Now()}
 	var err error
-	if f.current, err = load(o); err != nil {
+	if o.TrustStore != "" {
+		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, log); err != nil {
+			return nil, fmt.Errorf("trust_store.directory: %w", err)
+		}
+	}
+	if f.revoked, err = newRevocation(o, log); err != nil {
+		return nil, err
+	}
+	if f.current, err = f.load(); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -64,7 +74,7 @@ func (f *Files) newest(now time.Time) *tls.Config {
 		return f.current
 	}
 	f.seen = seen
-	changed, err := load(f.options)
+	changed, err := f.load()
 	if err != nil {
 		f.log.Error("cannot load the changed TLS files; keeping the previous certificates", "error", err)
 		return f.current
@@ -84,8 +94,12 @@ func stamps(o config.ClientTLS) (all [3]stamp) {
 	return all
 }
 
-func load(o config.ClientTLS) (*tls.Config, error) {
-	own, err := keyPair(o)
+// listenerGroup begins the keys that errors about a listener's files name.
+const listenerGroup = "ssl_options"
+
+func (f *Files) load() (*tls.Config, error) {
+	o := f.options
+	own, err := keyPair(listenerGroup, o)
 	if err != nil {
 		return nil, err
 	}
@@ -96,43 +110,71 @@ func load(o config.ClientTLS) (*tls.Config, error) {
 	if !o.VerifyPeer {
 		return c, nil
 	}
-	c.ClientAuth = tls.VerifyClientCertIfGiven
-	if o.FailIfNoPeerCert {
-		c.ClientAuth = tls.RequireAndVerifyClientCert
+	pool, err := authorities(listenerGroup, o.CACertFile)
+	switch {
+	case err != nil:
+		return nil, err
+	case f.trusted != nil: // naming authorities would keep clients from offering a certificate that signs itself
+		c.ClientAuth = tls.RequireAnyClientCert
+	case pool == nil:
+		return nil, errors.New("ssl_options.cacertfile is not set")
+	case o.FailIfNoPeerCert:
+		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, pool
+	default:
+		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, pool
 	}
-	c.VerifyConnection = func(s tls.ConnectionState) error { return checkDepth(s.VerifiedChains, o.Depth) }
-	authorities, err := os.ReadFile(o.CACertFile)
-	if err != nil {
-		return nil, fmt.Errorf("ssl_options.cacertfile: %w", err)
-	}
-	c.ClientCAs = x509.NewCertPool()
-	if !c.ClientCAs.AppendCertsFromPEM(authorities) {
-		return nil, fmt.Errorf("ssl_options.cacertfile: %s holds no certificate in PEM form", o.CACertFile)
+	c.VerifyConnection = func(s tls.ConnectionState) (err error) {
+		chains := s.VerifiedChains
+		if f.trusted != nil {
+			if chains, err = verifyWithTrustStore(s.PeerCertificates, f.trusted.current(), pool); err != nil {
+				return err
+			}
+		}
+		if err := checkDepth(listenerGroup, chains, o.Depth); err != nil {
+			return err
+		}
+		return f.revoked.check(chains)
 	}
 	return c, nil
 }
 
-func keyPair(o config.ClientTLS) (own tls.Certificate, err error) {
+// authorities is nil if no file is named.
+func authorities(group, file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s.cacertfile: %w", group, err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s.cacertfile: %s holds no certificate in PEM form", group, file)
+	}
+	return pool, nil
+}
+
+func keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
 	chain, err := os.ReadFile(o.CertFile)
 	if err != nil {
-		return own, fmt.Errorf("ssl_options.certfile: %w", err)
+		return own, fmt.Errorf("%s.certfile: %w", group, err)
 	}
 	text, err := os.ReadFile(o.KeyFile)
 	if err != nil {
-		return own, fmt.Errorf("ssl_options.keyfile: %w", err)
+		return own, fmt.Errorf("%s.keyfile: %w", group, err)
 	}
 	key, err := decipher(text, []byte(o.Password))
 	if err != nil {
-		return own, fmt.Errorf("ssl_options.keyfile: %s: %w", o.KeyFile, err)
+		return own, fmt.Errorf("%s.keyfile: %s: %w", group, o.KeyFile, err)
 	}
 	if own, err = tls.X509KeyPair(chain, key); err != nil {
-		return own, fmt.Errorf("ssl_options.certfile %s with ssl_options.keyfile %s: %w", o.CertFile, o.KeyFile, err)
+		return own, fmt.Errorf("%s.certfile %s with %[1]s.keyfile %[3]s: %w", group, o.CertFile, o.KeyFile, err)
 	}
 	return own, nil
 }
 
 // checkDepth: between the certificate and the authority that is trusted there are at most depth others.
-func checkDepth(chains [][]*x509.Certificate, depth int) error {
+func checkDepth(group string, chains [][]*x509.Certificate, depth int) error {
 	for _, chain := range chains {
 		if len(chain)-2 <= depth {
 			return nil
@@ -141,5 +183,5 @@ func checkDepth(chains [][]*x509.Certificate, depth int) error {
 	if len(chains) == 0 { // no certificate was asked for, or none given
 		return nil
 	}
-	return errors.New("the chain of the client's certificate is longer than ssl_options.depth allows")
+	return fmt.Errorf("the chain of the certificate is longer than %s.depth allows", group)
 }

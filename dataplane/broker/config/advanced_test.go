@@ -49,7 +49,7 @@ func TestErlangTerms(t *testing.T) {
 		name, _, _ := strings.Cut(w.Text, " ")
 		named = append(named, name)
 	}
-	if !reflect.DeepEqual(named, []string{"tcp_listen_options.backlog", "unheard_of", "kernel"}) || warnings[1].Line != 13 {
+	if !reflect.DeepEqual(named, []string{"tcp_listen_options.backlog", "unheard_of", "kernel.inet_dist_listen_min"}) || warnings[1].Line != 13 {
 		t.Errorf("warnings: %+v", warnings)
 	}
 }

@@ -50,11 +50,13 @@ func TestHandWrittenTerms(t *testing.T) {
 		c.Log.File, c.Log.MaxFiles = "rabbit.log", 7
 		c.Auth.Backends = []AuthBackend{{BackendLDAP, BackendInternal}}
 		c.Auth.LDAP.Servers, c.Auth.LDAP.DNPattern = []string{"dc2", "dc1"}, "cn=${username},dc=example"
+		c.Auth.LDAP.OtherBind = LDAPBind{DN: "cn=reader", Password: "hunter2"}
+		c.Auth.LDAP.TagQueries = []LDAPTagQuery{{"administrator", LDAPQuery{Kind: QueryConstant, Texts: []string{"false"}}}}
 		c.Management.TCP, c.Management.MaxBody = Listener{"127.0.0.1", 8080}, 1000
 	}, handWritten)
 	want := []string{
-		"kernel", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.date", "log.file.rotation.size",
-		"auth_ldap.other_bind", "auth_ldap.tag_queries.administrator", "shovel",
+		"kernel.inet_default_connect_options.nodelay", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.date", "log.file.rotation.size",
+		"shovel",
 	}
 	if !slices.Equal(warned, want) {
 		t.Errorf("warnings of %q, want %q", warned, want)
@@ -113,12 +115,12 @@ func TestProtectionInTermsIsNotDropped(t *testing.T) {
 	for _, tc := range []struct{ application, setting, want string }{
 		{"rabbit", `{ssl_options, [{verify_fun, {pins, check}}]}`, "ssl_options.verify_fun: not supported"},
 		{"rabbit", `{definitions, [{url, "https://a"}]}`, "definitions.https.url is not supported"},
-		{"rabbit", `{auth_backends, [rabbit_auth_backend_ldap]}`, "but not permissions"},
+		{"rabbit", `{auth_backends, [rabbit_auth_backend_ldap]}`, "ldap needs auth_ldap.servers.1"},
 		{"rabbit", `{tcp_listeners, [{{0,0,0,0,0,0,0,1}, 5672}]}`, `expected PORT or {"ADDRESS", PORT}`},
 		{"rabbitmq_management", `{tcp_config, [{ip, {0,0,0,0,0,0,0,1}}]}`, "management.tcp.ip: expected a single value"},
-		{"rabbitmq_management", `{ssl_config, [{crl_check, true}]}`, "revocation"},
+		{"rabbitmq_management", `{ssl_config, [{port, 1}, {crl_check, true}]}`, "revocation"},
 		{"rabbitmq_management", `{ssl_config, [{ssl_opts, [{verify_fun, {pins, check}}]}]}`, "management.ssl.verify_fun"},
-		{"rabbitmq_prometheus", `{ssl_config, [{ssl_opts, [{crl_check, peer}]}]}`, "revocation"},
+		{"rabbitmq_prometheus", `{ssl_config, [{port, 1}, {ssl_opts, [{crl_check, peer}]}]}`, "revocation"},
 		{"rabbitmq_auth_backend_ldap", `{servers, "dc1"}`, "auth_ldap.servers: expected a list"},
 		{oauth2, `{key_config, [{crl_check, true}]}`, "revocation"},
 		{oauth2, `{key_config, [{hostname_verification, none}]}`, "always checked"},

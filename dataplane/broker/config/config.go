@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 // Limits of the text. A configuration is written by hand; anything larger is a mistake.
@@ -57,6 +58,12 @@ type Config struct {
 	Auth Auth
 	// LoopbackUsers may only connect through the loopback interface. Sorted.
 	LoopbackUsers []string
+	Passwords     Passwords
+	// RevocationLists are used by each group of TLS keys that has crl_check.
+	RevocationLists RevocationLists
+	Quotas          state.Quotas
+	// NodeChannelMax bounds the channels of this node, and ChannelConsumerMax the consumers of a channel; 0: no limit.
+	NodeChannelMax, ChannelConsumerMax int
 
 	ClusterName string // empty: named after the first node
 	// Peers are the other (and own) nodes of cluster_formation.classic_config, in the order of their numbers; empty: the node
@@ -200,6 +207,8 @@ func Default() *Config {
 		DefaultVHost:        "/",
 		LoopbackUsers:       []string{"guest"},
 		Auth:                defaultAuth(),
+		Passwords:           defaultPasswords(),
+		Quotas:              state.Quotas{Vhosts: state.NoQuota, Queues: state.NoQuota},
 		PartitionHandling:   PauseMinority,
 		LogLevel:            slog.LevelInfo,
 		Log:                 defaultLog(),
@@ -242,28 +251,20 @@ type Auth struct {
 // AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.
 type AuthBackend struct{ Authn, Authz string }
 
-// LDAP is a directory whose users log in with their password there.
-type LDAP struct {
-	Servers   []string // tried in order
-	Port      uint16
-	DNPattern string // a user's distinguished name, with ${username} in it
-	SSL       bool   // ldaps
-	StartTLS  bool
-	CAFile    string // PEM; empty: the system's authorities
-	Timeout   time.Duration
-}
-
 // AuthHTTP is a service that says whether a password is right, and what a user may do.
 type AuthHTTP struct {
 	UserPath, VHostPath, ResourcePath, TopicPath string // URLs
 
 	Post bool // instead of GET
+	TLS  ServiceTLS
+	// Timeout bounds a request, and ConnectTimeout the wait for its connection.
+	Timeout, ConnectTimeout time.Duration
 }
 
 func defaultAuth() Auth {
 	return Auth{
-		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: LDAP{Port: 389, Timeout: 5 * time.Second},
-		OAuth2: defaultOAuth2(),
+		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: defaultLDAP(),
+		HTTP: AuthHTTP{TLS: defaultServiceTLS(), Timeout: 5 * time.Second, ConnectTimeout: 5 * time.Second}, OAuth2: defaultOAuth2(),
 	}
 }
 
@@ -279,7 +280,7 @@ type OAuth2 struct {
 	Issuer    string // URL; its keys are found by Discovery, a path below it, unless JWKS has their URL
 	Discovery string
 	JWKS      string
-	CAFile    string // PEM; empty: the system's authorities
+	TLS       ServiceTLS
 
 	SigningKeys map[string]string // files with public keys, by the keys' names
 	DefaultKey  string            // of tokens that name none
@@ -288,7 +289,7 @@ type OAuth2 struct {
 
 func defaultOAuth2() OAuth2 {
 	return OAuth2{
-		VerifyAudience: true, Discovery: ".well-known/openid-configuration",
+		VerifyAudience: true, Discovery: ".well-known/openid-configuration", TLS: defaultServiceTLS(),
 		Algorithms: []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
 	}
 }
@@ -318,6 +319,8 @@ type Management struct {
 	OriginMaxAge time.Duration // for which browsers remember that
 	// OperatorPoliciesFixed: the API does not change operator policies.
 	OperatorPoliciesFixed bool
+	// MembersFixed: the API does not add or delete members of quorum queues.
+	MembersFixed bool
 	// TokensOnly: nobody logs in with a name and a password.
 	TokensOnly bool
 	// SessionTimeout is how long a user stays signed in to the console.
@@ -371,6 +374,12 @@ type ClientTLS struct {
 	MinVersion       uint16   // of package crypto/tls
 	MaxVersion       uint16   //
 	Ciphers          []uint16 // for TLS 1.2 and before; nil: those of Go
+
+	// TrustStore is a directory of client certificates that need no authority; empty: there is none.
+	TrustStore string
+	// Revocation is the value of crl_check, and RevocationLists is set if it is not empty.
+	Revocation      string
+	RevocationLists RevocationLists
 }
 
 func defaultTLS() ClientTLS {
@@ -390,6 +399,8 @@ const (
 	SANIP    = "ip"
 	SANEmail = "email"
 	SANURI   = "uri"
+
+	SANOtherName = "other_name"
 )
 
 // CertLogin is which name of a certificate is the user's.

@@ -122,7 +122,8 @@ func TestParseAccepts(t *testing.T) {
 				"auth_http.vhost_path = http://a/vhost\nauth_http.resource_path = http://a/resource\nauth_http.topic_path = http://a/topic",
 			func(c *Config) {
 				c.Auth.Backends = []AuthBackend{{BackendHTTP, BackendHTTP}}
-				c.Auth.HTTP = AuthHTTP{UserPath: "http://a/user", VHostPath: "http://a/vhost", ResourcePath: "http://a/resource", TopicPath: "http://a/topic"}
+				h := &c.Auth.HTTP
+				h.UserPath, h.VHostPath, h.ResourcePath, h.TopicPath = "http://a/user", "http://a/vhost", "http://a/resource", "http://a/topic"
 			},
 		},
 		{
@@ -164,7 +165,6 @@ func TestParseRefuses(t *testing.T) {
 		{"\n\nwarren.leese = 3s", `f:3: unknown key "warren.leese"; did you mean "warren.lease"?`},
 		{"listener.tcp.default = 1", `f:1: unknown key "listener.tcp.default"; did you mean "listeners.tcp.default"?`},
 		{"managment.tcp.port = 15672", `f:1: unknown key "managment.tcp.port"; did you mean "management.tcp.port"?`},
-		{"auth_backends.1 = ldap", `f:1: auth_backends.1: ldap checks passwords, but not permissions. Write auth_backends.1.authn = ldap and auth_backends.1.authz = internal, and add the users with add_user and set_permissions`},
 		{"default_queue_type = lazy", `f:1: default_queue_type: "lazy" is not one of classic, quorum, stream`},
 		{"default_limits.vhosts.1.max_queues = 5", `f:1: default_limits.vhosts.1.max_queues is not supported: set limits with set_vhost_limits; remove the line`},
 		{"default_pass = encrypted:abc", `f:1: default_pass: encrypted values are not supported; write the password itself, and protect the file`},

@@ -80,20 +80,21 @@ var deployments = []struct {
 	}},
 	{"ldap", []string{"auth_ldap.log"}, func(c *Config) {
 		c.Auth.Backends = []AuthBackend{{BackendLDAP, BackendInternal}, {BackendInternal, BackendInternal}}
-		c.Auth.LDAP = LDAP{
-			Servers: []string{"dc1.example.com"}, Port: 636, SSL: true, CAFile: "ca.pem",
-			DNPattern: "uid=${username},ou=people,dc=example,dc=com", Timeout: 2 * time.Second,
-		}
+		l := &c.Auth.LDAP
+		l.Servers, l.Port, l.SSL, l.TLS.CACertFile = []string{"dc1.example.com"}, 636, true, "ca.pem"
+		l.DNPattern, l.Timeout = "uid=${username},ou=people,dc=example,dc=com", 2*time.Second
 	}},
 	{"http", nil, func(c *Config) {
 		c.Auth.Backends, c.Auth.CacheTTL = []AuthBackend{{BackendHTTP, BackendHTTP}}, time.Minute
-		c.Auth.HTTP = AuthHTTP{"https://auth/user", "https://auth/vhost", "https://auth/resource", "https://auth/topic", true}
+		h := &c.Auth.HTTP
+		h.UserPath, h.VHostPath, h.ResourcePath, h.TopicPath = "https://auth/user", "https://auth/vhost", "https://auth/resource", "https://auth/topic"
+		h.Post = true
 	}},
 	{"oauth2", []string{"auth_oauth2.https.peer_verification"}, func(c *Config) {
 		o := &c.Auth.OAuth2
 		c.Auth.Backends = []AuthBackend{{BackendOAuth2, BackendOAuth2}}
 		o.ResourceServer, o.ScopePrefix, o.AdditionalScopes = "mq", "mq.", "roles"
-		o.JWKS, o.CAFile = "https://id.example.com/keys", "ca.pem"
+		o.JWKS, o.TLS.CACertFile = "https://id.example.com/keys", "ca.pem"
 		o.DefaultKey, o.Algorithms = "k1", []string{"ES256"}
 		c.Management.TokensOnly = true
 	}},

@@ -10,6 +10,7 @@
 //	names.go     settings that have another name in Erlang's terms
 //	lookup.go    each line goes to its key
 //	keys.go      the table of keys, one line a key; auth.go, http.go, ssl.go, … add theirs, in the forms of forms.go
+//	restrictions.go, certificates.go, ldap.go and environment.go: what restricts access
 //	foreign.go   RabbitMQ's other keys
 //	finish.go    what several keys say together
 //	config.go    the result and its defaults

@@ -15,10 +15,12 @@ func (p *parser) finish() {
 	p.finishListeners()
 	p.finishPeers()
 	p.finishTLS()
+	p.finishCertificates()
 	p.finishSSL()
 	p.finishHTTP()
 	p.finishLog()
 	p.finishAuth()
+	p.finishRestrictions()
 	t := p.c.Timing
 	if t.Lease < 2*t.HeartbeatInterval {
 		p.fail(fmt.Errorf("warren.lease (%v) must be at least twice warren.heartbeat_interval (%v): heartbeats renew leases",

@@ -31,17 +31,14 @@ const (
 	byNumber    = "the names of the nodes follow from this node's own name and cluster_formation.target_cluster_size_hint"
 	kernelsWork = "the system's setting applies"
 	goTLS       = "Go's TLS has no such setting"
+	byListener  = "listeners.tcp and listeners.ssl say where the node listens"
 	notThere    = "Warren has no such setting"
 )
 
 // foreign is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
 func foreign() []foreignKey {
-	off := []string{"false", "off", "none"}
 	never := []string{}
 	return []foreignKey{
-		{"credential_validator.validation_backend", "new passwords are not checked", []string{"rabbit_credential_validator_accept_everything"}},
-		{"credential_validator.min_length", "it needs a validation_backend, which Warren does not support", nil},
-		{"credential_validator.regexp", "it needs a validation_backend, which Warren does not support", nil},
 		{"default_limits.**", "set limits with set_vhost_limits", never},
 		{"default_policies.**", "set policies with set_operator_policy", never},
 		{"default_users.**", "add users with add_user", never},
@@ -49,13 +46,20 @@ func foreign() []foreignKey {
 		{"definitions.https.**", "definitions come from a file: load_definitions", never},
 		{"definitions.tls.**", "definitions come from a file: load_definitions", nil},
 		{"definitions.hashing.algorithm", "definitions are not compared by a hash", nil},
-		{"ssl_options.crl_check", "Warren does not check certificate revocation lists", off},
-		{"*.ssl.crl_check", "Warren does not check certificate revocation lists", off},
 		{"ssl_options.verify_fun", noErlang, never},
 		{"*.ssl.verify_fun", noErlang, never},
 		{"ssl_options.cert", "certificates come from files: ssl_options.certfile", never},
 		{"ssl_options.cacerts.*", "certificates come from files: ssl_options.cacertfile", never},
 		{"ssl_options.key.*", "keys come from files: ssl_options.keyfile", never},
+		{"*.ssl_options.cert", "certificates come from files: certfile", never},
+		{"*.ssl_options.cacerts.*", "certificates come from files: cacertfile", never},
+		{"*.ssl_options.key.*", "keys come from files: keyfile", never},
+		{"ssl_options.sni_hosts.**", "all host names have the same certificate and checks", never},
+		{"*.ssl.sni_hosts.**", "all host names have the same certificate and checks", never},
+		{"tcp_listen_options.ip", byListener, never},
+		{"tcp_listen_options.ifaddr", byListener, never},
+		{"tcp_listen_options.bind_to_device", byListener, never},
+		{"tcp_listen_options.netns", byListener, never},
 		{"ssl_options.psk_identity", "TLS uses certificates", never},
 		{"ssl_options.client_renegotiation", "clients may never renegotiate", []string{"false", "off"}},
 		{"ssl_allow_poodle_attack", "SSL 3 is not supported", []string{"false", "off"}},
@@ -83,7 +87,6 @@ func foreign() []foreignKey {
 		{"auth_oauth2.https.verify", "the issuer's certificate is always checked; auth_oauth2.https.cacertfile names its authority", []string{"verify_peer"}},
 		{"auth_oauth2.https.peer_verification", "the issuer's certificate is always checked; auth_oauth2.https.cacertfile names its authority", []string{"verify_peer"}},
 		{"auth_oauth2.https.hostname_verification", "the issuer's certificate is always checked", []string{"wildcard"}},
-		{"auth_oauth2.https.crl_check", "Warren does not check certificate revocation lists", off},
 		{"auth_oauth2.https.*", goTLS, nil},
 		{"auth_oauth2.discovery_endpoint_params.**", "set auth_oauth2.jwks_uri to the full URL of the keys", never},
 		{"auth_oauth2.resource_server_type", "rich authorization requests are not read, only scopes", never},
@@ -94,14 +97,14 @@ func foreign() []foreignKey {
 		{"auth_oauth2.authorization_endpoint", noSignIn, nil},
 		{"auth_oauth2.end_session_endpoint", noSignIn, nil},
 		{"auth_cache.**", ownRights, nil},
-		{"trust_store.**", noPlugins, nil},
+		{"trust_store.**", "trusted certificates come from trust_store.directory", nil},
 		{"event_exchange.**", "events are published as AMQP 0-9-1 messages", nil},
 		{"federation.**", noPlugins, nil},
 		{"shovel.**", noPlugins, nil},
 		{"tracing.**", noPlugins, nil},
 		{"aws.**", noPlugins, nil},
 
-		{"distribution.**", noErlang, nil},
+		{"distribution.**", "warren.internode.listen sets the port between nodes", nil},
 		{"erlang.**", noErlang, nil},
 		{"sysmon_handler.**", noErlang, nil},
 		{"net_ticktime", "warren.heartbeat_interval and warren.unreachable_after control failure detection", nil},
@@ -118,14 +121,10 @@ func foreign() []foreignKey {
 		{"collect_statistics", notThere, nil},
 		{"collect_statistics_interval", notThere, nil},
 		{"motd_file", notThere, nil},
-		{"password_hashing_module", "passwords are hashed with SHA-256", nil},
 		{"vhost_restart_strategy", notThere, nil},
 		{"deprecated_features.**", "Warren does not deprecate these features", nil},
 		{"node_tags.*", notThere, nil},
 		{"cluster_tags.*", notThere, nil},
-		{"vhost_max", "this limit is not enforced", nil},
-		{"channel_max_per_node", "this limit is not enforced", nil},
-		{"consumer_max_per_channel", "this limit is not enforced", nil},
 
 		{"queue_index_embed_msgs_below", otherStore, nil},
 		{"classic_queue.**", otherStore, nil},

@@ -9,7 +9,8 @@ import (
 
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
-	return slices.Concat(clientKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
+	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
+		clientKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
 }
 
 func clientKeys() []key {
@@ -45,9 +46,9 @@ func clientKeys() []key {
 				p.c.DefaultUserTags, p.tagsSet = nil, true
 			}
 		}),
-		value("default_permissions.configure", func(c *Config) *string { return &c.DefaultPermissions.Configure }, text()),
-		value("default_permissions.write", func(c *Config) *string { return &c.DefaultPermissions.Write }, text()),
-		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, text()),
+		value("default_permissions.configure", func(c *Config) *string { return &c.DefaultPermissions.Configure }, pattern()),
+		value("default_permissions.write", func(c *Config) *string { return &c.DefaultPermissions.Write }, pattern()),
+		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, pattern()),
 		value("default_vhost", func(c *Config) *string { return &c.DefaultVHost }, text()),
 		value("event_exchange.vhost", func(c *Config) *string { return &c.EventVhost }, optional(text())),
 		definitions,
@@ -100,7 +101,7 @@ func warrenKeys() []key {
 		return value(name, func(c *Config) *time.Duration { return field(&c.Timing) }, duration(least))
 	}
 	return []key{
-		value("warren.internode.listen", func(c *Config) *Listener { return &c.Internode.Listen }, form[Listener]{parseListener, always[Listener]}),
+		internodeListenKey(),
 		value("warren.internode.address", func(c *Config) *string { return &c.Internode.Address }, form[string]{parseAddress, given[string]}),
 		value("warren.internode.tls.cacertfile", func(c *Config) *string { return &c.Internode.TLS.CACertFile }, optional(text())),
 		value("warren.internode.tls.certfile", func(c *Config) *string { return &c.Internode.TLS.CertFile }, optional(text())),

@@ -56,7 +56,8 @@ func TestNoKeyIsHidden(t *testing.T) {
 func TestEveryKeyHasItsOwnField(t *testing.T) {
 	values := []string{
 		"4999", "7", "2000000", "0.25", "true", "false", "7s", "127.0.0.1:7", "127.0.0.1", "/a", "https://a/${username}", "a=b", "json", "post",
-		"debug", "random", "verify_peer", "common_name", "email", "quorum",
+		"debug", "random", "verify_peer", "common_name", "email", "verify_none", "anon", "{constant, false}", "[{a, {constant, true}}]",
+		"rabbit_password_hashing_md5", ValidatorPattern, "quorum",
 	}
 	follows := map[string]string{"auth_oauth2.resource_server_id": "auth_oauth2.scope_prefix"}
 	exempt := []string{"default_pass", "auth_oauth2.scope_prefix", "cluster_partition_handling"} // hidden; shown with another; fixed
@@ -88,10 +89,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 // What would let in more clients than the file says, if it were ignored, keeps the node from starting.
 func TestProtectionIsNotDropped(t *testing.T) {
 	for _, line := range []string{
-		"ssl_options.crl_check = peer",
-		"auth_oauth2.https.crl_check = true",
 		"auth_oauth2.resource_servers.1.id = a",
-		"credential_validator.validation_backend = rabbit_credential_validator_min_password_length",
 		"default_policies.operator.1.max_length = 5",
 	} {
 		refused(t, line, "is not supported")
@@ -149,7 +147,6 @@ func TestAuthBackends(t *testing.T) {
 	checkSettings(t, c)
 	for text, want := range map[string]string{
 		"auth_backends.1 = cache\nauth_cache.cached_backend = cache":     "a backend other than cache",
-		"auth_backends.1 = cache\nauth_cache.cached_backend = ldap":      "but not permissions",
 		"auth_backends.1.authn = ldap\nauth_backends.1.authz = internal": "ldap needs auth_ldap.servers.1",
 		"auth_ldap.use_ssl = true\nauth_ldap.use_starttls = true":        "are mutually exclusive",
 		"auth_ldap.user_dn_pattern = cn=admin":                           "does not contain ${username}",

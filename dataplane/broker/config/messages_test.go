@@ -23,7 +23,7 @@ func TestSecretsAreNotQuoted(t *testing.T) {
 		"default_users.ops.password = hunter2",
 		"ssl_options.key.RSAPrivateKey = hunter2",
 		"definitions.https.url = https://ops:hunter2@example.com/",
-		"auth_ldap.dn_lookup_bind.password = hunter2",
+		"auth_ldap.dn_lookup_bind.passwd = hunter2",
 	} {
 		_, warnings, err := Parse("f", []byte(line))
 		if said := fmt.Sprint(warnings, err); strings.Contains(said, "hunter2") || !strings.Contains(said, line[:12]) {

@@ -3,6 +3,8 @@ package config
 // pluginGroups maps the plugins whose function is built in to the first segment of their keys.
 var pluginGroups = map[string]string{
 	"rabbitmq_management":          "management",
+	"rabbitmq_trust_store":         "trust_store",
+	"kernel":                       "kernel",
 	"rabbitmq_prometheus":          "prometheus",
 	"rabbitmq_auth_backend_ldap":   "auth_ldap",
 	"rabbitmq_auth_backend_http":   "auth_http",
@@ -37,6 +39,16 @@ var confNames = map[string]string{
 	"prometheus.ssl_config":                "prometheus.ssl",
 	"prometheus.ssl.ssl_opts":              "prometheus.ssl",
 
+	"kernel.inet_dist_use_interface": "distribution.listener.interface",
+
+	"auth_ldap.vhost_access_query":                 "auth_ldap.queries.vhost_access",
+	"auth_ldap.resource_access_query":              "auth_ldap.queries.resource_access",
+	"auth_ldap.topic_access_query":                 "auth_ldap.queries.topic_access",
+	"auth_ldap.tag_queries":                        "auth_ldap.queries.tags",
+	"auth_ldap.ssl_options.server_name_indication": "auth_ldap.ssl_options.sni",
+	"auth_http.ssl_options.server_name_indication": "auth_http.ssl_options.sni",
+
+	"auth_oauth2.depth":                 "auth_oauth2.https.depth",
 	"auth_oauth2.key_config":            "auth_oauth2",
 	"auth_oauth2.extra_scopes_source":   "auth_oauth2.additional_scopes_key",
 	"auth_oauth2.cacertfile":            "auth_oauth2.https.cacertfile",

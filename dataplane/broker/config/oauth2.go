@@ -42,7 +42,9 @@ func oauth2Keys() []key {
 		value("auth_oauth2.discovery_endpoint_path", func(c *Config) *string { return &o(c).Discovery }, text()),
 		jwks,
 		again("auth_oauth2.jwks_url", jwks),
-		value("auth_oauth2.https.cacertfile", func(c *Config) *string { return &o(c).CAFile }, optional(text())),
+		value("auth_oauth2.https.cacertfile", func(c *Config) *string { return &o(c).TLS.CACertFile }, optional(text())),
+		value("auth_oauth2.https.depth", func(c *Config) *int { return &o(c).TLS.Depth }, number(0, 255)),
+		revocationKey("auth_oauth2.https", func(c *Config) *ClientTLS { return &o(c).TLS.ClientTLS }),
 		{"auth_oauth2.signing_keys.*", func(p *parser, wild, value string) error {
 			keys := maps.Clone(o(p.c).SigningKeys)
 			if keys == nil {
@@ -80,6 +82,7 @@ func httpsURL() form[string] {
 
 func (p *parser) finishOAuth2() {
 	o := &p.c.Auth.OAuth2
+	p.finishRevocation("auth_oauth2.https", &o.TLS.ClientTLS, true)
 	if !p.prefixGiven && o.ResourceServer != "" {
 		o.ScopePrefix = o.ResourceServer + "."
 	}

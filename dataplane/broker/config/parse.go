@@ -61,6 +61,8 @@ type parser struct {
 	ldapServers  []entry[string]
 	peers        []entry[string]
 	addresses    []entry[string]
+	certificates certificateState
+	restrictions restrictionState
 }
 
 // entry is one value of a numbered list.

@@ -27,6 +27,9 @@ warren.internode.tls.keyfile = k
 warren.internode.tls.cacertfile = a
 auth_oauth2.resource_server_id = r
 auth_oauth2.issuer = https://a
+auth_ldap.ssl_options.certfile = c
+auth_http.ssl_options.certfile = c
+warren.crl.fetch_timeout = 1s
 `
 
 // samples returns, for every key that Settings shows, the settings that it accepts of a mix of values. A new key joins the tests below
@@ -36,6 +39,7 @@ func samples(t *testing.T) (all [][]Setting) {
 		"7", "20", "4999", "2000000", "0.25", "true", "false", "none", "1200ms", "127.0.0.1:7", "[::1]:8", "127.0.0.1", "/a", "/", " a # b", "zoë's",
 		"https://a/${username}", "a=b", "a@b", "json", "post", "debug", "random", "verify_peer", "common_name", "email", "internal", "oauth2", "PLAIN",
 		"tlsv1.2", "tlsv1.3", "ECDHE-RSA-AES128-GCM-SHA256", "ES256", "pause_minority", "quorum", "infinity", "undefined",
+		"rabbit_password_hashing_md5", ValidatorNone, "anon", `{exists, "cn=${vhost}"}`, "[{a, {constant, true}}]",
 	}
 	for _, k := range keys() {
 		if k.show == nil {

@@ -58,7 +58,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 	if from.Getenv == nil {
 		from.Getenv = func(string) string { return "" }
 	}
-	var lines []line
+	lines := p.argumentLines(from.Getenv)
 	var names []string
 	for _, f := range from.Files {
 		if len(f.Content) > MaxText {
@@ -98,6 +98,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 			p.apply(Setting{v.Key, value})
 		}
 	}
+	p.listenerVariables(from.Getenv)
 	p.finish()
 	if len(p.errs) > 0 {
 		return nil, nil, errors.Join(p.errs...)

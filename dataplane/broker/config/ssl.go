@@ -27,7 +27,7 @@ func sslKeys() []key {
 			func(c *Config) []string { return c.AuthMechanisms }),
 		value("ssl_cert_login_from", func(c *Config) *string { return &c.CertLogin.From },
 			synonym(word(LoginDistinguishedName, LoginCommonName, LoginAlternativeName), "subject_alt_name", LoginAlternativeName)),
-		value("ssl_cert_login_san_type", func(c *Config) *string { return &c.CertLogin.SANType }, word(SANDNS, SANIP, SANEmail, SANURI)),
+		value("ssl_cert_login_san_type", func(c *Config) *string { return &c.CertLogin.SANType }, word(SANDNS, SANIP, SANEmail, SANURI, SANOtherName)),
 		value("ssl_cert_login_san_index", func(c *Config) *int { return &c.CertLogin.SANIndex }, number(0, 1000)),
 	})
 }
@@ -42,6 +42,7 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 		value(group+".verify", func(c *Config) *bool { return &of(c).VerifyPeer }, either("verify_none", "verify_peer")),
 		value(group+".fail_if_no_peer_cert", func(c *Config) *bool { return &of(c).FailIfNoPeerCert }, flag()),
 		value(group+".depth", func(c *Config) *int { return &of(c).Depth }, number(0, 255)),
+		revocationKey(group, of),
 		list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
 			for _, v := range slices.Backward(sslVersions) {
 				if v.version >= of(c).MinVersion && v.version <= of(c).MaxVersion {
@@ -152,8 +153,9 @@ func (p *parser) finishOffer(group string, t *ClientTLS) {
 
 // checkVerify refuses a listener that is meant to check clients' certificates and would not.
 func (p *parser) checkVerify(group string, t *ClientTLS) {
+	p.finishRevocation(group, t, t.VerifyPeer)
 	switch {
-	case t.VerifyPeer && t.CACertFile == "":
+	case t.VerifyPeer && t.CACertFile == "" && t.TrustStore == "":
 		p.fail(fmt.Errorf("%[1]s.verify = verify_peer needs %[1]s.cacertfile", group))
 	case t.FailIfNoPeerCert && !t.VerifyPeer:
 		p.fail(fmt.Errorf("%[1]s.fail_if_no_peer_cert = true needs %[1]s.verify = verify_peer", group))

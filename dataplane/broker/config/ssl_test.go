@@ -65,7 +65,6 @@ func TestParseRefusesSSL(t *testing.T) {
 		{"listeners.ssl.1 = 5671\nssl_options.certfile = /c.pem", "f: listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"},
 		{"ssl_options.versions.1 = sslv3", `f:1: ssl_options.versions.1: "sslv3" is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
 		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA", "f: ssl_options.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all"},
-		{"ssl_options.crl_check = true", `f:1: ssl_options.crl_check: "true" is not supported: Warren does not check certificate revocation lists; use false or off or none`},
 		{"ssl_options.password = encrypted:x", `f:1: ssl_options.password: encrypted values are not supported; write the password itself, and protect the file`},
 		{"ssl_cert_login_from = email", `f:1: ssl_cert_login_from: "email" is not one of distinguished_name, common_name, subject_alternative_name`},
 	} {

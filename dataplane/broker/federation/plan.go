@@ -106,7 +106,7 @@ func (p *planner) members(wanted policy.Upstreams) (out []parameter.Member) {
 	}
 	matches := func(string) bool { return wanted.Set == "all" }
 	if wanted.Pattern != "" {
-		m, err := policy.NewMatcher(wanted.Pattern)
+		m, err := policy.StoredMatcher(wanted.Pattern)
 		if err != nil {
 			p.faults = append(p.faults, err)
 			return nil

@@ -91,7 +91,7 @@ func (p *pattern) match(name string) (bool, error) {
 		return true, nil
 	}
 	if p.matcher == nil && p.invalid == nil {
-		p.matcher, p.invalid = policy.NewMatcher(cmp.Or(p.text, "^$"))
+		p.matcher, p.invalid = policy.StoredMatcher(cmp.Or(p.text, "^$"))
 	}
 	if p.invalid != nil {
 		return false, p.invalid

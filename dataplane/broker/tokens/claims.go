@@ -26,11 +26,13 @@ type Token struct {
 	Tags    []string
 	Expires time.Time
 	scopes  []scope
+	// claims are those that are texts, for the variables in scopes.
+	claims map[string]string
 }
 
 // Allows says whether the token's scopes permit something.
 func (t *Token) Allows(q amqp.Question) bool {
-	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q) })
+	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
 }
 
 // read interprets the claims of a token whose signature is right.
@@ -48,6 +50,12 @@ func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, err
 	}
 	if cfg.VerifyAudience && !slices.Contains(words(claims["aud"]), cfg.ResourceServer) {
 		return nil, fmt.Errorf("the token is not for this cluster: its audience (aud) does not include auth_oauth2.resource_server_id, %s", cfg.ResourceServer)
+	}
+	t.claims = map[string]string{}
+	for name, value := range claims {
+		if text, ok := value.(string); ok {
+			t.claims[name] = text
+		}
 	}
 	all := scopesOf(cfg, claims)
 	if len(all) > maxScopes {

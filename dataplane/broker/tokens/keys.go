@@ -2,7 +2,6 @@ package tokens
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 )
 
@@ -61,16 +61,9 @@ func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: read %s: %w", name, path, err)
 		}
 	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
-	if cfg.CAFile != "" {
-		text, err := os.ReadFile(cfg.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("auth_oauth2.https.cacertfile: %w", err)
-		}
-		secure.RootCAs = x509.NewCertPool()
-		if !secure.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("auth_oauth2.https.cacertfile: %s has no certificate", cfg.CAFile)
-		}
+	secure, err := clienttls.ServiceConfig("auth_oauth2.https", cfg.TLS, log)
+	if err != nil {
+		return nil, err
 	}
 	k.client = &http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}, Timeout: fetchTimeout,

@@ -92,7 +92,7 @@ func TestUnusableFiles(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), "auth_oauth2.signing_keys.k: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("as a key: %v, want %q", err, want)
 		}
-		_, err = newVerifier(func(c *config.OAuth2) { c.CAFile = file })
+		_, err = newVerifier(func(c *config.OAuth2) { c.TLS.CACertFile = file })
 		if err == nil || !strings.HasPrefix(err.Error(), "auth_oauth2.https.cacertfile: ") {
 			t.Errorf("as an authority: %v", err)
 		}

@@ -2,6 +2,7 @@ package tokens
 
 import (
 	"net/url"
+	"regexp"
 	"strings"
 
 	"warren/dataplane/amqp"
@@ -64,11 +65,31 @@ func parseScope(text string) (s scope, ok bool) {
 	return s, true
 }
 
-// allows answers a question. Topics need a scope that names routing keys.
-func (s scope) allows(q amqp.Question) bool {
-	if !s.vhost.match(q.VHost) {
-		return false
+// allows answers a question. Topics need a scope that names routing keys, and only for them are variables replaced, as in RabbitMQ.
+func (s scope) allows(q amqp.Question, claims map[string]string) bool {
+	if q.Kind == amqp.KindTopic {
+		matches := func(p pattern, text string) bool { return p.expand(q.VHost, claims).match(text) }
+		return s.hasKey && s.permission == q.Permission && matches(s.vhost, q.VHost) && matches(s.name, q.Name) && matches(s.key, q.RoutingKey)
 	}
-	return q.Kind == amqp.KindVHost || s.permission == q.Permission && s.name.match(q.Name) &&
-		(q.Kind != amqp.KindTopic || s.hasKey && s.key.match(q.RoutingKey))
+	return s.vhost.match(q.VHost) && (q.Kind == amqp.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
+}
+
+var variable = regexp.MustCompile(`\{[^{}.*]+\}`)
+
+// expand replaces {vhost}, and {NAME} by that claim or, if the token has no such text, by NAME. An asterisk in a claim is no wildcard.
+func (p pattern) expand(vhost string, claims map[string]string) pattern {
+	out := make(pattern, len(p))
+	for i, part := range p {
+		out[i] = variable.ReplaceAllStringFunc(part, func(braced string) string {
+			name := braced[1 : len(braced)-1]
+			if name == "vhost" {
+				return vhost
+			}
+			if value, ok := claims[name]; ok {
+				return value
+			}
+			return name
+		})
+	}
+	return out
 }

@@ -57,7 +57,7 @@ func TestScopes(t *testing.T) {
 		{"write:*/*/a.*", ask("exchange", "write", "v", "x", ""), true},
 	} {
 		s, ok := parseScope(tc.scope)
-		if got := ok && s.allows(tc.q); got != tc.want {
+		if got := ok && s.allows(tc.q, nil); got != tc.want {
 			t.Errorf("%s for %+v: %v", tc.scope, tc.q, got)
 		}
 	}
@@ -166,7 +166,7 @@ func TestIssuer(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := config.Default().Auth.OAuth2
-	cfg.ResourceServer, cfg.Issuer, cfg.CAFile = "rabbitmq", server.URL+"/realm/", authority
+	cfg.ResourceServer, cfg.Issuer, cfg.TLS.CACertFile = "rabbitmq", server.URL+"/realm/", authority
 	v, err := New(cfg, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	if err != nil {
 		t.Fatal(err)

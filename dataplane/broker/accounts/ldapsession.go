@@ -1,0 +1,146 @@
+package accounts
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/go-ldap/ldap/v3"
+
+	"warren/dataplane/broker/config"
+)
+
+// noAttributes asks for the names of entries only (RFC 4511, 4.5.1.8).
+const noAttributes = "1.1"
+
+var (
+	errWrongPassword = errors.New("wrong name or password")
+	// errNoValue is a query without an answer, because an entry or attribute is missing or no case of a for applies. The directory works.
+	errNoValue = errors.New("no such entry or attribute")
+)
+
+// ldapSession is the connection of one login or one question. It is opened when it is first needed.
+type ldapSession struct {
+	*directory
+	ctx context.Context
+
+	conn     *ldap.Conn
+	server   string
+	stop     func() bool     // of the wait for the end of ctx
+	bound    config.LDAPBind // as whom conn searches
+	userBind config.LDAPBind // that the directory has accepted of the user
+}
+
+func (s *ldapSession) close() {
+	if s.conn != nil {
+		s.stop()
+		_ = s.conn.Close() // all answers have been read
+		s.conn = nil
+	}
+}
+
+// bindUser checks a user's password. The error is errWrongPassword if the directory refuses it.
+func (s *ldapSession) bindUser(name, password string) error {
+	s.userBind = config.LDAPBind{DN: name, Password: config.Secret(password)}
+	if name == "" { // some directories take it for an anonymous bind, whatever the password
+		return errWrongPassword
+	}
+	err := s.bind(s.userBind)
+	if refusesBind(err) {
+		return errWrongPassword
+	}
+	return err
+}
+
+func refusesBind(err error) bool {
+	var answer *ldap.Error
+	return errors.As(err, &answer) &&
+		ldap.IsErrorAnyOf(answer, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax)
+}
+
+// bind tries the servers until one answers. A refused password is not sent to the next one: directories lock accounts.
+func (s *ldapSession) bind(as config.LDAPBind) error {
+	if s.conn != nil {
+		return s.authenticateAs(as)
+	}
+	var errs []error
+	for _, server := range s.cfg.Servers {
+		err := s.connect(server)
+		if err == nil {
+			err = s.authenticateAs(as)
+		}
+		if err == nil || refusesBind(err) {
+			return err
+		}
+		s.close()
+		errs = append(errs, fmt.Errorf("LDAP server %s: %w", server, err))
+	}
+	return errors.Join(errs...)
+}
+
+func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
+	if s.bound = as; as.Anonymous {
+		err = s.conn.UnauthenticatedBind("")
+	} else {
+		err = s.conn.Bind(as.DN, string(as.Password))
+	}
+	if err != nil {
+		s.bound = config.LDAPBind{}
+		return fmt.Errorf("bind as %q: %w", as.DN, err)
+	}
+	return nil
+}
+
+func (s *ldapSession) connect(server string) error {
+	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timeout)
+	defer cancel()
+	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(server, strconv.Itoa(int(s.cfg.Port))))
+	if err != nil {
+		return err
+	}
+	hangUp := func() { _ = raw.Close() }
+	defer context.AfterFunc(ctx, hangUp)() // a TLS handshake has no time limit of its own
+	secure := s.secure.Clone()
+	secure.ServerName = cmp.Or(secure.ServerName, server)
+	nc := raw
+	if s.cfg.SSL {
+		encrypted := tls.Client(raw, secure)
+		if err := encrypted.Handshake(); err != nil {
+			hangUp()
+			return err
+		}
+		nc = encrypted
+	}
+	s.conn, s.server, s.stop = ldap.NewConn(nc, s.cfg.SSL), server, context.AfterFunc(s.ctx, hangUp)
+	s.conn.Start()
+	s.conn.SetTimeout(s.cfg.Timeout)
+	if s.cfg.StartTLS {
+		return s.conn.StartTLS(secure)
+	}
+	return nil
+}
+
+// search returns errNoValue if base does not exist.
+func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter, attribute string) ([]*ldap.Entry, error) {
+	if s.conn == nil || s.bound != as {
+		if err := s.bind(as); err != nil {
+			return nil, err
+		}
+	}
+	result, err := s.conn.Search(ldap.NewSearchRequest(base, scope, ldap.NeverDerefAliases, maxGroups, 0, false, filter, []string{attribute}, nil))
+	switch {
+	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
+		return nil, fmt.Errorf("%q: %w", base, errNoValue)
+	case err != nil:
+		return nil, fmt.Errorf("LDAP server %s: search %q: %w", s.server, base, err)
+	}
+	return result.Entries, nil
+}
+
+func equality(attribute, value string) string {
+	return "(" + attribute + "=" + ldap.EscapeFilter(value) + ")"
+}

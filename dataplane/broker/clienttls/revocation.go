@@ -1,0 +1,214 @@
+package clienttls
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"warren/dataplane/broker/config"
+)
+
+const (
+	maxListBytes = 32 << 20
+	maxFetched   = 256 // lists that are kept
+	// refetchAfter is how long a downloaded list is used before it is fetched again, and retryAfter the same after a failure.
+	refetchAfter = 5 * time.Minute
+	retryAfter   = 10 * time.Second
+
+	oidDeltaList         = "2.5.29.27"
+	oidDistributionPoint = "2.5.29.28"
+	reasonRemoveFromList = 8
+)
+
+// revocationList is a certificate revocation list (RFC 5280, section 5).
+type revocationList struct {
+	*x509.RevocationList
+	revoked map[string]bool // by serial number
+	// signers caches whether an authority's key has signed it: hashing a long list takes milliseconds.
+	signers sync.Map
+}
+
+func parseLists(content []byte) (all []*revocationList, err error) {
+	for _, der := range derBlocks(content, "X509 CRL") {
+		parsed, err := x509.ParseRevocationList(der)
+		if err != nil {
+			return nil, fmt.Errorf("read a revocation list of version 2: %w", err)
+		}
+		l := &revocationList{RevocationList: parsed, revoked: map[string]bool{}}
+		for _, e := range parsed.RevokedCertificateEntries {
+			l.revoked[e.SerialNumber.String()] = e.ReasonCode != reasonRemoveFromList
+		}
+		parsed.RevokedCertificateEntries, parsed.RevokedCertificates = nil, nil //lint:ignore SA1019 this frees the deprecated field
+		all = append(all, l)
+	}
+	return all, nil
+}
+
+func (l *revocationList) signedBy(issuer *x509.Certificate) bool {
+	if !bytes.Equal(l.RawIssuer, issuer.RawSubject) {
+		return false
+	}
+	key := string(issuer.RawSubjectPublicKeyInfo)
+	signed, known := l.signers.Load(key)
+	if !known {
+		signed = l.CheckSignatureFrom(issuer) == nil
+		l.signers.Store(key, signed)
+	}
+	return signed == true
+}
+
+// covers reports whether a certificate that the list does not name is not revoked. A list that is out of date, has only changes, or is
+// for another distribution point does not say that.
+func (l *revocationList) covers(cert *x509.Certificate, now time.Time) bool {
+	for _, e := range l.Extensions {
+		named := func(url string) bool { return bytes.Contains(e.Value, []byte(url)) }
+		switch id := e.Id.String(); {
+		case id == oidDeltaList, id == oidDistributionPoint && named("://") && !slices.ContainsFunc(cert.CRLDistributionPoints, named):
+			return false
+		}
+	}
+	return l.NextUpdate.IsZero() || now.Before(l.NextUpdate)
+}
+
+// revocation checks verified chains against revocation lists. A nil one accepts all.
+type revocation struct {
+	mode        string
+	log         *slog.Logger
+	directories []*directory[*revocationList]
+	client      *http.Client // nil: no list is downloaded
+
+	fetching singleflight.Group
+	mu       sync.Mutex
+	fetched  map[string]fetchedLists // by URL
+}
+
+type fetchedLists struct {
+	lists []*revocationList
+	until time.Time
+}
+
+func newRevocation(o config.ClientTLS, log *slog.Logger) (*revocation, error) {
+	if o.Revocation == "" {
+		return nil, nil
+	}
+	r := &revocation{mode: o.Revocation, log: log, fetched: map[string]fetchedLists{}}
+	for _, path := range o.RevocationLists.Directories {
+		d, err := openDirectory(path, parseLists, log)
+		if err != nil {
+			return nil, fmt.Errorf("warren.crl.directories: %w", err)
+		}
+		r.directories = append(r.directories, d)
+	}
+	if timeout := o.RevocationLists.FetchTimeout; timeout > 0 {
+		r.client = &http.Client{Timeout: timeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+	}
+	return r, nil
+}
+
+var errRevoked = errors.New("is revoked")
+
+// check accepts a peer if one of its chains has the lists that it needs, and none has a revoked certificate.
+func (r *revocation) check(chains [][]*x509.Certificate) (err error) {
+	if r == nil {
+		return nil
+	}
+	passed := false
+	for _, chain := range chains {
+		if err = r.checkChain(chain); errors.Is(err, errRevoked) {
+			return err
+		}
+		passed = passed || err == nil
+	}
+	if passed {
+		return nil
+	}
+	return err
+}
+
+// checkChain leaves out the last certificate, which is trusted as it is.
+func (r *revocation) checkChain(chain []*x509.Certificate) error {
+	for i, cert := range chain[:len(chain)-1] {
+		if i > 0 && r.mode == config.RevocationPeer {
+			break
+		}
+		covered := false
+		for _, l := range r.listsFor(cert) {
+			if !l.signedBy(chain[i+1]) {
+				continue
+			}
+			if l.revoked[cert.SerialNumber.String()] {
+				return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
+			}
+			covered = covered || l.covers(cert, time.Now())
+		}
+		if !covered && r.mode != config.RevocationBestEffort {
+			return fmt.Errorf("there is no current revocation list of %s (crl_check)", nameOrRaw(cert.RawIssuer))
+		}
+	}
+	return nil
+}
+
+// listsFor downloads only from addresses that a trusted authority has signed: cert has been verified.
+func (r *revocation) listsFor(cert *x509.Certificate) (all []*revocationList) {
+	for _, d := range r.directories {
+		all = append(all, d.current()...)
+	}
+	for _, url := range cert.CRLDistributionPoints {
+		if r.client != nil && strings.HasPrefix(url, "http") {
+			lists, _, _ := r.fetching.Do(url, func() (any, error) { return r.cached(url), nil })
+			all = append(all, lists.([]*revocationList)...)
+		}
+	}
+	return all
+}
+
+// cached keeps the last lists of an address while it does not answer.
+func (r *revocation) cached(url string) []*revocationList {
+	r.mu.Lock()
+	f := r.fetched[url]
+	r.mu.Unlock()
+	if time.Now().Before(f.until) {
+		return f.lists
+	}
+	lists, err := r.download(url)
+	if f.until = time.Now().Add(retryAfter); err != nil {
+		r.log.Warn("cannot fetch a certificate revocation list", "url", url, "error", err)
+	} else if f.lists = lists; !slices.ContainsFunc(lists, expiresSoon) {
+		f.until = time.Now().Add(refetchAfter)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.fetched) >= maxFetched {
+		clear(r.fetched)
+	}
+	r.fetched[url] = f
+	return f.lists
+}
+
+func expiresSoon(l *revocationList) bool { return time.Until(l.NextUpdate) < refetchAfter }
+
+func (r *revocation) download(url string) ([]*revocationList, error) {
+	answer, err := r.client.Get(url)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the answer has status %d", answer.StatusCode)
+	}
+	content, err := io.ReadAll(io.LimitReader(answer.Body, maxListBytes))
+	if err != nil {
+		return nil, err
+	}
+	return parseLists(content)
+}

@@ -1,0 +1,62 @@
+package clienttls
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// derBlocks returns the PEM blocks of a type, or the content itself if it is not PEM.
+func derBlocks(content []byte, kind string) (all [][]byte) {
+	block, rest := pem.Decode(content)
+	if block == nil {
+		return [][]byte{content}
+	}
+	for ; block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == kind {
+			all = append(all, block.Bytes)
+		}
+	}
+	return all
+}
+
+func parseCertificates(content []byte) (all []*x509.Certificate, err error) {
+	for _, der := range derBlocks(content, "CERTIFICATE") {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, cert)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("it holds no certificate")
+	}
+	return all, nil
+}
+
+// verifyWithTrustStore accepts a client whose own certificate is trusted, or whose chain leads to one of the authorities, which may be
+// nil. A trusted certificate vouches for no other: OpenSSL marks those that sign themselves as authorities.
+func verifyWithTrustStore(presented, trusted []*x509.Certificate, authorities *x509.CertPool) ([][]*x509.Certificate, error) {
+	if len(presented) == 0 {
+		return nil, errors.New("the client has no certificate")
+	}
+	options := x509.VerifyOptions{
+		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	if authorities != nil {
+		options.Roots = authorities.Clone()
+	}
+	if slices.ContainsFunc(trusted, presented[0].Equal) {
+		options.Roots.AddCert(presented[0])
+	}
+	for _, cert := range presented[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	chains, err := presented[0].Verify(options)
+	if err != nil {
+		return nil, fmt.Errorf("neither the trust store nor an authority vouches for the client's certificate: %w", err)
+	}
+	return chains, nil
+}

@@ -1,0 +1,123 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Values of crl_check; it is empty if revocation lists are not read.
+const (
+	RevocationChain      = "true"        // every certificate of the chain needs a current list
+	RevocationPeer       = "peer"        // the other side's own certificate does
+	RevocationBestEffort = "best_effort" // a certificate without a list passes
+)
+
+// RevocationLists says where certificate revocation lists come from.
+type RevocationLists struct {
+	Directories []string
+	// FetchTimeout bounds the download of a list that a certificate names; 0: none is downloaded.
+	FetchTimeout time.Duration
+}
+
+// ServiceTLS is how the node connects to a service that checks logins. An empty CACertFile means the system's authorities. The fields
+// about clients' certificates are not used.
+type ServiceTLS struct {
+	ClientTLS
+	SkipVerify bool
+	// ServerName is expected in the service's certificate; empty: the host that is dialled.
+	ServerName string
+}
+
+func defaultServiceTLS() ServiceTLS { return ServiceTLS{ClientTLS: defaultTLS()} }
+
+// certificateState is what the parser collects of these keys.
+type certificateState struct {
+	directories []entry[string]
+	trustStore  bool // a key of the trust store is set
+	trustURL    bool // its certificates are to come over HTTP
+}
+
+func certificateKeys() []key {
+	inUse := func(k key) key {
+		return key{k.name, func(p *parser, wild, text string) error {
+			p.certificates.trustStore = true
+			return k.set(p, wild, text)
+		}, k.show}
+	}
+	return []key{
+		list("warren.crl.directories.*", func(p *parser) *[]entry[string] { return &p.certificates.directories }, text().read,
+			func(c *Config) []string { return c.RevocationLists.Directories }),
+		value("warren.crl.fetch_timeout", func(c *Config) *time.Duration { return &c.RevocationLists.FetchTimeout }, optional(duration(0))),
+		inUse(value("trust_store.directory", func(c *Config) *string { return &c.ClientTLS.TrustStore }, optional(text()))),
+		inUse(accepted("trust_store.refresh_interval", number(0, 1<<30).read)), // the directory is looked at every second
+		inUse(key{name: "trust_store.providers.*", set: func(p *parser, _, text string) error {
+			p.certificates.trustURL = p.certificates.trustURL || text != "file" && text != "rabbit_trust_store_file_provider"
+			return nil
+		}}),
+		inUse(accepted("trust_store.url", text().read)), // only a provider other than file reads it
+	}
+}
+
+func revocationKey(group string, of func(*Config) *ClientTLS) key {
+	f := word("false", RevocationChain, RevocationPeer, RevocationBestEffort)
+	for _, off := range []string{"false", "off", "none"} {
+		f = synonym(f, off, "")
+	}
+	return value(group+".crl_check", func(c *Config) *string { return &of(c).Revocation }, optional(f))
+}
+
+func serviceTLSKeys(group string, of func(*Config) *ServiceTLS) []key {
+	all := slices.DeleteFunc(tlsKeys(group, func(c *Config) *ClientTLS { return &of(c).ClientTLS }), func(k key) bool {
+		return k.name == group+".fail_if_no_peer_cert" || k.name == group+".verify"
+	})
+	serverName := synonym(synonym(text(), "none", ""), "disable", "")
+	return append(all,
+		value(group+".verify", func(c *Config) *bool { return &of(c).SkipVerify }, either("verify_peer", "verify_none")),
+		value(group+".sni", func(c *Config) *string { return &of(c).ServerName }, optional(serverName)))
+}
+
+func (p *parser) finishServiceTLS(group string, t *ServiceTLS) {
+	p.finishOffer(group, &t.ClientTLS)
+	p.finishRevocation(group, &t.ClientTLS, !t.SkipVerify)
+	if t.SkipVerify {
+		p.warn("%s.verify = verify_none: passwords go to whoever answers at the service's address; set %[1]s.cacertfile instead", group)
+	}
+	if t.KeyFile != "" && t.CertFile == "" {
+		p.fail(fmt.Errorf("%s.keyfile needs %[1]s.certfile", group))
+	}
+}
+
+// finishRevocation gives a group that checks revocation the sources of the lists.
+func (p *parser) finishRevocation(group string, t *ClientTLS, verified bool) {
+	if t.Revocation == "" {
+		return
+	}
+	t.RevocationLists = p.c.RevocationLists
+	switch {
+	case !verified:
+		p.fail(fmt.Errorf("%s.crl_check needs %[1]s.verify = verify_peer: revocation is checked of verified certificates only", group))
+	case len(t.RevocationLists.Directories) == 0 && t.RevocationLists.FetchTimeout == 0:
+		p.fail(fmt.Errorf("%s.crl_check needs revocation lists: set warren.crl.directories.1 or warren.crl.fetch_timeout", group))
+	}
+}
+
+// finishCertificates comes before the groups of TLS keys are finished. A trust store has every client show a certificate, whatever
+// ssl_options say.
+func (p *parser) finishCertificates() {
+	p.c.RevocationLists.Directories = inOrder(p.certificates.directories)
+	t := &p.c.ClientTLS
+	switch {
+	case !p.certificates.trustStore:
+	case len(p.c.SSLListeners) == 0:
+		p.warn("trust_store has no effect: there is no listeners.ssl")
+		t.TrustStore = ""
+	case p.certificates.trustURL:
+		p.fail(errors.New("trust_store.providers: a provider other than file is not supported; put the certificates into trust_store.directory"))
+	case t.TrustStore == "":
+		p.fail(errors.New("a trust store without trust_store.directory is not supported; name the directory with the trusted certificates"))
+	default:
+		t.VerifyPeer, t.FailIfNoPeerCert = true, true
+	}
+}

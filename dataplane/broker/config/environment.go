@@ -1,0 +1,105 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strings"
+)
+
+// ArgumentVariables hold arguments of RabbitMQ's Erlang runtime, among which may be any setting.
+func ArgumentVariables() []string {
+	return []string{"RABBITMQ_SERVER_ERL_ARGS", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "RABBITMQ_SERVER_START_ARGS"}
+}
+
+func variablePlace(name string) place { return place{file: "environment variable " + name} }
+
+// argumentLines are the settings among the runtime's arguments, such as "-rabbit loopback_users []". As in RabbitMQ, files replace them.
+func (p *parser) argumentLines(getenv func(string) string) (lines []line) {
+	for _, variable := range ArgumentVariables() {
+		at := variablePlace(variable)
+		words := splitArguments(getenv(variable))
+		for len(words) > 0 {
+			n := 1
+			for n < len(words) && !isFlag(words[n]) {
+				n++
+			}
+			flag, values := strings.TrimPrefix(words[0], "-"), words[1:n]
+			words = words[n:]
+			switch {
+			case flag == "rabbit", pluginGroups[flag] != "":
+				lines = append(lines, p.applicationLines(at, flag, values)...)
+			case flag == "proto_dist" && strings.Contains(strings.Join(values, " "), "tls"):
+				p.restrictions.tlsBetweenArg = variable
+			case flag == "config", flag == "args_file":
+				lines = append(lines, line{place: at, err: fmt.Errorf("-%s is not supported; name the file in RABBITMQ_ADVANCED_CONFIG_FILE", flag)})
+			default:
+				lines = append(lines, line{place: at, err: &ignoredError{firstWord(strings.TrimPrefix(flag, "+"))}})
+			}
+		}
+	}
+	return lines
+}
+
+// isFlag is false for a negative number.
+func isFlag(word string) bool {
+	return len(word) > 1 && (word[0] == '+' || word[0] == '-' && word[1] > '9')
+}
+
+// splitArguments cuts at the white space outside brackets.
+func splitArguments(text string) []string {
+	depth := 0
+	return strings.FieldsFunc(text, func(r rune) bool {
+		switch r {
+		case '[', '{':
+			depth++
+		case ']', '}':
+			depth--
+		}
+		return depth <= 0 && strings.ContainsRune(" \t\n", r)
+	})
+}
+
+// applicationLines converts the pairs of names and terms that follow -APPLICATION.
+func (p *parser) applicationLines(at place, application string, values []string) (lines []line) {
+	for ; len(values) >= 2; values = values[2:] {
+		value := strings.ReplaceAll(values[1], `\"`, `"`)
+		if inner := strings.Trim(value, `"'`); strings.ContainsAny(inner[:min(len(inner), 1)], "[{<") { // quoted for the shell
+			value = inner
+		}
+		file := File{at.file, fmt.Appendf(nil, "[{%s, [{%s, %s}]}].", application, values[0], value)}
+		lines = append(lines, termLines(file, p)...)
+	}
+	if len(values) > 0 {
+		lines = append(lines, line{place: at, err: fmt.Errorf("-%s: expected pairs of a setting and its value", application)})
+	}
+	return lines
+}
+
+// listenerVariables applies the variables that replace the default listener. As in RabbitMQ, the listeners of a file replace theirs.
+func (p *parser) listenerVariables(getenv func(string) string) {
+	if getenv("RABBITMQ_DIST_PORT") != "" {
+		p.place = variablePlace("RABBITMQ_DIST_PORT")
+		p.warn("RABBITMQ_DIST_PORT has no effect: warren.internode.listen sets the port")
+	}
+	host := cmp.Or(getenv("RABBITMQ_NODE_IP_ADDRESS"), getenv("NODE_IP_ADDRESS"))
+	port := getenv("RABBITMQ_NODE_PORT")
+	if host == "" && port == "" {
+		return
+	}
+	const names = "RABBITMQ_NODE_IP_ADDRESS and RABBITMQ_NODE_PORT"
+	p.place = place{file: "environment variables " + names}
+	if p.noListeners || len(p.listeners) > 0 {
+		p.warn("%s have no effect: listeners.tcp is set", names)
+		return
+	}
+	if host == "auto" {
+		host = ""
+	}
+	l, err := parseListener(net.JoinHostPort(host, cmp.Or(port, "5672")))
+	if err != nil {
+		p.fail(err)
+		return
+	}
+	p.c.Listeners = []Listener{l}
+}

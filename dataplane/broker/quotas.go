@@ -1,0 +1,42 @@
+package broker
+
+import (
+	"context"
+
+	"warren/dataplane/broker/proposer"
+	"warren/metadata/state"
+)
+
+// quotaGuard refuses commands beyond the configured numbers of objects, whichever way they come in. A node creates limited objects one at
+// a time; nodes that do so at the same moment can each pass the limit by one command.
+type quotaGuard struct {
+	proposer.Metadata
+	quotas state.Quotas
+	turn   chan struct{}
+}
+
+func guardQuotas(meta proposer.Metadata, quotas state.Quotas) quotaGuard {
+	return quotaGuard{meta, quotas, make(chan struct{}, 1)}
+}
+
+// Propose implements proposer.Metadata.
+func (g quotaGuard) Propose(ctx context.Context, cmd state.Command) (r state.Result, err error) {
+	if !g.quotas.Limits(cmd) {
+		return g.Metadata.Propose(ctx, cmd)
+	}
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-ctx.Done():
+		return r, ctx.Err()
+	}
+	var refused *state.Error
+	g.View(func(s *state.State) { refused = g.quotas.Check(s, cmd) })
+	if refused != nil {
+		return state.Result{Err: refused}, nil
+	}
+	if r, err = g.Metadata.Propose(ctx, cmd); err == nil {
+		err = g.WaitApplied(ctx, r.Index) // the next one must count this one
+	}
+	return r, err
+}

@@ -1,0 +1,31 @@
+package tokens
+
+import (
+	"testing"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/config"
+)
+
+func TestVariablesInTopicScopes(t *testing.T) {
+	token, err := read(&config.OAuth2{}, map[string]any{
+		"exp": float64(time.Now().Unix() + 60), "sub": "ada", "team": "a*", "level": 3.0,
+		"scope": "write:*/x-{vhost}/user.{sub}.* write:*/teams/{team} write:*/other/{level}.{missing} configure:*/q-{sub}",
+	}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := func(exchange, key string) amqp.Question {
+		return amqp.Question{Kind: amqp.KindTopic, VHost: "v", Permission: "write", Name: exchange, RoutingKey: key}
+	}
+	for q, want := range map[amqp.Question]bool{
+		topic("x-v", "user.ada.note"): true, topic("x-v", "user.bob.note"): false, topic("x-v", "user.{sub}.note"): false,
+		topic("x-w", "user.ada.note"): false, topic("teams", "a*"): true, topic("teams", "ab"): false, topic("other", "level.missing"): true,
+		{Kind: amqp.KindQueue, VHost: "v", Permission: "configure", Name: "q-ada"}: false, // RabbitMQ 3.13 has variables for topics only
+	} {
+		if got := token.Allows(q); got != want {
+			t.Errorf("%+v: got %v, want %v", q, got, want)
+		}
+	}
+}

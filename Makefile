@@ -3,7 +3,7 @@ GO      ?= go
 VERSION ?= $(or $(patsubst v%,%,$(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null)),0.1.0)
 COMMIT  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS  = -s -w -X warren/ctl/command.Version=$(VERSION) -X warren/ctl/command.Commit=$(COMMIT)
-TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
+TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
 
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
@@ -17,7 +17,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
-	compare compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management
+	compare compare-adopt compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
@@ -159,7 +159,7 @@ clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7.
-compare: compare-adopt compare-ctl compare-amqp compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
+compare: compare-adopt compare-ctl compare-amqp compare-frameworks compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestAdoptRabbitMQ ./integration
@@ -170,6 +170,12 @@ compare-ctl: build ## compare what the command line tools print (ten minutes)
 # Installs the clients (Debian, npm). CLIENT= and SCENARIO= select some.
 compare-amqp: build ## compare what foreign AMQP clients see
 	CLIENT="$(CLIENT)" SCENARIO="$(SCENARIO)" $(GO) test -tags compare -timeout 60m -count=1 -v -run TestCompareClients ./integration
+
+compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and streams while a node is killed
+	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration
+
+compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES (20 million) messages
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestStreamFigures ./integration
 
 compare-amqp091: build ## run the Go client's own tests against Warren (needs port 15672)
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration

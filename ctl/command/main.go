@@ -104,6 +104,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 		clientCommand(env),
 		&cli.Command{Name: "ctl", Usage: "rabbitmqctl: operate a node or cluster"},
 		&cli.Command{Name: "queues", Usage: "rabbitmq-queues"},
+		&cli.Command{Name: "streams", Usage: "rabbitmq-streams"},
 		&cli.Command{Name: "diagnostics", Usage: "rabbitmq-diagnostics"},
 		&cli.Command{Name: "upgrade", Usage: "rabbitmq-upgrade"},
 		&cli.Command{Name: "plugins", Usage: "rabbitmq-plugins"},

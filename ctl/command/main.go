@@ -100,6 +100,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	commands = append(
 		commands,
 		clusterCommand(env),
+		backupCommand(env),
 		completionCommand(env),
 		clientCommand(env),
 		&cli.Command{Name: "ctl", Usage: "rabbitmqctl: operate a node or cluster"},

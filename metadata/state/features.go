@@ -48,6 +48,7 @@ const (
 func SupportedFeatures() []string {
 	return []string{
 		FeatureAdoption,
+		FeatureBackup,
 		FeatureBatches,
 		FeatureBridges,
 		FeatureEncryptedLinks,

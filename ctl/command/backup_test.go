@@ -1,0 +1,64 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestBackupCommandLines(t *testing.T) {
+	root := t.TempDir()
+	for _, name := range []string{"whole", "damaged"} {
+		if err := os.CopyFS(filepath.Join(root, name), os.DirFS("../backup/archive/testdata/v1")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const first, second = "20261225T210044Z", "20261225T210045Z"
+	if err := os.Truncate(filepath.Join(root, "damaged", "data", second+"-000001.messages"), 30); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		line   string
+		status int
+		says   string
+	}{
+		{"list @whole", exitOK, second + "\t2026-12-25T21:00:44Z\tcomplete\tlocal\tall\t1\t3\n"},
+		{"list @whole --formatter json --id " + first, exitOK, `"name":"orders","type":"classic","messages":3`},
+		{"list @whole --id nope", exitDataErr, `has no backup "nope"`},
+		{"list @absent", exitDataErr, "no such file"},
+		{"verify -q @whole", exitOK, "No damage in 2 backups"},
+		{"verify @damaged", exitDataErr, "backup " + second + ` has lost 1 messages of queue "orders" in vhost "/"`},
+		{"create", exitUsage, "takes one directory"},
+		{"create @", exitDataErr, "not a directory of backups"},
+		{"create @new --max-rate fast", exitUsage, "--max-rate"},
+		{"create @new", exitUnavailable, "no node here"},
+		{"create @new --from-data @whole", exitUsage, "which have a file called node"},
+		{"create @new --from-data @whole -n rabbit", exitUsage, "--node is for a running cluster"},
+		{"restore @new", exitDataErr, "has no finished backup"},
+		{"restore @whole --queue=", exitUsage, "--queue has an empty value"},
+		{"restore @whole --queue nope", exitDataErr, `has no queue "nope"`},
+		{"restore @whole --vhost a,b", exitDataErr, `has no vhost "a,b"`},
+		{"restore @whole --to-queue x", exitUsage, "--to-queue needs --queue"},
+		{"restore @whole --if-not-empty mix", exitUsage, "append, replace or skip"},
+		{"prune @whole", exitUsage, "needs --keep"},
+		{"prune @whole --keep 1", exitOK, "Removed backup " + first},
+		{"verify @whole", exitOK, "No damage in 1 backups and 2 data files"},
+	} {
+		var out bytes.Buffer
+		env := Env{
+			Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }, Hostname: func() (string, error) { return "here", nil },
+			Dial: func(context.Context, Target) (Client, error) { return nil, errors.New("no node here") },
+		}
+		argv := strings.Fields("warren backup " + c.line)
+		for i := range argv {
+			argv[i] = strings.Replace(argv[i], "@", root+"/", 1)
+		}
+		if status := Main(t.Context(), argv, env, nil); status != c.status || !strings.Contains(out.String(), c.says) {
+			t.Errorf("%s: exit status %d and\n%s\nwant %d and %q", c.line, status, &out, c.status, c.says)
+		}
+	}
+}

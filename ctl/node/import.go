@@ -55,7 +55,7 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 		if err := ctx.Err(); err != nil {
 			return r, fmt.Errorf("nothing was imported: %w", err)
 		}
-		if dryRun || r.Report.Refused > 0 && !o.Skip {
+		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}
 		err := a.execute(ctx, append(r.Commands, more...))

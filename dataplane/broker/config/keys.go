@@ -103,6 +103,8 @@ func warrenKeys() []key {
 	return []key{
 		internodeListenKey(),
 		value("warren.internode.address", func(c *Config) *string { return &c.Internode.Address }, form[string]{parseAddress, given[string]}),
+		value("warren.internode.encryption", func(c *Config) *string { return &c.Internode.Encryption },
+			optional(word("between_hosts", "always", "off"))),
 		value("warren.internode.tls.cacertfile", func(c *Config) *string { return &c.Internode.TLS.CACertFile }, optional(text())),
 		value("warren.internode.tls.certfile", func(c *Config) *string { return &c.Internode.TLS.CertFile }, optional(text())),
 		value("warren.internode.tls.keyfile", func(c *Config) *string { return &c.Internode.TLS.KeyFile }, optional(text())),

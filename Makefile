@@ -17,7 +17,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
-	compare compare-adopt compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
+	compare compare-generated compare-adopt compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
@@ -159,10 +159,14 @@ clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7.
-compare: compare-adopt compare-ctl compare-amqp compare-frameworks compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
+compare: compare-generated compare-adopt compare-ctl compare-amqp compare-frameworks compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
+
+# SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
+compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/conformance
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
-	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestAdoptRabbitMQ ./integration
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Large|Without)' ./integration
 
 compare-ctl: build ## compare what the command line tools print (ten minutes)
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration

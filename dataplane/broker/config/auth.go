@@ -73,6 +73,7 @@ func (p *parser) finishAuth() {
 	}
 	p.nowhere()
 	p.finishOAuth2()
+	p.finishResourceServers()
 	p.checkAuth()
 }
 
@@ -93,10 +94,11 @@ func (p *parser) checkAuth() {
 		p.defaultHTTPPaths()
 	}
 	if slices.Contains(all, BackendOAuth2) {
-		if o.ResourceServer == "" {
+		if len(o.ResourceServers()) == 0 {
 			p.fail(errors.New("auth_backends: oauth2 needs auth_oauth2.resource_server_id"))
 		}
-		if o.Issuer == "" && o.JWKS == "" && len(o.SigningKeys) == 0 {
+		keyless := func(o OAuth2) bool { return o.Issuer == "" && o.JWKS == "" && len(o.SigningKeys) == 0 }
+		if slices.ContainsFunc(o.ResourceServers(), keyless) || len(o.Others) == 0 && keyless(o) {
 			p.fail(errors.New("auth_backends: oauth2 needs auth_oauth2.issuer, auth_oauth2.jwks_uri or auth_oauth2.signing_keys.NAME"))
 		}
 	}

@@ -125,7 +125,7 @@ func TestProtectionInTermsIsNotDropped(t *testing.T) {
 		{oauth2, `{key_config, [{crl_check, true}]}`, "revocation"},
 		{oauth2, `{key_config, [{hostname_verification, none}]}`, "always checked"},
 		{oauth2, `{key_config, [{jwks_url, "http://a"}]}`, "without TLS"},
-		{oauth2, `{resource_servers, #{<<"a">> => []}}`, "one resource server"},
+		{oauth2, `{resource_servers, #{<<"a">> => []}}`, "a resource server has id"},
 	} {
 		refused(t, fmt.Sprintf("[{%s, [%s]}].", tc.application, tc.setting), tc.want)
 	}

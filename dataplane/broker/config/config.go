@@ -285,6 +285,8 @@ type OAuth2 struct {
 	SigningKeys map[string]string // files with public keys, by the keys' names
 	DefaultKey  string            // of tokens that name none
 	Algorithms  []string          // JWA names
+
+	Others []OAuth2 // further resource servers; a token's audience says which one it is for
 }
 
 func defaultOAuth2() OAuth2 {

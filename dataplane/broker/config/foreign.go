@@ -19,7 +19,6 @@ type foreignKey struct {
 const (
 	noPlugins   = "Warren has no plugins"
 	ownRights   = "Warren's authentication backends have no such setting"
-	oneIssuer   = "Warren supports only one token issuer and one resource server"
 	noSignIn    = "the console logs users in with a name and a password"
 	noSuchAPI   = "Warren's HTTP API has no such setting"
 	noErlang    = "Warren does not run on Erlang"
@@ -90,9 +89,13 @@ func foreign() []foreignKey {
 		{"auth_oauth2.https.*", goTLS, nil},
 		{"auth_oauth2.discovery_endpoint_params.**", "set auth_oauth2.jwks_uri to the full URL of the keys", never},
 		{"auth_oauth2.resource_server_type", "rich authorization requests are not read, only scopes", never},
-		{"auth_oauth2.resource_servers.**", oneIssuer, never},
-		{"auth_oauth2.oauth_providers.**", oneIssuer, never},
-		{"auth_oauth2.default_oauth_provider", oneIssuer, never},
+		{"auth_oauth2.resource_servers.**", "a resource server has id, scope_prefix, additional_scopes_key and oauth_provider_id", never},
+		{"auth_oauth2.oauth_providers.*.https.verify", "the issuer's certificate is always checked", []string{"verify_peer"}},
+		{"auth_oauth2.oauth_providers.*.https.hostname_verification", "the issuer's certificate is always checked", []string{"wildcard"}},
+		{"auth_oauth2.oauth_providers.*.token_endpoint", noSignIn, nil},
+		{"auth_oauth2.oauth_providers.*.authorization_endpoint", noSignIn, nil},
+		{"auth_oauth2.oauth_providers.*.end_session_endpoint", noSignIn, nil},
+		{"auth_oauth2.oauth_providers.**", "a provider has issuer, jwks_uri and https.cacertfile", never},
 		{"auth_oauth2.token_endpoint", noSignIn, nil},
 		{"auth_oauth2.authorization_endpoint", noSignIn, nil},
 		{"auth_oauth2.end_session_endpoint", noSignIn, nil},

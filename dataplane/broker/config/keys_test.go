@@ -89,7 +89,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 // What would let in more clients than the file says, if it were ignored, keeps the node from starting.
 func TestProtectionIsNotDropped(t *testing.T) {
 	for _, line := range []string{
-		"auth_oauth2.resource_servers.1.id = a",
+		"auth_oauth2.resource_servers.1.resource_server_type = a",
 		"default_policies.operator.1.max_length = 5",
 	} {
 		refused(t, line, "is not supported")

@@ -10,7 +10,7 @@ import (
 func oauth2Keys() []key {
 	o := func(c *Config) *OAuth2 { return &c.Auth.OAuth2 }
 	jwks := value("auth_oauth2.jwks_uri", func(c *Config) *string { return &o(c).JWKS }, optional(httpsURL()))
-	return []key{
+	return append(oauth2ServerKeys(), []key{
 		value("auth_oauth2.resource_server_id", func(c *Config) *string { return &o(c).ResourceServer }, optional(text())),
 		value("auth_oauth2.verify_aud", func(c *Config) *bool { return &o(c).VerifyAudience }, flag()),
 		{"auth_oauth2.scope_prefix", func(p *parser, _, value string) error {
@@ -64,7 +64,7 @@ func oauth2Keys() []key {
 		list("auth_oauth2.algorithms.*", func(p *parser) *[]entry[string] { return &p.algorithms },
 			word("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "HS256", "HS384", "HS512").read,
 			func(c *Config) []string { return o(c).Algorithms }),
-	}
+	}...)
 }
 
 // httpsURL is the address of who issues tokens: whoever could change the answer could log in as anybody.

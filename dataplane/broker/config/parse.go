@@ -57,6 +57,7 @@ type parser struct {
 	algorithms   []entry[string]
 	usernames    []entry[string]
 	aliases      []entry[alias]
+	oauth2       oauth2Servers
 	prefixGiven  bool
 	ldapServers  []entry[string]
 	peers        []entry[string]

@@ -19,6 +19,7 @@ type Verifier struct {
 	cfg        config.OAuth2
 	algorithms []jose.SignatureAlgorithm
 	keys       *keys
+	others     []*Verifier // of cfg.Others
 }
 
 // New makes a verifier. It asks the issuer for nothing before it needs a key. Error: a file that the configuration names cannot be used.
@@ -30,6 +31,13 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 	v := &Verifier{cfg: cfg, keys: k}
 	for _, name := range cfg.Algorithms {
 		v.algorithms = append(v.algorithms, jose.SignatureAlgorithm(name))
+	}
+	for _, other := range cfg.Others {
+		server, err := New(other, log)
+		if err != nil {
+			return nil, fmt.Errorf("resource server %s: %w", other.ResourceServer, err)
+		}
+		v.others = append(v.others, server)
 	}
 	return v, nil
 }
@@ -43,6 +51,13 @@ func (v *Verifier) Verify(ctx context.Context, token string) (*Token, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the token: %w", err)
 	}
+	if len(v.others) > 0 {
+		return v.verifyForAudience(ctx, signed)
+	}
+	return v.verify(ctx, signed)
+}
+
+func (v *Verifier) verify(ctx context.Context, signed *jwt.JSONWebToken) (*Token, error) {
 	id := signed.Headers[0].KeyID
 	if id == "" {
 		id = v.cfg.DefaultKey

@@ -1,0 +1,112 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// oauth2Servers collects the keys of further resource servers, and of the providers that issue their tokens.
+type oauth2Servers struct {
+	servers         []entry[resourceServer]
+	providers       []entry[oauthProvider]
+	defaultProvider string
+}
+
+type resourceServer struct {
+	id, additionalScopes, provider string
+	scopePrefix                    *string
+}
+
+type oauthProvider struct{ issuer, jwks, caFile string }
+
+func oauth2ServerKeys() []key {
+	server := func(name string, set func(*resourceServer, string)) key {
+		return key{name: "auth_oauth2.resource_servers.*." + name, set: func(p *parser, wild, value string) error {
+			return change(&p.oauth2.servers, wild, p.place, func(s *resourceServer) error { set(s, value); return nil })
+		}}
+	}
+	provider := func(name string, f form[string], field func(*oauthProvider) *string) key {
+		return key{name: "auth_oauth2.oauth_providers.*." + name, set: func(p *parser, wild, value string) error {
+			return change(&p.oauth2.providers, wild, p.place, func(o *oauthProvider) (err error) { *field(o), err = f.read(value); return err })
+		}}
+	}
+	id := server("id", func(s *resourceServer, v string) { s.id = v })
+	id.show = showResourceServers
+	return []key{
+		id,
+		server("scope_prefix", func(s *resourceServer, v string) { s.scopePrefix = &v }),
+		server("additional_scopes_key", func(s *resourceServer, v string) { s.additionalScopes = v }),
+		server("oauth_provider_id", func(s *resourceServer, v string) { s.provider = v }),
+		provider("issuer", httpsURL(), func(o *oauthProvider) *string { return &o.issuer }),
+		provider("jwks_uri", httpsURL(), func(o *oauthProvider) *string { return &o.jwks }),
+		provider("https.cacertfile", text(), func(o *oauthProvider) *string { return &o.caFile }),
+		{name: "auth_oauth2.default_oauth_provider", set: func(p *parser, _, value string) error {
+			p.oauth2.defaultProvider = value
+			return nil
+		}},
+	}
+}
+
+// finishResourceServers gives each further resource server the settings of the first, as far as it has none of its own.
+func (p *parser) finishResourceServers() {
+	root := &p.c.Auth.OAuth2
+	p.useProvider(root, p.oauth2.defaultProvider)
+	sortEntries(p.oauth2.servers)
+	var others []OAuth2
+	for _, e := range p.oauth2.servers {
+		p.place = e.place
+		o := *root
+		o.ResourceServer, o.AdditionalScopes = cmp.Or(e.value.id, e.name), cmp.Or(e.value.additionalScopes, root.AdditionalScopes)
+		switch {
+		case e.value.scopePrefix != nil:
+			o.ScopePrefix = *e.value.scopePrefix
+		case !p.prefixGiven:
+			o.ScopePrefix = o.ResourceServer + "."
+		}
+		p.useProvider(&o, e.value.provider)
+		if o.ResourceServer == root.ResourceServer || slices.ContainsFunc(others, func(x OAuth2) bool { return x.ResourceServer == o.ResourceServer }) {
+			p.fail(fmt.Errorf("auth_oauth2.resource_servers.%s: another resource server has the id %q", clip(e.name), clip(o.ResourceServer)))
+		}
+		others = append(others, o)
+	}
+	root.Others = others
+	p.nowhere()
+}
+
+// useProvider makes a provider the only one whose tokens a resource server takes.
+func (p *parser) useProvider(o *OAuth2, name string) {
+	if name == "" {
+		return
+	}
+	i := slices.IndexFunc(p.oauth2.providers, func(e entry[oauthProvider]) bool { return e.name == name })
+	if i < 0 {
+		p.fail(fmt.Errorf("there is no provider %q; set auth_oauth2.oauth_providers.NAME.issuer", clip(name)))
+		return
+	}
+	from := p.oauth2.providers[i].value
+	o.Issuer, o.JWKS, o.CAFile, o.SigningKeys = from.issuer, from.jwks, from.caFile, nil
+}
+
+// ResourceServers are all that tokens may be for.
+func (o OAuth2) ResourceServers() []OAuth2 {
+	if o.ResourceServer == "" {
+		return o.Others
+	}
+	return append([]OAuth2{o}, o.Others...)
+}
+
+func showResourceServers(s *settings, c *Config) {
+	root := c.Auth.OAuth2
+	for i, o := range root.Others {
+		server, provider := fmt.Sprintf("auth_oauth2.resource_servers.%d.", i+1), fmt.Sprintf("auth_oauth2.oauth_providers.%d.", i+1)
+		s.add(server+"id", o.ResourceServer)
+		s.add(server+"scope_prefix", o.ScopePrefix)
+		optional := []Setting{{server + "additional_scopes_key", o.AdditionalScopes}}
+		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.CAFile != root.CAFile || len(o.SigningKeys) != len(root.SigningKeys) {
+			optional = append(optional, Setting{server + "oauth_provider_id", fmt.Sprint(i + 1)},
+				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.CAFile})
+		}
+		*s = append(*s, slices.DeleteFunc(optional, func(one Setting) bool { return one.Value == "" })...)
+	}
+}

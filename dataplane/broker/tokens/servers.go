@@ -1,0 +1,34 @@
+package tokens
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/go-jose/go-jose/v4/jwt"
+)
+
+// verifyForAudience has the resource server that a token's audience names check it, with its own keys and scopes. The audience is read
+// before the signature is checked, which only decides whose keys must fit.
+func (v *Verifier) verifyForAudience(ctx context.Context, signed *jwt.JSONWebToken) (*Token, error) {
+	var claims map[string]any
+	if err := signed.UnsafeClaimsWithoutVerification(&claims); err != nil {
+		return nil, fmt.Errorf("read the token: %w", err)
+	}
+	var named []*Verifier
+	for _, server := range append([]*Verifier{v}, v.others...) {
+		if server.cfg.ResourceServer != "" && slices.Contains(words(claims["aud"]), server.cfg.ResourceServer) {
+			named = append(named, server)
+		}
+	}
+	switch {
+	case len(named) == 1:
+		return named[0].verify(ctx, signed)
+	case len(named) > 1:
+		return nil, errors.New("the token's audience (aud) names several of this cluster's resource servers; it must name one")
+	case v.cfg.ResourceServer == "":
+		return nil, errors.New("the token is not for this cluster: its audience (aud) names none of auth_oauth2.resource_servers")
+	}
+	return v.verify(ctx, signed)
+}

@@ -28,5 +28,8 @@ func TestChangedPatternsAreLoggedUntilTheFlagIsEnabled(t *testing.T) {
 		if enabled && log.Len() > 0 || !enabled && !logged {
 			t.Errorf("flag enabled: %v; log: %s", enabled, &log)
 		}
+		if got := state.FeaturesOf(permission); len(got) != 1 || got[0] != state.FeaturePatterns {
+			t.Errorf("the permission needs the flags %v, want %s", got, state.FeaturePatterns)
+		}
 	}
 }

@@ -59,6 +59,7 @@ func SupportedFeatures() []string {
 		FeatureMoves,
 		FeatureOperators,
 		FeatureParameters,
+		FeaturePatterns,
 		FeatureProtection,
 		FeatureQueueTypes,
 		FeatureQuorum,
@@ -122,6 +123,9 @@ func FeaturesOf(cmd Command) (names []string) {
 	for _, one := range all {
 		if f := FeatureOf(one); f != "" && !slices.Contains(names, f) {
 			names = append(names, f)
+		}
+		if !slices.Contains(names, FeaturePatterns) && needsPCRE(one) {
+			names = append(names, FeaturePatterns)
 		}
 	}
 	return names

@@ -119,6 +119,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.deleteExchange(c)
 	case *Bind:
 		return s.bind(c)
+	case *ReplayHistory:
+		return s.replayHistory(c)
 	case *Unbind:
 		return s.unbind(c)
 	case *AddVhost:

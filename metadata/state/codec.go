@@ -106,6 +106,6 @@ func commands() []Command {
 	return append([]Command{&InitCluster{}, &NodeUp{}, &NodesDown{}, &MirrorReady{}, &MirrorSynchronised{}, &MirrorUnsynchronised{},
 		&RecoverQueue{}, &MasterActing{}, &TransferMaster{}, &KeepMaster{}, &DropMirror{}, &ReplaceMirror{}, &DeclareQueue{},
 		&DeleteQueue{}, &SetHadConsumers{}, &DeclareExchange{}, &DeleteExchange{}, &Bind{}, &Unbind{}, &SetPolicy{},
-		&ClearPolicy{}, &AddVhost{}, &DeleteVhost{}, &PutUser{}, &DeleteUser{}, &SetPermission{}, &ClearPermission{}, &PromoteMirror{}, &SetTracing{}},
+		&ClearPolicy{}, &AddVhost{}, &DeleteVhost{}, &PutUser{}, &DeleteUser{}, &SetPermission{}, &ClearPermission{}, &PromoteMirror{}, &ReplayHistory{}, &SetTracing{}},
 		append(append(operatorCommands(), lifecycleCommands()...), append([]Command{&MoveMirror{}, &Protect{}, &Import{}, &Batch{}, &LeaveOutMirror{}, &SetZone{}}, parameterCommands()...)...)...)
 }

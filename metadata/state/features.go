@@ -31,6 +31,8 @@ const (
 	FeatureImport = "warren_import"
 	// FeatureAdoption: virtual hosts that are taken over from another cluster; exchanges of type x-recent-history.
 	FeatureAdoption = "warren_adoption"
+	// FeatureReplay: a binding from an x-recent-history exchange is owed the history until its replay is complete.
+	FeatureReplay = "warren_replay_history"
 	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
 	FeatureTransient = "warren_transient"
 	// FeatureBatches: changes of many queues' copies in one command; silent and slow mirrors are left out.
@@ -63,6 +65,7 @@ func SupportedFeatures() []string {
 		FeatureProtection,
 		FeatureQueueTypes,
 		FeatureQuorum,
+		FeatureReplay,
 		FeatureStorage,
 		FeatureTracing,
 		FeatureTransient,
@@ -104,6 +107,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureMoves
 	case n == numSetTracing:
 		return FeatureTracing
+	case n == numReplayHistory:
+		return FeatureReplay
 	case n == numProtect:
 		return FeatureProtection
 	case n == numImport:

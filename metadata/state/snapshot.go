@@ -35,6 +35,7 @@ type snapshot struct {
 	Parameters  []*Parameter       `msgpack:"parameters,omitempty"`
 	LastQueue   uint64             `msgpack:"last_queue,omitempty"`
 	Forgotten   uint64             `msgpack:"forgotten,omitempty"`
+	Replays     []*replay          `msgpack:"replays,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -48,6 +49,7 @@ func (s *State) Image() *Image {
 		Exchanges: s.exchanges.all(), Bindings: s.bindings.all(), Policies: s.policies.all(), Operators: s.operators.all(),
 		Queues: s.queues.all(), Topics: s.topics.all(), VhostLimits: s.vhostLimits.all(), UserLimits: s.userLimits.all(),
 		Globals: s.globals.all(), Parameters: s.parameters.all(), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
+	im.snap.Replays = s.replays.all()
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -108,6 +110,9 @@ func (snap *snapshot) state() *State {
 	for _, b := range snap.Bindings {
 		s.bindings.put(bindingKey(b), b)
 		s.bindingsTo.put(bindingToKey(b), b)
+	}
+	for _, r := range snap.Replays {
+		s.replays.put(bindingKey(&r.Binding), r)
 	}
 	for _, p := range snap.Policies {
 		s.policies.put(key(p.Vhost, p.Name), p)

@@ -13,6 +13,7 @@ type State struct {
 	permissions largeTable[string, *Permission] // vhost, user
 	exchanges   largeTable[string, *Exchange]   // vhost, name
 	bindings    largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
+	replays     table[string, *replay]          // as bindings
 	policies    table[string, *Policy]          // vhost, name
 	operators   table[string, *Policy]          // vhost, name
 	queues      largeTable[uint64, *Queue]
@@ -146,6 +147,7 @@ func (s *State) dropBinding(b *Binding) {
 		return // gone already by the deletion of its source
 	}
 	s.bindings.del(bindingKey(b))
+	s.replays.del(bindingKey(b))
 	s.bindingsTo.del(bindingToKey(b))
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 	x, ok := s.exchanges.get(key(b.Vhost, b.Source))

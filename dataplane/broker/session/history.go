@@ -2,15 +2,78 @@ package session
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/origin"
 	"warren/metadata/state"
 )
+
+const (
+	// replayTimeout bounds a replay, and the wait for that of another connection.
+	replayTimeout = time.Minute
+	// releaseTimeout bounds the attempt to leave a failed replay to the next bind.
+	releaseTimeout = 5 * time.Second
+	claimPause     = 200 * time.Millisecond
+)
+
+// bindWithHistory adds a binding from an x-recent-history exchange, and returns when the destination has the history. If an earlier bind
+// was interrupted, the history is replayed from its beginning.
+func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
+	history, err := c.history(ctx, b.Source) // before the binding exists, so that nothing comes twice
+	if err != nil {
+		return err
+	}
+	recorded := false
+	c.service.cfg.Node.View(func(s *state.State) { recorded = s.FeatureEnabled(state.FeatureReplay) })
+	if !recorded {
+		r, err := c.propose(ctx, &state.Bind{Binding: b, Owner: c.sess.owner()})
+		if err != nil || !r.Created {
+			return refusal(err)
+		}
+		return c.replay(ctx, history, &b)
+	}
+	if claimed, err := c.claimReplay(ctx, b); err != nil || !claimed {
+		return refusal(err)
+	}
+	end := &state.ReplayHistory{Binding: b, Owner: c.sess.owner(), Step: state.ReplayFinish}
+	failure := c.replay(ctx, history, &b)
+	if failure != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		end.Step = state.ReplayRelease
+	}
+	if _, err := c.propose(ctx, end); failure == nil {
+		return refusal(err)
+	}
+	return failure // if the release failed too, the next bind seizes the replay
+}
+
+// claimReplay adds the binding, and reports whether this connection has to replay the history. It waits while another one does.
+func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, error) {
+	for deadline := time.Now().Add(replayTimeout); ; {
+		claim := &state.ReplayHistory{Binding: b, Owner: c.sess.owner(), Step: state.ReplayClaim}
+		if time.Now().After(deadline) {
+			claim.Step = state.ReplaySeize
+		}
+		if r, err := c.propose(ctx, claim); !errors.Is(err, state.ErrInUse) {
+			return r.Created, err
+		}
+		select {
+		case <-time.After(claimPause):
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+	}
+}
 
 // history reads what an x-recent-history exchange remembers, oldest first.
 func (c *topology) history(ctx context.Context, name string) ([]message.Message, error) {
@@ -33,33 +96,91 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 	return all, nil
 }
 
-// replay gives the destination of a new binding the history of its source.
+// replay gives the destination of a binding the history of its source, and returns when the queues have it safely. As with any publish, a
+// queue that is full may refuse messages.
 func (c *topology) replay(ctx context.Context, history []message.Message, b *state.Binding) error {
-	var scratch exchange.Scratch
-	for _, m := range history {
-		var queues []*state.Queue
-		if b.Kind == state.KindExchange {
-			onward := m
-			onward.Exchange, scratch.Pick = b.Destination, rand.Uint64()
-			if err := c.service.cfg.Routes.Route(c.vhost, &onward, &scratch, func(q *state.Queue) { queues = append(queues, q) }); err != nil {
-				return unroutable(c.vhost, &onward, err)
-			}
-		} else if q, ok := c.service.cfg.Routes.Queue(c.vhost, b.Destination); ok && !state.IsHoldingQueue(q.Name) {
-			queues = append(queues, q)
+	ctx, cancel := context.WithTimeoutCause(ctx, replayTimeout, replayFailed(b, "a queue did not confirm it within "+replayTimeout.String()))
+	defer cancel()
+	confirms := &replayConfirms{done: make(chan struct{})}
+	confirms.open.Store(int64(len(history)) + 1)
+	ch := c.service.cfg.Queues.NewInternalChannel(confirms)
+	defer ch.Close(ctx)
+	used := map[string]bool{}
+	for i, m := range history {
+		queues, err := c.replayTargets(m, b)
+		if err != nil {
+			return err
 		}
 		var targets []*queueproxy.Proxy
-		for _, q := range slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Name == state.HistoryQueue(b.Source) }) {
-			targets = append(targets, c.service.proxy(q))
+		for _, q := range queues {
+			targets, used[q.Name] = append(targets, c.service.proxy(q)), true
 		}
-		wait := c.queues.Publish(targets, 0, m)
-		if c.queues.Flush(); wait == nil {
-			continue
+		if len(targets) == 0 {
+			confirms.answered(1)
+		} else if room := ch.Publish(targets, uint64(i+1), m); room != nil {
+			ch.Flush()
+			if err := await(ctx, room); err != nil {
+				return err
+			}
 		}
-		select {
-		case <-wait:
-		case <-ctx.Done():
-			return ctx.Err()
+	}
+	ch.Flush()
+	confirms.answered(1)
+	if err := await(ctx, confirms.done); err != nil {
+		return err
+	}
+	for name := range used {
+		if q, ok := c.service.cfg.Routes.Queue(c.vhost, name); ok && q.Status == state.QueueDown {
+			return replayFailed(b, "queue '"+name+"' is down")
 		}
 	}
 	return nil
 }
+
+func replayFailed(b *state.Binding, why string) error {
+	return amqp.Errorf(amqp.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
+}
+
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// replayTargets are the queues that a message of the history reaches through a binding.
+func (c *topology) replayTargets(m message.Message, b *state.Binding) (queues []*state.Queue, err error) {
+	if b.Kind == state.KindExchange {
+		m.Exchange = b.Destination
+		scratch := exchange.Scratch{Pick: rand.Uint64()}
+		if err := c.service.cfg.Routes.Route(c.vhost, &m, &scratch, func(q *state.Queue) { queues = append(queues, q) }); err != nil {
+			return nil, unroutable(c.vhost, &m, err)
+		}
+	} else if q, ok := c.service.cfg.Routes.Queue(c.vhost, b.Destination); ok && !state.IsHoldingQueue(q.Name) {
+		queues = append(queues, q)
+	}
+	return slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Name == state.HistoryQueue(b.Source) }), nil
+}
+
+// replayConfirms closes done when all publishes of a replay are answered.
+type replayConfirms struct {
+	open atomic.Int64 // one more than the unanswered publishes until the last one is sent
+	done chan struct{}
+}
+
+func (r *replayConfirms) answered(n int) {
+	if n > 0 && r.open.Add(-int64(n)) == 0 {
+		close(r.done)
+	}
+}
+
+// Confirm implements queueproxy.Receiver.
+func (r *replayConfirms) Confirm(seqs []uint64, _ bool) { r.answered(len(seqs)) }
+
+// Deliver implements queueproxy.Receiver.
+func (*replayConfirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
+
+// ConsumerCancelled implements queueproxy.Receiver.
+func (*replayConfirms) ConsumerCancelled(string) {}

@@ -3,7 +3,9 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
@@ -56,4 +58,53 @@ func TestHistoryIsReplayedOnce(t *testing.T) {
 		c.Flush()
 		c.expect("a: 2", "b: 2")
 	})
+}
+
+// A bind is answered only when the queue has the history, whatever became of an earlier bind.
+func TestBindAnswersAfterTheReplay(t *testing.T) {
+	for name, tc := range map[string]struct {
+		interrupt func(r *rig, cancel context.CancelFunc)
+		want      []string
+	}{
+		"the first bind completes":  {func(*rig, context.CancelFunc) {}, []string{"1"}},
+		"its client disconnects":    {func(_ *rig, cancel context.CancelFunc) { cancel() }, []string{"1", "1"}},
+		"its queue does not answer": {func(*rig, context.CancelFunc) { time.Sleep(replayTimeout) }, []string{"1", "1"}},
+		"its node fails": {func(r *rig, _ context.CancelFunc) {
+			r.meta.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "rabbit@b", Incarnation: 1, Reason: state.ReasonFailure}}})
+		}, []string{"1", "1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			brokertest.Run(t, func(t *testing.T) {
+				r := newRig(t)
+				r.service.cfg.Peek = func(context.Context, *state.Queue, int) ([]message.Message, error) {
+					return []message.Message{{Exchange: "h", Properties: []byte{0, 0}, Body: []byte("1"), Persistent: true}}, nil
+				}
+				r.other.cfg.Peek = r.service.cfg.Peek
+				c := r.client()
+				if err := c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}); err != nil {
+					t.Fatal(err)
+				}
+				c.declare("q", nil)
+				q, _ := r.service.cfg.Routes.Queue("/", "q")
+				r.queues.Hold(q.ID)
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				first, second := make(chan error, 1), make(chan error, 1)
+				other := r.open(r.connectTo(r.other, "guest"))
+				go func() { first <- other.QueueBind(ctx, amqp.Binding{Source: "h", Destination: "q"}) }()
+				time.Sleep(10 * time.Second) // virtual time
+				go func() { second <- c.QueueBind(t.Context(), amqp.Binding{Source: "h", Destination: "q"}) }()
+				tc.interrupt(r, cancel)
+				time.Sleep(time.Second)
+				if len(second) > 0 {
+					t.Fatalf("the bind is answered before the history is stored: %v", <-second)
+				}
+				r.queues.Release(q.ID)
+				<-first
+				if err, got := <-second, r.queues.Bodies(q.ID); err != nil || !slices.Equal(got, tc.want) {
+					t.Errorf("the queue has %q, %v; want %q", got, err, tc.want)
+				}
+			})
+		})
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
-	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -120,17 +119,11 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	if err := declare.CheckBinding(source.Type, b); err != nil {
 		return cmp.Or(c.missingDestination(b.Destination, kind), err) // in RabbitMQ's order
 	}
-	var history []message.Message
-	if source.Type == exchange.History { // before the binding exists, so that nothing comes twice
-		if history, err = c.history(ctx, b.Source); err != nil {
-			return err
-		}
+	if source.Type == exchange.History {
+		return c.bindWithHistory(ctx, binding)
 	}
-	r, err := c.propose(ctx, &state.Bind{Binding: binding, Owner: c.sess.owner()})
-	if err != nil || !r.Created {
-		return refusal(err)
-	}
-	return c.replay(ctx, history, &binding)
+	_, err = c.propose(ctx, &state.Bind{Binding: binding, Owner: c.sess.owner()})
+	return refusal(err)
 }
 
 func (c *topology) missingDestination(name string, kind state.Kind) error {

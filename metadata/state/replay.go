@@ -1,0 +1,61 @@
+package state
+
+// A new binding from an x-recent-history exchange is owed the exchange's history. The debt is recorded with the binding, so that a bind
+// which is repeated after a failure can tell a complete replay from an interrupted one.
+
+const numReplayHistory = 135
+
+// ReplayStep is what a ReplayHistory command does.
+type ReplayStep uint8
+
+const (
+	// ReplayClaim adds the binding, as Bind does. Result.Created says that Owner has to replay the history: the binding is new, or its replay
+	// was interrupted. CodeInUse while a connection of a node that is up replays it.
+	ReplayClaim ReplayStep = iota + 1
+	// ReplaySeize is ReplayClaim without regard to another connection.
+	ReplaySeize
+	// ReplayRelease leaves Owner's replay to the next claim.
+	ReplayRelease
+	// ReplayFinish records that the destination has the history.
+	ReplayFinish
+)
+
+// ReplayHistory is one step in giving a binding the history of its source.
+type ReplayHistory struct {
+	Binding Binding    `msgpack:"b"`
+	Owner   Owner      `msgpack:"ow"`
+	Step    ReplayStep `msgpack:"s"`
+}
+
+func (*ReplayHistory) number() uint16 { return numReplayHistory }
+
+// replay is a binding that is still owed its history. Immutable.
+type replay struct {
+	Binding Binding `msgpack:"b"`
+	Owner   Owner   `msgpack:"ow"` // zero: no connection replays it
+}
+
+func (s *State) replayHistory(c *ReplayHistory) Result {
+	k := bindingKey(&c.Binding)
+	owed, unfinished := s.replays.get(k)
+	if c.Step == ReplayRelease || c.Step == ReplayFinish {
+		switch {
+		case !unfinished || owed.Owner != c.Owner:
+		case c.Step == ReplayFinish:
+			s.replays.del(k)
+		default:
+			s.replays.put(k, &replay{Binding: c.Binding})
+		}
+		return Result{}
+	}
+	if r := s.bind(&Bind{Binding: c.Binding, Owner: c.Owner}); r.Err != nil || !r.Created && !unfinished {
+		return r
+	}
+	if unfinished && c.Step == ReplayClaim {
+		if n, ok := s.Node(owed.Owner.Node); ok && n.Status.Up() && n.Incarnation == owed.Owner.Incarnation {
+			return refused(CodeInUse, KindBinding, c.Binding.Vhost, c.Binding.Source)
+		}
+	}
+	s.replays.put(k, &replay{Binding: c.Binding, Owner: c.Owner})
+	return Result{Created: true}
+}

@@ -85,7 +85,7 @@ func (p *parser) useProvider(o *OAuth2, name string) {
 		return
 	}
 	from := p.oauth2.providers[i].value
-	o.Issuer, o.JWKS, o.CAFile, o.SigningKeys = from.issuer, from.jwks, from.caFile, nil
+	o.Issuer, o.JWKS, o.TLS.CACertFile, o.SigningKeys = from.issuer, from.jwks, from.caFile, nil
 }
 
 // ResourceServers are all that tokens may be for.
@@ -103,9 +103,9 @@ func showResourceServers(s *settings, c *Config) {
 		s.add(server+"id", o.ResourceServer)
 		s.add(server+"scope_prefix", o.ScopePrefix)
 		optional := []Setting{{server + "additional_scopes_key", o.AdditionalScopes}}
-		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.CAFile != root.CAFile || len(o.SigningKeys) != len(root.SigningKeys) {
+		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.TLS.CACertFile != root.TLS.CACertFile || len(o.SigningKeys) != len(root.SigningKeys) {
 			optional = append(optional, Setting{server + "oauth_provider_id", fmt.Sprint(i + 1)},
-				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.CAFile})
+				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.TLS.CACertFile})
 		}
 		*s = append(*s, slices.DeleteFunc(optional, func(one Setting) bool { return one.Value == "" })...)
 	}

@@ -73,8 +73,7 @@ lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 	.ci/lint/run
 
 docs: ## write the lists of docs/ that are generated from the code
-	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics
-	$(GO) test -count=1 -run '^TestDocumentation$$' ./ctl/management -update
+	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics ./ctl/management
 
 record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
 	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config

@@ -30,7 +30,15 @@ func TestFieldReportsNameTests(t *testing.T) {
 }
 
 func TestOperatorsPagesNameNoTests(t *testing.T) {
-	for _, page := range []string{"start.md", "install.md", "operations.md", "reliability.md", "console.md", "http-api.md", "edge-cases.md"} {
+	pages, err := filepath.Glob(filepath.Join("..", "docs", "*.md"))
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages: %v", err)
+	}
+	for _, path := range pages {
+		page := filepath.Base(path)
+		if page == "testing.md" || page == "field-reports.md" {
+			continue
+		}
 		if named := namedTests(t, page); named > 0 {
 			t.Errorf("docs/%s names %d tests, which are of no use to an operator", page, named)
 		}

@@ -4,10 +4,8 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -214,43 +212,6 @@ func TestBodyValues(t *testing.T) {
 		if faultOf(read()).status != 400 {
 			t.Error("a value of the wrong type was taken")
 		}
-	}
-}
-
-var update = flag.Bool("update", false, "write the table of docs/http-api.md")
-
-// docs/http-api.md has the table of endpoints.
-func TestDocumentation(t *testing.T) {
-	const file, begin, end = "../../docs/http-api.md", "<!-- endpoints -->\n", "<!-- end -->\n"
-	var table strings.Builder
-	table.WriteString("\n| path below `/api/` | method | tag | |\n| --- | --- | --- | --- |\n")
-	for _, e := range newAPI(t, nil).endpoints() {
-		for _, m := range e.methods {
-			right := m.right.tag().String()
-			if m.right.vhost() {
-				right += ", permissions in the virtual host"
-			}
-			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", e.path, m.verb, right, m.about)
-		}
-	}
-	table.WriteString("\n")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	now, after, closed := strings.Cut(rest, end)
-	if !ok || !closed {
-		t.Fatalf("%s has no table of endpoints", file)
-	}
-	if now == table.String() {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s does not list the endpoints as they are; run go test ./ctl/management -update", file)
-	}
-	if err := os.WriteFile(file, []byte(before+begin+table.String()+end+after), 0o644); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -130,7 +130,7 @@ func (s *State) Clone() *State {
 	c := *s
 	for _, t := range []interface{ unshare() }{
 		&c.nodes, &c.vhosts, &c.users, &c.permissions, &c.exchanges, &c.bindings, &c.policies, &c.operators, &c.queues, &c.sessions,
-		&c.topics, &c.vhostLimits, &c.userLimits, &c.globals, &c.parameters, &c.bindingsTo, &c.queueNames,
+		&c.topics, &c.vhostLimits, &c.userLimits, &c.globals, &c.parameters, &c.bindingsTo, &c.queueNames, &c.replays,
 	} {
 		t.unshare()
 	}

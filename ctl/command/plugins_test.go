@@ -70,8 +70,8 @@ func TestEnabledPluginsFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := &launch.Config{ConfigFile: filepath.Join(dir, "rabbitmq.conf"), Config: config.Default()}
-	warnings := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
-	if len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of MQTT cannot connect") || !node.Config.EventExchange {
-		t.Errorf("warnings %v, event exchange %t", warnings, node.Config.EventExchange)
+	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of MQTT cannot connect") || !node.Config.EventExchange {
+		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
 	}
 }

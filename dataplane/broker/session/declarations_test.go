@@ -225,10 +225,9 @@ func TestExchanges(t *testing.T) {
 			"inequivalent arg 'type' for exchange 'x' in vhost '/': received 'topic' but current is 'headers'")
 
 		b := amqp.Binding{Source: "x", Destination: "q", Arguments: amqp.Table{"x-match": "most"}}
-		refused(t, "bind with an odd argument", c.QueueBind(ctx, b), amqp.PreconditionFailed, "Invalid x-match field value")
-		b.Arguments = nil
 		refused(t, "bind a queue that is not there", c.QueueBind(ctx, b), amqp.NotFound, "no queue 'q' in vhost '/'")
 		c.declare("q", nil)
+		refused(t, "bind with an odd argument", c.QueueBind(ctx, b), amqp.PreconditionFailed, "Invalid x-match field value")
 		b.Arguments = amqp.Table{"x-match": "all"}
 		if err := c.QueueBind(ctx, b); err != nil {
 			t.Fatal(err)

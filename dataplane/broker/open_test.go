@@ -35,7 +35,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 			func(c *config.Config) { c.Internode.TLS = missing },
 			func(c *config.Config) { c.SSLListeners, c.ClientTLS.TLS = []config.Listener{{Port: 5671}}, missing },
 			func(c *config.Config) {
-				c.Auth.Backends, c.Auth.LDAP.CAFile = []config.AuthBackend{{Authn: "ldap", Authz: "internal"}}, missing.CACertFile
+				c.Auth.Backends, c.Auth.LDAP.TLS.CACertFile = []config.AuthBackend{{Authn: "ldap", Authz: "internal"}}, missing.CACertFile
 			},
 		} {
 			cfg := a.config

@@ -167,8 +167,8 @@ func (n *Node) holdsNumbers(queue string, ranges ...int) {
 	}
 }
 
-// allInSync checks at once that every queue runs with so many synchronised mirrors.
-func (n *Node) allInSync(mirrors int) {
+// nowInSync checks at once that every queue runs with so many synchronised mirrors.
+func (n *Node) nowInSync(mirrors int) {
 	n.c.t.Helper()
 	_, queues, err := n.view()
 	must(n.c.t, err)

@@ -66,7 +66,7 @@ func TestBackupKeepsWhatMessagesCarry(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		n := serving(t, 2, 2).Nodes[1]
 		tool{node: n, dir: dir}.restore(backup.RestoreOptions{})
-		n.allInSync(1)
+		n.nowInSync(1)
 		got := n.takeAll("ranked")
 		for i := range min(len(got), len(want)) {
 			got[i].Acknowledger = want[i].Acknowledger
@@ -113,7 +113,7 @@ func TestBackupKeepsDeliveryCounts(t *testing.T) {
 		_, err := ch.QueueDelete("q", false, false, false)
 		must(t, err)
 		b.restore(backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}})
-		n.allInSync(2)
+		n.nowInSync(2)
 		if got := n.takeAll("q"); len(got) != 1 || fmt.Sprint(got[0].Headers["x-delivery-count"]) != "2" {
 			t.Errorf("got %+v, want a message that was given back twice", got)
 		}

@@ -93,7 +93,9 @@ func TestCompareReadsItsFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := strings.Count(string(doc), "\n| `")
+	_, table, _ := strings.Cut(string(doc), "| client | scenario |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	rows := strings.Count(table, "\n| `")
 	if known := readKnown(string(doc)); len(known) != rows {
 		t.Errorf("docs/compatibility.md has %d rows, of which %d are read", rows, len(known))
 	}

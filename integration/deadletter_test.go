@@ -56,7 +56,8 @@ func deathHeaders(t *testing.T, ch *amqp.Channel) {
 	deaths := d.Headers["x-death"]
 	delete(d.Headers, "x-death")
 	wantText(t, "expired", d.Headers,
-		"map[CC:[other] a:1 x-first-death-exchange: x-first-death-queue:src x-first-death-reason:expired]")
+		"map[CC:[other] a:1 x-first-death-exchange: x-first-death-queue:src x-first-death-reason:expired "+
+			"x-last-death-exchange: x-last-death-queue:src x-last-death-reason:expired]")
 	wantDeath(t, deaths, "map[count:1 exchange: original-expiration:5 queue:src reason:expired routing-keys:[src other]]")
 	put(t, ch, "", "src", text("m1")...)
 	if err := getOne(t, ch, "src", false).Reject(false); err != nil {

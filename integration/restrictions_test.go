@@ -125,7 +125,7 @@ func (c rightsCluster) checkQuotas(t *testing.T) {
 	a := rightsAdministrator
 	c.expect(t, a, "POST", "definitions", `{"vhosts":[{"name":"a"},{"name":"b"}]}`, http.StatusBadRequest, "vhost limit (2) is reached")
 	for _, q := range []struct{ path, body, setting string }{
-		{"vhosts/", `{"description":"d"}`, "vhost_max"}, {"queues/%2F/", "{}", "cluster_queue_limit"},
+		{"vhosts/", `{"description":"d"}`, "vhost_max"}, {"queues/%2F/", "{}", "queue limit in cluster"},
 		{"parameters/federation-upstream/%2F/", `{"value":{"uri":"amqp://"}}`, "runtime_parameters.limits"},
 	} {
 		c.expect(t, a, "PUT", q.path+"a", q.body, http.StatusCreated, "")

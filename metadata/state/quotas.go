@@ -8,7 +8,7 @@ const NoQuota = -1
 // Quotas are a node's configured limits on the number of objects in the cluster. They are no part of the state: the node that proposes a
 // command checks them.
 type Quotas struct {
-	Vhosts, Queues int
+	Vhosts int
 	// Parameters are by component; one that is missing has no limit.
 	Parameters map[string]int
 }
@@ -18,12 +18,10 @@ func (q Quotas) Limits(cmd Command) bool {
 	switch cmd.(type) {
 	case *AddVhost, *PutVhost:
 		return q.Vhosts != NoQuota
-	case *DeclareQueue:
-		return q.Queues != NoQuota
 	case *SetParameter:
 		return len(q.Parameters) > 0
 	case *Import:
-		return q.Vhosts != NoQuota || q.Queues != NoQuota || len(q.Parameters) > 0
+		return q.Vhosts != NoQuota || len(q.Parameters) > 0
 	}
 	return false
 }
@@ -67,9 +65,6 @@ func (q Quotas) newObject(s *State, cmd Command) (n countedObject, isNew bool) {
 	case *PutVhost:
 		_, exists = s.Vhost(c.Name)
 		n = countedObject{KindVhost, "", c.Name, s.vhosts.len(), q.Vhosts, "vhost limit", "vhost_max"}
-	case *DeclareQueue:
-		_, exists = s.Queue(c.Vhost, c.Name)
-		n = countedObject{KindQueue, c.Vhost, c.Name, s.queues.len(), q.Queues, "queue limit in cluster", "cluster_queue_limit"}
 	case *SetParameter:
 		limit, limited := q.Parameters[c.Component]
 		if _, exists = s.Parameter(c.Vhost, c.Component, c.Name); !limited {

@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The last complete backup is {{ $value | humanizeDuration }} old
-          todo: Run "warren backup create" and read its output. If backups have ended for good, run "rabbitmqctl clear_global_parameter warren_backup_last".
+          todo: Run "warren backup create" and read its output. If backups have ended for good, remove this alert.
       - alert: WarrenFileDescriptors
         expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_fds
         for: 5m

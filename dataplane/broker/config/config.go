@@ -208,7 +208,7 @@ func Default() *Config {
 		LoopbackUsers:       []string{"guest"},
 		Auth:                defaultAuth(),
 		Passwords:           defaultPasswords(),
-		Quotas:              state.Quotas{Vhosts: state.NoQuota, Queues: state.NoQuota},
+		Quotas:              state.Quotas{Vhosts: state.NoQuota},
 		PartitionHandling:   PauseMinority,
 		LogLevel:            slog.LevelInfo,
 		Log:                 defaultLog(),

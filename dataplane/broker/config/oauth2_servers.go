@@ -51,7 +51,7 @@ func oauth2ServerKeys() []key {
 // finishResourceServers gives each further resource server the settings of the first, as far as it has none of its own.
 func (p *parser) finishResourceServers() {
 	root := &p.c.Auth.OAuth2
-	p.useProvider(root, p.oauth2.defaultProvider)
+	p.useProvider(root, "auth_oauth2.default_oauth_provider", p.oauth2.defaultProvider)
 	sortEntries(p.oauth2.servers)
 	var others []OAuth2
 	for _, e := range p.oauth2.servers {
@@ -64,7 +64,7 @@ func (p *parser) finishResourceServers() {
 		case !p.prefixGiven:
 			o.ScopePrefix = o.ResourceServer + "."
 		}
-		p.useProvider(&o, e.value.provider)
+		p.useProvider(&o, "auth_oauth2.resource_servers."+clip(e.name)+".oauth_provider_id", e.value.provider)
 		if o.ResourceServer == root.ResourceServer || slices.ContainsFunc(others, func(x OAuth2) bool { return x.ResourceServer == o.ResourceServer }) {
 			p.fail(fmt.Errorf("auth_oauth2.resource_servers.%s: another resource server has the id %q", clip(e.name), clip(o.ResourceServer)))
 		}
@@ -75,13 +75,13 @@ func (p *parser) finishResourceServers() {
 }
 
 // useProvider makes a provider the only one whose tokens a resource server takes.
-func (p *parser) useProvider(o *OAuth2, name string) {
+func (p *parser) useProvider(o *OAuth2, setting, name string) {
 	if name == "" {
 		return
 	}
 	i := slices.IndexFunc(p.oauth2.providers, func(e entry[oauthProvider]) bool { return e.name == name })
 	if i < 0 {
-		p.fail(fmt.Errorf("there is no provider %q; set auth_oauth2.oauth_providers.NAME.issuer", clip(name)))
+		p.fail(fmt.Errorf("%s: there is no provider %q; set auth_oauth2.oauth_providers.NAME.issuer", setting, clip(name)))
 		return
 	}
 	from := p.oauth2.providers[i].value

@@ -69,7 +69,6 @@ func restrictionKeys() []key {
 		value("credential_validator.regexp", func(c *Config) *string { return &passwords(c).Pattern }, optional(pattern())),
 
 		value("vhost_max", func(c *Config) *int { return &c.Quotas.Vhosts }, quota(0)),
-		value("cluster_queue_limit", func(c *Config) *int { return &c.Quotas.Queues }, quota(1)),
 		{"runtime_parameters.limits.*", setParameterQuota, func(s *settings, c *Config) {
 			for _, component := range slices.Sorted(maps.Keys(c.Quotas.Parameters)) {
 				s.add("runtime_parameters.limits."+escape(component), strconv.Itoa(c.Quotas.Parameters[component]))

@@ -34,7 +34,7 @@ func TestAudit(t *testing.T) {
 		`msg="administrative request" node=rabbit1@localhost by="tool at `, `request=add_user name=app`,
 		`level=WARN msg="administrative request refused"`, `request=delete_user name=nobody error=`,
 		`msg="login refused" node=rabbit1@localhost user=mallory peer=127.0.0.1`,
-		`by="user guest at 127.0.0.1" request=set_permissions vhost=orders`,
+		`by="user guest at 127.0.0.1" request=`, `by="user guest" request=set_permissions vhost=orders`,
 	} {
 		if !strings.Contains(log, want) {
 			t.Errorf("the log has no %s:\n%s", want, log)

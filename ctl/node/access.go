@@ -142,7 +142,11 @@ func (a *adapter) grantCreator(ctx context.Context, before []*state.Vhost, execu
 			}
 		}
 	})
-	if err := a.execute(ctx, grants); err != nil {
+	err := a.execute(ctx, grants)
+	for _, grant := range grants {
+		a.audit("user "+by.User().Name, string(admin.SetPermissions), []any{"vhost", grant.(*state.SetPermission).Permission.Vhost}, err)
+	}
+	if err != nil {
 		return fmt.Errorf("the virtual hosts were created, but user '%s' has no permissions in them: %w", by.User().Name, err)
 	}
 	return nil

@@ -42,7 +42,8 @@ func refusesBadInput(t *testing.T, c *cluster.Cluster) {
 		verb, path, _ := strings.Cut(line, " ")
 		path, body, _ := strings.Cut(path, " ")
 		status, answer := httpAPI(t, c, 1, verb, path, body)
-		if status < 400 || status >= 500 && !strings.HasPrefix(path, "health") {
+		asRabbitMQ := strings.HasPrefix(path, "health") || strings.HasPrefix(path, "queues/quorum") // which refuses with 503 there
+		if status < 400 || status >= 500 && !asRabbitMQ {
 			t.Errorf("%s %s: status %d %s", verb, path, status, answer)
 		}
 		fmt.Fprintf(&now, "\t%d %s\n", status, reasonIn(answer))

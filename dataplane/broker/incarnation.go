@@ -66,10 +66,10 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
 		log: n.log, queueLog: events.Summarised(n.log), ctx: ctx, cancel: cancel,
 	}
-	n.meta.LimitQueues(n.cfg.QueueTypes.Replication.MaxQueues())
+	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	inc.routes = routing.New(inc.log)
 	host := inc.hostConfig(again)
-	if n.cfg.QueueTypes.Replication.KeepSlowMirrors {
+	if n.cfg.Replication.KeepSlowMirrors {
 		host.ReplaceLeader = nil
 	}
 	inc.queues = queuehost.New(ctx, host)

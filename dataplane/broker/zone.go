@@ -21,21 +21,21 @@ func (inc *incarnation) recordZone(ctx context.Context) error {
 		enabled = s.FeatureEnabled(state.FeatureZones)
 	})
 	switch {
-	case recorded == n.cfg.QueueTypes.Replication.Zone:
+	case recorded == n.cfg.Replication.Zone:
 		return nil
 	case !enabled:
 		return errors.New("the feature flag " + state.FeatureZones + " is not enabled; enable it with enable_feature_flag")
 	}
 	ctx, cancel := context.WithTimeout(ctx, zonePause)
 	defer cancel()
-	r, err := n.meta.Propose(ctx, &state.SetZone{Node: inc.self.Name, Zone: n.cfg.QueueTypes.Replication.Zone})
+	r, err := n.meta.Propose(ctx, &state.SetZone{Node: inc.self.Name, Zone: n.cfg.Replication.Zone})
 	return errors.Join(err, r.Refusal())
 }
 
 // startPlacement records this node's zone, at once if that is possible, and begins to spread queues if the configuration asks for it.
 func (inc *incarnation) startPlacement(ctx context.Context) {
 	n := inc.node
-	if n.cfg.QueueTypes.Replication.AutoRebalance {
+	if n.cfg.Replication.AutoRebalance {
 		inc.tasks.Go(func() { n.Masters.KeepBalanced(inc.ctx, n.meta.IsLeader) })
 	}
 	err := inc.recordZone(ctx)

@@ -127,7 +127,7 @@ func TestManyQueues(t *testing.T) {
 func TestClusterQueueLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := New(t, Options{Nodes: 1, Configure: func(c *config.Config) { c.QueueTypes.Replication.QueueLimit = 3 }})
+		c := New(t, Options{Nodes: 1, Configure: func(c *config.Config) { c.Replication.QueueLimit = 3 }})
 		n := c.Nodes[0]
 		n.Start()
 		ch := n.channel()

@@ -95,7 +95,7 @@ func TestNeededMirrorIsNotLeftOut(t *testing.T) {
 func TestSlowMirrorsAreKeptOnRequest(t *testing.T) {
 	t.Parallel()
 	o := usual
-	o.Configure = func(c *config.Config) { c.QueueTypes.Replication.KeepSlowMirrors = true }
+	o.Configure = func(c *config.Config) { c.Replication.KeepSlowMirrors = true }
 	inThree(t, o, mirrored, func(t *testing.T, _ *Cluster, _, master, other *Node) {
 		ch := master.channel()
 		time.AfterFunc(time.Second, other.suspend())

@@ -59,7 +59,7 @@ func loseZone(t *testing.T, zone string) {
 		s.pace.rush(20 * time.Millisecond)
 		time.Sleep(10 * time.Millisecond)
 		for _, n := range c.Nodes {
-			if n.conf.QueueTypes.Replication.Zone == zone {
+			if n.conf.Replication.Zone == zone {
 				n.PowerOff()
 			}
 		}

@@ -18,7 +18,7 @@ import (
 func inZones(t *testing.T, zones string, test func(*testing.T, *Cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		o, next := usual, 0
-		o.Nodes, o.Configure = len(zones), func(c *config.Config) { c.QueueTypes.Replication.Zone, next = zones[next:next+1], next+1 }
+		o.Nodes, o.Configure = len(zones), func(c *config.Config) { c.Replication.Zone, next = zones[next:next+1], next+1 }
 		c := New(t, o)
 		for _, n := range c.Nodes {
 			n.Start()
@@ -115,7 +115,7 @@ func TestAutomaticRebalancing(t *testing.T) {
 	t.Parallel()
 	o := usual
 	o.Configure = func(c *config.Config) {
-		c.QueueTypes.Replication.AutoRebalance = true
+		c.Replication.AutoRebalance = true
 		c.Timing.HeartbeatInterval, c.Timing.Lease, c.Timing.UnreachableAfter = 5*time.Second, time.Minute, time.Minute // minutes pass
 	}
 	inThree(t, o, mirrored, func(t *testing.T, c *Cluster, _, master, _ *Node) {

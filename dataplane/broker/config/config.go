@@ -82,6 +82,7 @@ type Config struct {
 
 	QueueMasterLocator string // client-local, min-masters or random
 	QueueTypes         QueueTypes
+	Replication        Replication
 	SyncBatchSize      int // messages in a synchronisation batch where no policy says it
 
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit

@@ -11,8 +11,6 @@ type QueueTypes struct {
 	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; with true, they may be declared
 	// before the cluster has the feature flag for them.
 	QuorumAsMirrored string
-	// Replication is about the queues of all types.
-	Replication Replication
 }
 
 func queueTypeKeys() []key {

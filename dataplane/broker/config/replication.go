@@ -26,7 +26,7 @@ type Replication struct {
 func (r Replication) MaxQueues() int { return max(cmp.Or(r.QueueLimit, DefaultMaxQueues), 0) }
 
 func replicationKeys() []key {
-	of := func(c *Config) *Replication { return &c.QueueTypes.Replication }
+	of := func(c *Config) *Replication { return &c.Replication }
 	return []key{
 		value("cluster_queue_limit", func(c *Config) *int { return &of(c).QueueLimit }, form[int]{parseQueueLimit, queueLimitText}),
 		value("warren.keep_slow_mirrors", func(c *Config) *bool { return &of(c).KeepSlowMirrors }, flag()),

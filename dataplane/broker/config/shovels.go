@@ -128,7 +128,7 @@ func (r *shovelReader) read(within string, t term) error {
 		case key == "":
 			err = fmt.Errorf("line %d: Warren's shovels do not have this setting", value.line) // its name may be a misplaced URI
 		case strings.HasSuffix(key, "-protocol") && value.text == "amqp10":
-			err = errors.New("Warren does not speak amqp10: use amqp091, or run this shovel on the other broker") //lint:ignore ST1005 a name
+			err = errors.New("amqp10 is a protocol that Warren does not speak: use amqp091, or run this shovel on the other broker")
 		default:
 			r.value[key], err = shovelValue(key, value)
 		}

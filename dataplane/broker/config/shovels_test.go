@@ -45,7 +45,7 @@ func TestBadStaticShovelsAreReported(t *testing.T) {
 		`{source, [{uris, ["amqp://u:secret@a"]}]}` + to:                    "Must specify",
 		`{source, [{uris, ["amqp://u:secret@a?x=1"]}, {queue, <<>>}]}` + to: "unknown option",
 		`{source, ["amqp://u:secret@a"]}` + to:                              "do not have this setting",
-		`{source, [{protocol, amqp10}]}`:                                    "does not speak amqp10",
+		`{source, [{protocol, amqp10}]}`:                                    "amqp10 is a protocol that Warren does not speak",
 		`{source, [{declarations, ['queue.purge']}]}`:                       "a declaration is queue.declare",
 		`{source, [{declarations, [{'queue.declare', [{durable, 3}]}]}]}`:   "wrong kind",
 		`{source, nothing}`:                                                 "expected a list",

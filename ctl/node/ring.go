@@ -29,7 +29,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 	if q.Type.ByMajority() {
 		a.n.View(func(s *state.State) { ring.Count = q.WantedMembers(s) })
 	}
-	for _, note := range declare.WithoutEffect(q) {
+	for _, note := range declare.SettingsWithoutEffect(q) {
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)

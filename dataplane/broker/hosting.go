@@ -117,7 +117,9 @@ func (inc *incarnation) sessionConfig() session.Config {
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
-		Declare: declare.Node{Name: inc.self.Name, Locator: cfg.QueueMasterLocator, Types: typeSettings(cfg.QueueTypes)},
+		Declare: declare.Node{
+			Name: inc.self.Name, Locator: cfg.QueueMasterLocator, Types: typeSettings(cfg.QueueTypes), QuorumAsMirrored: cfg.QuorumAsMirrored,
+		},
 	}
 }
 

@@ -22,8 +22,8 @@ var ErrTimeout = errors.New("policy: the pattern takes too long to match")
 type Matcher struct {
 	pattern string
 	re      *regexp2.Regexp
-	// subject turns a name into the characters that re matches.
-	subject func(name string) []rune
+	// onBytes: re matches the bytes of a name, not its characters.
+	onBytes bool
 }
 
 // NewMatcher compiles a pattern with the meaning that it has in PCRE; it is searched in the name, not anchored. The error is a
@@ -46,7 +46,7 @@ func compilePattern(pattern string) (m *Matcher, dialect bool, fault *pcre.Error
 		return nil, false, &pcre.Error{Text: "the pattern is not supported"}
 	}
 	re.MatchTimeout = MatchTimeout
-	return &Matcher{pattern, re, pcre.Subject}, translation.Dialect, nil
+	return &Matcher{pattern, re, true}, translation.Dialect, nil
 }
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long.
@@ -101,4 +101,11 @@ func Choose(rules []Rule, kind ApplyTo, name string) (chosen string, ok bool, er
 		}
 	}
 	return "", false, nil
+}
+
+func (m *Matcher) subject(name string) []rune {
+	if m.onBytes {
+		return pcre.Subject(name)
+	}
+	return []rune(name)
 }

@@ -46,7 +46,7 @@ func newService(name string, cfg config.Auth, a *asked) (service, error) {
 	case config.BackendLDAP:
 		return newDirectory(cfg.LDAP, a)
 	case config.BackendHTTP:
-		return newWeb(cfg.HTTP, a)
+		return newWeb(cfg.HTTP, cfg.HTTPTLS, a)
 	case config.BackendOAuth2:
 		return newIssuer(cfg.OAuth2, a.log)
 	}

@@ -28,7 +28,7 @@ type directoryUser struct {
 }
 
 func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
-	secure, err := clienttls.ServiceConfig("auth_ldap.ssl_options", cfg.TLS, a.log)
+	secure, err := clienttls.ServiceConfig("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
 	return &directory{cfg, secure, a}, err
 }
 

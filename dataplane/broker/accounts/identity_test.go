@@ -74,8 +74,8 @@ func TestHTTPServiceOverTLS(t *testing.T) {
 		"a later version":               {func(o *config.ServiceTLS) { o.MinVersion = tls.VersionTLS13 }, false},
 	} {
 		cfg := config.Auth{Backends: backends("http/http"), HTTP: config.AuthHTTP{UserPath: server.URL}}
-		cfg.HTTP.TLS.TLS = config.TLS{CACertFile: cert, CertFile: cert, KeyFile: pemFile(t, "PRIVATE KEY", key)}
-		c.change(&cfg.HTTP.TLS)
+		cfg.HTTPTLS.TLS = config.TLS{CACertFile: cert, CertFile: cert, KeyFile: pemFile(t, "PRIVATE KEY", key)}
+		c.change(&cfg.HTTPTLS)
 		checker, log := newChecker(t, cfg)
 		if got := checker.LogIn(t.Context(), "a", "p") != nil; got != c.want {
 			t.Errorf("%s: logs in %v, want %v; log: %s", name, got, c.want, log)

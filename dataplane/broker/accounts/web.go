@@ -24,8 +24,8 @@ type web struct {
 }
 
 // newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
-func newWeb(cfg config.AuthHTTP, a *asked) (*web, error) {
-	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", cfg.TLS, a.log)
+func newWeb(cfg config.AuthHTTP, settings config.ServiceTLS, a *asked) (*web, error) {
+	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", settings, a.log)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func authKeys() []key {
 		value("auth_http.http_method", func(c *Config) *bool { return &c.Auth.HTTP.Post }, either("get", "post")),
 		bounded(value("auth_http.request_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.Timeout }, timeout), "infinity", "10000"),
 		bounded(value("auth_http.connection_timeout", func(c *Config) *time.Duration { return &c.Auth.HTTP.ConnectTimeout }, timeout), "infinity", "10000"),
-	}, serviceTLSKeys("auth_http.ssl_options", func(c *Config) *ServiceTLS { return &c.Auth.HTTP.TLS })...)
+	}, serviceTLSKeys("auth_http.ssl_options", func(c *Config) *ServiceTLS { return &c.Auth.HTTPTLS })...)
 }
 
 // setBackend takes one entry of auth_backends, or a part of it.
@@ -74,6 +74,8 @@ func (p *parser) finishAuth() {
 	p.nowhere()
 	p.finishOAuth2()
 	p.finishResourceServers()
+	p.c.Auth.LDAP.CAFile, p.c.Auth.OAuth2.CAFile = p.c.Auth.LDAP.TLS.CACertFile, p.c.Auth.OAuth2.TLS.CACertFile
+	p.c.QuorumAsMirrored = p.c.QueueTypes.QuorumAsMirrored == "true"
 	p.checkAuth()
 }
 
@@ -86,7 +88,7 @@ func (p *parser) checkAuth() {
 	all := slices.Concat(authn, authz)
 	h, o := p.c.Auth.HTTP, p.c.Auth.OAuth2
 	p.finishLDAP(slices.Contains(all, BackendLDAP))
-	p.finishServiceTLS("auth_http.ssl_options", &p.c.Auth.HTTP.TLS)
+	p.finishServiceTLS("auth_http.ssl_options", &p.c.Auth.HTTPTLS)
 	if slices.Contains(all, BackendHTTP) && h.UserPath == "" {
 		p.fail(errors.New("auth_backends: http needs auth_http.user_path"))
 	}

@@ -83,7 +83,8 @@ type Config struct {
 	QueueMasterLocator string // client-local, min-masters or random
 	QueueTypes         QueueTypes
 	Replication        Replication
-	SyncBatchSize      int // messages in a synchronisation batch where no policy says it
+	QuorumAsMirrored   bool // stands for "true" in QueueTypes
+	SyncBatchSize      int  // messages in a synchronisation batch where no policy says it
 
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit
 
@@ -242,6 +243,7 @@ const (
 
 // Auth says who checks the passwords of users, and who says what they may do.
 type Auth struct {
+	HTTPTLS  ServiceTLS    // of the back end HTTP
 	Backends []AuthBackend // the first that accepts a login counts
 	CacheTTL time.Duration // how long answers of other services hold
 	LDAP     LDAP
@@ -257,7 +259,6 @@ type AuthHTTP struct {
 	UserPath, VHostPath, ResourcePath, TopicPath string // URLs
 
 	Post bool // instead of GET
-	TLS  ServiceTLS
 	// Timeout bounds a request, and ConnectTimeout the wait for its connection.
 	Timeout, ConnectTimeout time.Duration
 }
@@ -265,7 +266,8 @@ type AuthHTTP struct {
 func defaultAuth() Auth {
 	return Auth{
 		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: defaultLDAP(),
-		HTTP: AuthHTTP{TLS: defaultServiceTLS(), Timeout: 5 * time.Second, ConnectTimeout: 5 * time.Second}, OAuth2: defaultOAuth2(),
+		HTTP: AuthHTTP{Timeout: 5 * time.Second, ConnectTimeout: 5 * time.Second}, OAuth2: defaultOAuth2(),
+		HTTPTLS: defaultServiceTLS(),
 	}
 }
 
@@ -282,6 +284,7 @@ type OAuth2 struct {
 	Discovery string
 	JWKS      string
 	TLS       ServiceTLS
+	CAFile    string // stands for TLS.CACertFile where that is empty
 
 	SigningKeys map[string]string // files with public keys, by the keys' names
 	DefaultKey  string            // of tokens that name none
@@ -411,4 +414,12 @@ type CertLogin struct {
 	From     string
 	SANType  string
 	SANIndex int // from 0
+}
+
+// WithCA returns the settings with a CA file, unless they have one.
+func (s ServiceTLS) WithCA(file string) ServiceTLS {
+	if s.CACertFile == "" {
+		s.CACertFile = file
+	}
+	return s
 }

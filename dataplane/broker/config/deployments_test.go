@@ -81,7 +81,7 @@ var deployments = []struct {
 	{"ldap", []string{"auth_ldap.log"}, func(c *Config) {
 		c.Auth.Backends = []AuthBackend{{BackendLDAP, BackendInternal}, {BackendInternal, BackendInternal}}
 		l := &c.Auth.LDAP
-		l.Servers, l.Port, l.SSL, l.TLS.CACertFile = []string{"dc1.example.com"}, 636, true, "ca.pem"
+		l.Servers, l.Port, l.SSL, l.TLS.CACertFile, l.CAFile = []string{"dc1.example.com"}, 636, true, "ca.pem", "ca.pem"
 		l.DNPattern, l.Timeout = "uid=${username},ou=people,dc=example,dc=com", 2*time.Second
 	}},
 	{"http", nil, func(c *Config) {
@@ -94,7 +94,7 @@ var deployments = []struct {
 		o := &c.Auth.OAuth2
 		c.Auth.Backends = []AuthBackend{{BackendOAuth2, BackendOAuth2}}
 		o.ResourceServer, o.ScopePrefix, o.AdditionalScopes = "mq", "mq.", "roles"
-		o.JWKS, o.TLS.CACertFile = "https://id.example.com/keys", "ca.pem"
+		o.JWKS, o.TLS.CACertFile, o.CAFile = "https://id.example.com/keys", "ca.pem", "ca.pem"
 		o.DefaultKey, o.Algorithms = "k1", []string{"ES256"}
 		c.Management.TokensOnly = true
 	}},

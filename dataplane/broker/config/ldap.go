@@ -15,6 +15,7 @@ type LDAP struct {
 	SSL      bool // ldaps
 	StartTLS bool
 	TLS      ServiceTLS
+	CAFile   string // stands for TLS.CACertFile where that is empty
 	Timeout  time.Duration
 
 	// DNPattern is a user's distinguished name, or with LookupAttribute the value to search for.

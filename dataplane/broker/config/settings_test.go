@@ -24,7 +24,7 @@ func checkSettings(t *testing.T, c *Config) {
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
 		l := &x.Auth.LDAP
-		l.LookupBind.Password, l.OtherBind.Password, l.TLS.Password, x.Auth.HTTP.TLS.Password = "", "", "", ""
+		l.LookupBind.Password, l.OtherBind.Password, l.TLS.Password, x.Auth.HTTPTLS.Password = "", "", "", ""
 	}
 	if !reflect.DeepEqual(*again, want) {
 		t.Errorf("the settings\n%s\nread as\n%+v\nnot\n%+v", text, *again, want)

@@ -8,9 +8,14 @@ import (
 	"warren/metadata/state"
 )
 
-// Consumer translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
+// Consumer is ConsumerOf for a classic queue.
+func Consumer(vhost string, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
+	return ConsumerOf(vhost, state.Classic, r, client)
+}
+
+// ConsumerOf translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
 // an *amqp.Error.
-func Consumer(vhost string, t state.QueueType, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
+func ConsumerOf(vhost string, t state.QueueType, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
 	foreign := []string{"x-stream-offset"}
 	if t == state.Stream {
 		foreign = []string{"x-cancel-on-ha-failover", "x-priority"}

@@ -15,7 +15,7 @@ func TestCancelOnFailover(t *testing.T) {
 	for _, asks := range []bool{false, true} {
 		for _, announced := range []any{true, false, "true", nil} {
 			client := amqp.Table{"capabilities": amqp.Table{"consumer_cancel_notify": announced}}
-			c, err := Consumer("/", state.Classic, amqp.Consume{Arguments: amqp.Table{"x-cancel-on-ha-failover": asks}}, client)
+			c, err := Consumer("/", amqp.Consume{Arguments: amqp.Table{"x-cancel-on-ha-failover": asks}}, client)
 			if err != nil || c.CancelOnFailover != (asks && announced == true) {
 				t.Errorf("asks %v, announces %#v: %v, %v", asks, announced, c.CancelOnFailover, err)
 			}
@@ -27,7 +27,7 @@ func TestCancelOnFailover(t *testing.T) {
 func TestConsumerPrioritiesDoNotWrap(t *testing.T) {
 	var got []int32
 	for _, p := range []int64{math.MinInt64, math.MinInt32 - 1, -1, 0, 1, math.MaxInt32 + 1, math.MaxInt64} {
-		c, err := Consumer("/", state.Classic, amqp.Consume{Arguments: amqp.Table{"x-priority": p}}, nil)
+		c, err := Consumer("/", amqp.Consume{Arguments: amqp.Table{"x-priority": p}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

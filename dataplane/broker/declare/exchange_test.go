@@ -103,7 +103,7 @@ func TestConsumer(t *testing.T) {
 		{args: amqp.Table{"x-stream-offset": "first"},
 			want: "invalid arg 'x-stream-offset' for queue 'q' in vhost '/' of queue type rabbit_classic_queue"},
 	} {
-		got, err := Consumer("/", state.Classic, amqp.Consume{Queue: "q", Tag: "t", Prefetch: 9, NoAck: true, Exclusive: true, Arguments: c.args}, c.client)
+		got, err := Consumer("/", amqp.Consume{Queue: "q", Tag: "t", Prefetch: 9, NoAck: true, Exclusive: true, Arguments: c.args}, c.client)
 		if text := refused(t, err); text != c.want {
 			t.Errorf("%v: %q, want %q", c.args, text, c.want)
 		}

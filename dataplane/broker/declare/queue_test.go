@@ -137,7 +137,7 @@ func TestQueueTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(WithoutEffect(&state.Queue{Arguments: cmd.Arguments, Compared: cmd.Compared})); got != want {
+		if got := fmt.Sprint(SettingsWithoutEffect(&state.Queue{Arguments: cmd.Arguments, Compared: cmd.Compared})); got != want {
 			t.Errorf("without effect: %s, want %s", got, want)
 		}
 	}
@@ -263,7 +263,7 @@ func TestImpossibleArguments(t *testing.T) {
 	_, queue := Queue("/", amqp.QueueDeclare{Name: "q", Arguments: args}, state.Owner{}, Node{}, 1)
 	_, exchange := Exchange("/", amqp.ExchangeDeclare{Name: "e", Type: "direct", Arguments: args}, false)
 	_, binding := Binding("/", amqp.Binding{Arguments: args}, state.KindQueue)
-	_, consumer := Consumer("/", state.Classic, amqp.Consume{Queue: "q", Tag: "t", Arguments: args}, nil)
+	_, consumer := Consumer("/", amqp.Consume{Queue: "q", Tag: "t", Arguments: args}, nil)
 	for what, err := range map[string]error{"queue": queue, "exchange": exchange, "binding": binding, "consumer": consumer} {
 		var e *amqp.Error
 		if !errors.As(err, &e) || e.Code != amqp.SyntaxError || !strings.Contains(e.Text, "arguments of") {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"warren/dataplane/amqp"
 	"warren/metadata/state"
@@ -199,8 +200,8 @@ func foreignArgument(key, queue, vhost string, t state.QueueType) error {
 	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type %s", key, queue, vhost, typeRules[t].module)
 }
 
-// WithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
-func WithoutEffect(q *state.Queue) (notes []Note) {
+// SettingsWithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
+func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	if q.DeclaredType() == state.Classic {
 		return nil
 	}
@@ -225,4 +226,13 @@ func WithoutEffect(q *state.Queue) (notes []Note) {
 		notes = append(notes, Note{targetSize, "use " + initialSize + ", or the policy key target-group-size"})
 	}
 	return notes
+}
+
+// WithoutEffect returns the arguments of a declaration that have no effect unless a policy gives them one.
+func WithoutEffect(d amqp.QueueDeclare) (keys []string) {
+	args, _ := amqp.AppendTable(nil, d.Arguments) // Queue refuses those that cannot be encoded
+	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, Compared: comparedArguments(d.Arguments)}) {
+		keys = append(keys, "x-"+strings.TrimPrefix(note.Argument, "x-"))
+	}
+	return keys
 }

@@ -55,7 +55,7 @@ func TestValuesOfEveryShape(t *testing.T) {
 			}
 		}
 		_, hash := Exchange("/", amqp.ExchangeDeclare{Type: exchange.ConsistentHash, Arguments: amqp.Table{"hash-property": v}}, false)
-		_, consumer := Consumer("/", state.Classic, amqp.Consume{Arguments: amqp.Table{"x-priority": v}}, amqp.Table{"capabilities": v})
+		_, consumer := Consumer("/", amqp.Consume{Arguments: amqp.Table{"x-priority": v}}, amqp.Table{"capabilities": v})
 		if hash == nil || consumer == nil || CheckBinding("headers", amqp.Binding{Arguments: amqp.Table{"x-match": v}}) == nil {
 			t.Errorf("%#v is accepted", v)
 		}

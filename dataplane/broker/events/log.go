@@ -28,7 +28,7 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 
 // logWithoutEffect names settings that have no effect on a queue, except those that were named before.
 func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
-	for _, note := range declare.WithoutEffect(q) {
+	for _, note := range declare.SettingsWithoutEffect(q) {
 		if !slices.Contains(before, note) {
 			log.Warn("queue setting has no effect", "queue", q.Name, "vhost", q.Vhost, "setting", note.Argument, "reason", note.Reason)
 		}
@@ -65,7 +65,7 @@ func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.
 	}
 	logMajority(about, old, now)
 	if !slices.Equal(old.Effective, now.Effective) {
-		logWithoutEffect(log, declare.WithoutEffect(old), now)
+		logWithoutEffect(log, declare.SettingsWithoutEffect(old), now)
 		if old.Mirrored() && !now.Mirrored() {
 			about().Warn("queue is not mirrored any more", "policy", now.Policy, "was", old.Policy)
 		}

@@ -20,7 +20,7 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	if err != nil {
 		return err
 	}
-	args, err := declare.Consumer(q.Vhost, q.DeclaredType(), r, c.sess.info.ClientProperties)
+	args, err := declare.ConsumerOf(q.Vhost, q.DeclaredType(), r, c.sess.info.ClientProperties)
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: read %s: %w", name, path, err)
 		}
 	}
-	secure, err := clienttls.ServiceConfig("auth_oauth2.https", cfg.TLS, log)
+	secure, err := clienttls.ServiceConfig("auth_oauth2.https", cfg.TLS.WithCA(cfg.CAFile), log)
 	if err != nil {
 		return nil, err
 	}

@@ -201,3 +201,16 @@ func TestWhatStreamsRefuse(t *testing.T) {
 		fails(t, err, "NOT_IMPLEMENTED - queue.purge not supported by stream queues")
 	})
 }
+
+func TestStreamWithALargePrefetch(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("s", streamArgs(nil))
+		var want []string
+		for i, body := range numbered(5000) {
+			c.send("s", body)
+			want = append(want, fmt.Sprintf("%d:%s", i, body))
+		}
+		c.publish("s", "end")
+		reads(t, n[0].readStream(10_000, fromOffset("first")), want...)
+	})
+}

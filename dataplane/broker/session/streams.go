@@ -21,8 +21,12 @@ type StreamReader interface {
 	Read(ctx context.Context) ([]stream.Record, error)
 }
 
-// streamWindow is how many bytes may be on their way to a consumer of a stream whose client does not read.
-const streamWindow = 512 << 10
+// How much may be on its way to a consumer of a stream whose client does not read. The AMQP front closes a connection that is given more
+// deliveries than its window, which is no smaller than this.
+const (
+	streamWindow         = 512 << 10 // bytes
+	streamWindowMessages = 256
+)
 
 // streamConsumer delivers a stream to one consumer, paced by its prefetch. The stream's master knows the consumer, so that it is counted
 // and hears of a deletion, but gives it nothing.
@@ -34,6 +38,7 @@ type streamConsumer struct {
 
 	unsettled atomic.Int64 // deliveries
 	unwritten atomic.Int64 // bytes
+	underWay  atomic.Int64 // deliveries that are not written
 	room      chan struct{}
 
 	mu     sync.Mutex // held while it delivers, so that nothing follows stop
@@ -105,7 +110,7 @@ func (s *streamConsumer) stop() {
 func (s *streamConsumer) run(reader StreamReader) {
 	var read []stream.Record
 	for s.ctx.Err() == nil {
-		room := s.prefetch - s.unsettled.Load()
+		room := min(s.prefetch-s.unsettled.Load(), streamWindowMessages-s.underWay.Load())
 		if room <= 0 || s.unwritten.Load() >= streamWindow {
 			select {
 			case <-s.room:
@@ -140,6 +145,7 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	}
 	c.meters.all.Count(info.Delivered, len(out))
 	s.unsettled.Add(int64(len(out)))
+	s.underWay.Add(int64(len(out)))
 	c.mu.Lock()
 	line, traced := c.untakenBy(s.tag), c.traced()
 	for i := range out {
@@ -156,9 +162,9 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 
 // written says that the client's connection has taken a delivery.
 func (s *streamConsumer) written(size int64) {
-	if left := s.unwritten.Add(-size); left < streamWindow && left+size >= streamWindow {
-		s.wake()
-	}
+	s.unwritten.Add(-size)
+	s.underWay.Add(-1)
+	s.wake()
 }
 
 // settled makes room for more deliveries. A rejection does no more than an acknowledgement.

@@ -182,7 +182,7 @@ func parseQueue(out []byte, name string) (Queue, error) {
 		}
 		q := Queue{Mirrors: nodesOf(f[2]), Synced: nodesOf(f[3]), State: f[7]}
 		if strings.Contains(f[4], "@") { // a quorum queue
-			q.Master = f[4]
+			q.Master, q.Mirrors = f[4], nil // Warren lists its members as mirrors, too
 			for _, m := range strings.FieldsFunc(f[5], func(r rune) bool { return strings.ContainsRune("[], ", r) }) {
 				if m != q.Master {
 					q.Mirrors = append(q.Mirrors, m)

@@ -61,7 +61,8 @@ func TestSlowMirrorIsLeftOut(t *testing.T) {
 					mend := s.slow(slow)
 					c.logs(leftOut + `.* peer=` + slow.Name())
 					master.seesInSync(1)
-					if got := rate(time.Second); got < 0.8*normal {
+					rate(time.Second) // what was under way in the ring with the slow mirror is sent again first
+					if got := rate(2 * time.Second); got < 0.8*normal {
 						t.Errorf("%.0f confirms per second with a slow mirror, %.0f without", got, normal)
 					}
 					if mend(); strings.Count(c.log.text(), leftOut) != 1 {

@@ -40,8 +40,9 @@ type Ledger struct {
 type tally struct {
 	queue              // as it was listed last
 	found, moved, left uint64
-	touched            bool // its oldest messages may have left
-	size               int  // of its messages, as far as known; 0: unknown
+	touched            bool      // its oldest messages may have left
+	size               int       // of its messages, as far as known; 0: unknown
+	carried            time.Time // when the mover last consumed from it
 
 	problem  error // of the last attempt
 	since    time.Time

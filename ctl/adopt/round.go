@@ -13,8 +13,12 @@ import (
 	"warren/dataplane/broker/bridge"
 )
 
-// lanes is how many queues are worked on at once.
-const lanes = 16
+const (
+	// lanes is how many queues are worked on at once.
+	lanes = 16
+	// lingering is how long the mover's own consumer is waited for: a quorum queue counts it until its last acknowledgements are on disk.
+	lingering = 2 * time.Second
+)
 
 var errConsumers = errors.New("it still has consumers in the source cluster: point them to Warren")
 
@@ -109,6 +113,9 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 
 func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
+	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering && pause(ctx, glance/5) {
+		q, err = l.look(name)
+	}
 	var got []amqp.Received
 	if t := c.ledger.tally(name); err == nil && verify && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
 		q, got, err = l.verify(name)
@@ -127,6 +134,7 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	if found, err = c.allowance(t); err != nil || found == 0 && got == nil {
 		return 0, err
 	}
+	defer c.ledger.update(name, func(t *tally) { t.carried = time.Now() })
 	defer l.close() // the source takes back what has not been moved
 	if err = c.carry(ctx, l.ch, name, max(found, 1), got); err == nil && found == int(q.Messages) {
 		c.ledger.settled(name)

@@ -30,11 +30,13 @@ type movingLoad struct {
 	longest   time.Duration // without a confirm
 	seen      map[string]*[movingPublishers]int
 	again     int
+	silence   map[string]time.Duration // by queue, the longest time without a delivery
 }
 
 func startMovingLoad(t *testing.T, uris []string) *movingLoad {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &movingLoad{t: t, ctx: ctx, uris: uris, open: map[*amqp.Connection]bool{}, seen: map[string]*[movingPublishers]int{}}
+	l.silence = map[string]time.Duration{}
 	t.Cleanup(func() { cancel(); l.all.Wait() })
 	for p := range movingPublishers {
 		l.client(func(ch *amqp.Channel) { l.publish(ch, p) })
@@ -110,7 +112,7 @@ func (l *movingLoad) publish(ch *amqp.Channel, p int) {
 
 // consume checks that each number first comes right after the one before it. While slow says so, it falls behind.
 func (l *movingLoad) consume(queue string, slow func() bool) {
-	seen := new([movingPublishers]int)
+	seen, last := new([movingPublishers]int), time.Now()
 	l.locked(func() { l.seen[queue] = seen })
 	l.client(func(ch *amqp.Channel) {
 		_ = ch.Qos(10, 0, false) // then Consume fails, too
@@ -129,6 +131,7 @@ func (l *movingLoad) consume(queue string, slow func() bool) {
 						l.again++
 					}
 					seen[p] = max(seen[p], n)
+					l.silence[queue], last = max(l.silence[queue], time.Since(last)), time.Now()
 				})
 			}
 			if slow() {

@@ -110,9 +110,9 @@ simulate-fixed: ## play the histories that CI plays
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
 
-# Compares with RabbitMQ, which bench/peer/rabbitmq-cluster installs (micromamba) and starts; BENCH_PEER= (empty)
-# measures Warren alone. Writes docs/benchmarks-clusters.md and its pictures; nothing else should run
-# meanwhile. If a measurement fails, the others go on, the page names it, and make fails.
+# Takes a quarter of an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
+# BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
+# others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq
 bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks-clusters.md
 	bin/warren-bench suite --peer "$(BENCH_PEER)"

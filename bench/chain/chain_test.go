@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"bytes"
 	"net"
 	"os"
 	"path/filepath"
@@ -20,9 +21,14 @@ func TestChain(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer ln.Close()
+		log, err := CreateLog(file, 1<<20)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
 		after := next
 		nodes.Go(func() {
-			if err := Serve(ln, after, file); err != nil {
+			if err := Serve(ln, after, log); err != nil {
 				t.Errorf("node with log %s: %v", file, err)
 			}
 		})
@@ -44,8 +50,9 @@ func TestChain(t *testing.T) {
 		t.Errorf("%d messages were acknowledged, %d have a latency", acked, took)
 	}
 	for _, file := range files {
-		if info, err := os.Stat(file); err != nil || info.Size() < int64(acked)*100 {
-			t.Errorf("%s: %v, %v; %d messages were acknowledged", file, info, err, acked)
+		log, err := os.ReadFile(file)
+		if n := bytes.Count(log, []byte{filler}); err != nil || n < int(acked)*100 {
+			t.Errorf("%s: %d bytes, %v; %d messages were acknowledged", file, n, err, acked)
 		}
 	}
 	l.Close()

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,6 +17,9 @@ import (
 
 // batch is how many messages are written at once at most, as a client does that finds room in its window.
 const batch = 64
+
+// filler is every byte of a message. It is not zero, which a virtual disk may store for free.
+const filler = 'm'
 
 // Load sends messages into a chain as fast as a window of unacknowledged ones allows, until Close.
 type Load struct {
@@ -73,7 +77,7 @@ func (l *Load) end(err error) {
 
 func (l *Load) send() error {
 	due := time.Now()
-	for b := make([]byte, min(l.window, batch)*l.size); ; {
+	for b := bytes.Repeat([]byte{filler}, min(l.window, batch)*l.size); ; {
 		if l.rate > 0 {
 			due = due.Add(time.Duration(float64(time.Second) / l.rate))
 			sleepUntil(due)

@@ -2,6 +2,7 @@ package chain
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -12,11 +13,46 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	readSize = 1 << 20
-	// logSize is how long the log gets before it is written from its beginning again, in bytes.
-	logSize = 1 << 30
-)
+const readSize = 1 << 20
+
+// LogSize is the size of a node's log in a measurement, in bytes.
+const LogSize = 128 << 20
+
+// Log is a node's file. It is written full of zeros first and then overwritten in turn, so that a sync has no metadata to write.
+type Log struct {
+	file     *os.File
+	size, at int64
+}
+
+// CreateLog makes a log of that size, which is rounded up to whole MiB.
+func CreateLog(path string, size int64) (*Log, error) {
+	file, err := os.Create(path)
+	if err != nil {
+		return nil, fmt.Errorf("create the log: %w", err)
+	}
+	l := &Log{file: file}
+	for zeros := make([]byte, readSize); l.size < size && err == nil; l.size += readSize {
+		_, err = file.Write(zeros)
+	}
+	if err := errors.Join(err, file.Sync()); err != nil {
+		return nil, errors.Join(fmt.Errorf("fill the log: %w", err), file.Close())
+	}
+	return l, nil
+}
+
+// Close closes the file.
+func (l *Log) Close() error { return l.file.Close() }
+
+func (l *Log) append(b []byte) error {
+	if l.at+int64(len(b)) > l.size {
+		l.at = 0
+	}
+	if _, err := l.file.WriteAt(b, l.at); err != nil {
+		return fmt.Errorf("write the log: %w", err)
+	}
+	l.at += int64(len(b))
+	return nil
+}
 
 // node is what the goroutines of a node know of its one connection. All numbers are bytes since its beginning.
 type node struct {
@@ -30,18 +66,13 @@ type node struct {
 }
 
 // Serve is one node of a chain: it serves the first connection of ln until that ends. next is the address of the node behind it, empty for
-// the last one; file is its log.
-func Serve(ln net.Listener, next, file string) error {
+// the last one.
+func Serve(ln net.Listener, next string, log *Log) error {
 	up, err := ln.Accept()
 	if err != nil {
 		return fmt.Errorf("wait for a connection: %w", err)
 	}
 	defer up.Close()
-	log, err := os.Create(file)
-	if err != nil {
-		return fmt.Errorf("begin the log: %w", err)
-	}
-	defer log.Close()
 	n := &node{}
 	n.changed.L = &n.mu
 	var work sync.WaitGroup
@@ -55,7 +86,7 @@ func Serve(ln net.Listener, next, file string) error {
 		defer down.Close()
 		work.Go(func() { n.end(n.hear(down)) })
 	}
-	work.Go(func() { n.end(n.sync(log)) })
+	work.Go(func() { n.end(n.sync(log.file)) })
 	work.Go(func() { n.end(n.acknowledge(up)) })
 	n.end(n.pass(up, down, log))
 	if down != nil {
@@ -92,8 +123,7 @@ func (n *node) await(ready func() bool) bool {
 }
 
 // pass sends on and logs what arrives.
-func (n *node) pass(up io.Reader, down io.Writer, log io.WriterAt) error {
-	at := int64(0)
+func (n *node) pass(up io.Reader, down io.Writer, log *Log) error {
 	for b := make([]byte, readSize); ; {
 		size, err := up.Read(b)
 		if err != nil {
@@ -104,13 +134,9 @@ func (n *node) pass(up io.Reader, down io.Writer, log io.WriterAt) error {
 				return fmt.Errorf("send to the next node: %w", err)
 			}
 		}
-		if at+int64(size) > logSize {
-			at = 0
+		if err := log.append(b[:size]); err != nil {
+			return err
 		}
-		if _, err := log.WriteAt(b[:size], at); err != nil {
-			return fmt.Errorf("write the log: %w", err)
-		}
-		at += int64(size)
 		n.change(func() { n.written += int64(size) })
 	}
 }

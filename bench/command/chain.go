@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 
 	"warren/bench/chain"
 	"warren/bench/measure"
@@ -18,27 +17,28 @@ import (
 const chainNode = "chain-node"
 
 // runChain measures a bare chain with the same size and window as the queues beside which it is to stand.
-func runChain(ctx context.Context, o *options, command string, stdout, stderr io.Writer) error {
+func (s *session) runChain(ctx context.Context) error {
+	for run := range s.o.runs {
+		if err := s.chainTurn(ctx, s.o.p, run+1); err != nil {
+			return err
+		}
+	}
+	return report.Table(s.stdout, s.results)
+}
+
+// chainTurn is one run of the bare chain.
+func (s *session) chainTurn(ctx context.Context, p measure.Params, run int) error {
 	own, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the executable for the chain's nodes: %w", err)
 	}
-	progress := newProgress(stderr)
-	var results []*measure.Result
-	for run := range o.runs {
-		stop := progress.begin(fmt.Sprintf("%d/%d bare chain", run+1, o.runs), about(o.measurement, o.p))
-		r, err := measure.Chain(ctx, []string{own, chainNode}, filepath.Join(o.dir, "chain"), o.nodes, o.p)
-		stop()
-		if err != nil {
-			return err
-		}
-		r.Run, r.Command, r.Machine = run+1, command, machine()
-		results = append(results, r)
-		if err := o.save(r); err != nil {
-			return err
-		}
+	stop := s.progress.begin(fmt.Sprintf("bare chain, run %d", run), about(s.o.measurement, p))
+	r, err := measure.Chain(ctx, []string{own, chainNode}, s.o.dir, s.o.nodes, p)
+	stop()
+	if err != nil {
+		return fmt.Errorf("bare chain: %w", err)
 	}
-	return report.Table(stdout, results)
+	return s.record(r, run)
 }
 
 // serveChain is a node of the chain. It writes its address to stdout.
@@ -50,6 +50,11 @@ func serveChain(args []string, stdout, stderr io.Writer) error {
 	if err := fs.Parse(args); err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
+	log, err := chain.CreateLog(*file, chain.LogSize)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
@@ -58,5 +63,5 @@ func serveChain(args []string, stdout, stderr io.Writer) error {
 	if _, err := fmt.Fprintln(stdout, ln.Addr()); err != nil {
 		return fmt.Errorf("print the address: %w", err)
 	}
-	return chain.Serve(ln, *next, *file)
+	return chain.Serve(ln, *next, log)
 }

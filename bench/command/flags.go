@@ -5,13 +5,14 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"warren/bench/ledger"
+	"warren/bench/load"
 	"warren/bench/measure"
+	"warren/bench/proc"
 )
 
 // options are the flags of all measurements. Where RabbitMQ's PerfTest has a flag, it has PerfTest's name.
@@ -46,8 +47,14 @@ type options struct {
 	pictures   string
 	keep       bool
 	noWarren   bool
+	client     string
+	chain      bool
+	fillOnce   bool
 	inputs     []string
 }
+
+// ownClient is the name of [load.Wire] on the command line.
+const ownClient = "own"
 
 var errUsage = errors.New("wrong usage")
 
@@ -56,7 +63,7 @@ var usage = `usage: warren-bench MEASUREMENT [flags]
 
   throughput   publish as fast as the confirm window allows
   latency      publish at a fixed rate (--rate), or one message at a time (--rate 0 -c 1)
-  failover     kill (--failure kill), stop (stop) or suspend (partition) the master's node under load
+  failover     kill (--failure kill), stop (stop) or suspend (partition) the master's node under load, or suspend a mirror's
   sync         synchronise a queue's mirrors under load
   rolling      stop and start every node in turn under load
   growth       measure clusters with more and more queues, connections, …, and print a page; takes names of curves
@@ -111,16 +118,20 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 	fs.Float64Var(&o.warmup, "warmup", 3, "seconds of the same load before measuring")
 	fs.StringVar(&o.flag, "f", "persistent", "message flag: persistent or transient")
 	fs.IntVar(&p.Queues, "queues", 1, "queues, spread over the nodes, each with -x producers and -y consumers")
-	fs.StringVar(&p.Connect, "connect", measure.ConnectMaster, "where clients connect: master (the queue's node) or other")
+	fs.StringVar(&p.Connect, "connect", measure.ConnectMaster, "where clients connect: master (the queue's node), other, or split (publishers to master, consumers to other)")
+	fs.StringVar(&o.client, "client", ownClient, "the AMQP client: own (gathers publishes and acknowledgements into few writes) or amqp091 (the public Go client)")
+	fs.BoolVar(&o.chain, "chain", false, "throughput, latency: the bare chain takes its turn, too")
 	fs.Float64Var(&o.idle, "idle", 15, "seconds without a delivery after which a message counts as lost")
-	fs.StringVar(&p.Failure, "failure", measure.FailKill, "failover: kill, stop, or partition (SIGSTOP, SIGCONT afterwards; RabbitMQ's node is restarted)")
-	fs.Var(&o.victims, "victim", "failover: the role of the master's node in Warren's Raft group, a list of leader and follower")
+	fs.StringVar(&p.Failure, "failure", measure.FailKill,
+		"failover: kill, stop or partition (SIGSTOP) of the master's node, or silent-mirror (SIGSTOP of a mirror's node for -z seconds)")
+	fs.Var(&o.victims, "victim", "failover: the role of the failing node in Warren's Raft group, a list of leader and follower")
 	fs.Var(&o.depths, "depth", "sync: messages in the queue, a list (default 100k)")
 	fs.Var(&o.bodies, "bodies", "sync: message sizes, a list (default -s)")
 	fs.Var(&o.batches, "batch-size", "sync: ha-sync-batch-size, a list; 0: the broker's default")
 	fs.Var(&o.strategies, "strategy", "sync: Warren's strategies, a list of online, blocking and delta (a mirror returns)")
 	fs.Float64Var(&p.SideRate, "side-rate", 200, "sync: messages per second published and consumed meanwhile")
 	fs.BoolVar(&p.Prove, "prove", true, "sync: kill the master afterwards and count the messages of the promoted mirror")
+	fs.BoolVar(&o.fillOnce, "fill-once", false, "sync: all runs and strategies use one queue, whose messages are counted at the end")
 	o.setClusters(fs)
 	fs.IntVar(&o.runs, "runs", 1, "runs of each measurement; clusters take turns")
 	fs.IntVar(&o.peerRuns, "peer-runs", 0, "runs of the other broker, if fewer")
@@ -130,9 +141,9 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 }
 
 func (o *options) setClusters(fs *flag.FlagSet) {
-	fs.Var(&o.peers, "peer", "also measure this broker: rabbitmq (started by the peer script)")
+	fs.Var(&o.peers, "peer", "also measure these brokers, which the peer script starts: a list of rabbitmq (3.13.7) and rabbitmq4 (4.2.5)")
 	fs.BoolVar(&o.noWarren, "no-warren", false, "do not measure Warren")
-	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, quorum, plain (default mirrored and quorum)")
+	fs.Var(&o.kinds, "kinds", "kinds of queues, a list of mirrored, quorum, plain (default mirrored and quorum); rabbitmq4 has quorum for mirrored")
 	fs.Var(&o.uris, "uris", "measure the cluster at these amqp:// URIs instead of starting one")
 	fs.Var(&o.uris, "H", "short for --uris")
 	fs.StringVar(&o.ctl, "ctl", "", "with --uris: the rabbitmqctl `command` of that cluster")
@@ -142,7 +153,7 @@ func (o *options) setClusters(fs *flag.FlagSet) {
 	fs.IntVar(&o.portOffset, "port-offset", 300, "added to Warren's default ports")
 	fs.StringVar(&o.script, "peer-script", "", "the script that starts the peer (default rabbitmq-cluster in $WARREN_PEERS, or in bench/peer)")
 	fs.StringVar(&o.peerDir, "peer-dir", ".warren/bench-rabbitmq", "directory of the peer's cluster")
-	fs.IntVar(&o.basePort, "peer-base-port", 21500, "first port of the peer's cluster")
+	fs.IntVar(&o.basePort, "peer-base-port", 21500, "the peers use the 300 ports after this one")
 	fs.IntVar(&o.nodes, "nodes", 3, "nodes of each cluster")
 	fs.BoolVar(&o.keep, "keep", false, "leave the clusters running")
 }
@@ -170,6 +181,9 @@ func parse(measurement string, args []string, stderr io.Writer) (*options, error
 	}
 	o.inputs = fs.Args()
 	o.p.Persistent = o.flag == "persistent"
+	if o.client != ownClient {
+		o.p.Library = load.Library(o.client)
+	}
 	o.p.Warmup, o.p.Duration, o.p.Idle = seconds(o.warmup), seconds(o.seconds), seconds(o.idle)
 	if len(o.depths) == 0 {
 		o.depths = ints{100_000}
@@ -194,6 +208,8 @@ func parse(measurement string, args []string, stderr io.Writer) (*options, error
 
 // Valid values of lists.
 var (
+	connects   = []string{measure.ConnectMaster, measure.ConnectOther, measure.ConnectSplit}
+	failures   = []string{measure.FailKill, measure.FailStop, measure.FailPartition, measure.FailSilentMirror}
 	victims    = []string{measure.VictimAny, measure.VictimLeader, measure.VictimFollower}
 	strategies = []string{measure.StrategyDefault, measure.StrategyOnline, measure.StrategyBlocking, measure.StrategyDelta}
 )
@@ -216,8 +232,12 @@ func (o *options) check() error {
 		{p.Duration > 0, "-z must be more than 0"},
 		{p.Queues >= 1 && p.Queues <= 1000, "--queues must be from 1 to 1000"},
 		{o.flag == "persistent" || o.flag == "transient", "-f must be persistent or transient"},
-		{p.Connect == measure.ConnectMaster || p.Connect == measure.ConnectOther, "--connect must be master or other"},
-		{slices.Contains([]string{measure.FailKill, measure.FailStop, measure.FailPartition}, p.Failure), "--failure must be kill, stop or partition"},
+		{slices.Contains(connects, p.Connect), "--connect must be master, other or split"},
+		{slices.Contains(failures, p.Failure), "--failure must be kill, stop, partition or silent-mirror"},
+		{o.client == ownClient || p.Library == load.AMQP091, "--client must be own or amqp091"},
+		{!o.chain || (o.measurement == "throughput" || o.measurement == "latency") && p.Queues == 1 && p.Publishers == 1,
+			"--chain applies only to throughput and latency, with one queue and one producer"},
+		{!o.fillOnce || o.measurement == "sync", "--fill-once applies only to sync"},
 		{!slices.ContainsFunc(o.victims, func(v string) bool { return !slices.Contains(victims, v) }), "--victim must be a list of leader and follower"},
 		{!slices.ContainsFunc(o.strategies, func(s string) bool { return !slices.Contains(strategies, s) }), "--strategy must be a list of online, blocking and delta"},
 		{o.peerRuns >= 0 && o.peerRuns <= o.runs, "--peer-runs must be from 1 to --runs"},
@@ -235,6 +255,4 @@ func (o *options) check() error {
 }
 
 // machine describes this machine.
-func machine() string {
-	return fmt.Sprintf("%s/%s, %d processors, %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version())
-}
+func machine() string { return proc.Hardware() }

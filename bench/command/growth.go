@@ -25,14 +25,18 @@ func (s *session) growth(ctx context.Context) (err error) {
 	if len(curves) < len(s.o.inputs) {
 		return fmt.Errorf("%w: the curves are queues, connections, consumers, bindings, vhosts, priorities, messages and mebibytes", errUsage)
 	}
+	if slices.ContainsFunc(s.o.peers, func(name string) bool { return name != peer.Releases[0].Name }) {
+		return fmt.Errorf("%w: growth measures mirrored queues; use --peer rabbitmq", errUsage)
+	}
 	var steps []measure.Step
 	for _, c := range curves {
 		if !s.o.noWarren {
 			some, failed := s.grow(ctx, c, &s.o.dir, s.startWarren, math.MaxInt64)
 			steps, err = append(steps, some...), errors.Join(err, failed)
 		}
-		if slices.Contains(s.o.peers, "rabbitmq") {
-			some, failed := s.grow(ctx, c, &s.o.peerDir, s.startRabbitMQ, peerPatience)
+		if release := peer.Releases[0]; slices.Contains(s.o.peers, release.Name) {
+			start := func(ctx context.Context) (peer.Cluster, error) { return s.startRabbitMQ(ctx, release) }
+			some, failed := s.grow(ctx, c, &s.o.peerDir, start, peerPatience)
 			steps, err = append(steps, some...), errors.Join(err, failed)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,12 +79,13 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 		return showFiles(o, stdout)
 	case "ring":
 		return runRing(ctx, o, commandLine(measurement, args), stdout, stderr)
-	case "chain":
-		return runChain(ctx, o, commandLine(measurement, args), stdout, stderr)
 	}
 	s := &session{o: o, pool: p, run: run, stdout: stdout, progress: newProgress(stderr), command: commandLine(measurement, args)}
-	if measurement == "growth" {
+	switch measurement {
+	case "growth":
 		return s.growth(ctx)
+	case "chain":
+		return s.runChain(ctx)
 	}
 	return s.measure(ctx)
 }
@@ -119,7 +121,11 @@ func (s *session) measure(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	runErr := s.turns(ctx, s.targets(clusters))
+	var filled backlogs
+	if s.o.fillOnce {
+		s.run = filled.run
+	}
+	runErr := errors.Join(s.turns(ctx, s.targets(clusters)), filled.finish(ctx, s.progress))
 	if len(s.results) == 0 {
 		return runErr
 	}
@@ -157,10 +163,11 @@ func (s *session) start(ctx context.Context) ([]peer.Cluster, error) {
 		out = append(out, c)
 	}
 	for _, name := range o.peers {
-		if name != "rabbitmq" {
-			return out, fmt.Errorf("%w: --peer %s is not known; use rabbitmq", errUsage, name)
+		release, ok := peer.ReleaseNamed(name)
+		if !ok {
+			return out, fmt.Errorf("%w: --peer %s is not known; use rabbitmq or rabbitmq4", errUsage, name)
 		}
-		c, err := s.pool.get(ctx, name, func() (peer.Cluster, error) { return s.startRabbitMQ(ctx) })
+		c, err := s.pool.get(ctx, name, func() (peer.Cluster, error) { return s.startRabbitMQ(ctx, release) })
 		if err != nil {
 			return out, err
 		}
@@ -183,13 +190,13 @@ func (s *session) startWarren(ctx context.Context) (peer.Cluster, error) {
 	return peer.Warren(ctx, binary, dir, o.nodes, o.portOffset)
 }
 
-func (s *session) startRabbitMQ(ctx context.Context) (peer.Cluster, error) {
-	s.progress.say("starting RabbitMQ's cluster in %s", s.o.peerDir)
+func (s *session) startRabbitMQ(ctx context.Context, release peer.Release) (peer.Cluster, error) {
+	s.progress.say("starting the cluster of %s in %s", release.Name, filepath.Join(s.o.peerDir, release.Subdirectory))
 	script, dir, err := s.o.peerPaths()
 	if err != nil {
 		return nil, err
 	}
-	return peer.RabbitMQ(ctx, script, dir, s.o.nodes, s.o.basePort)
+	return peer.RabbitMQ(ctx, release, script, dir, s.o.nodes, s.o.basePort)
 }
 
 // peerPaths finds the peer's script and directory.
@@ -221,8 +228,20 @@ func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 	}
 	var out []measure.Target
 	for _, c := range clusters {
+		release, isPeer := peer.ReleaseNamed(c.Name())
 		for _, k := range kinds {
-			out = append(out, measure.Target{Cluster: c, Kind: measure.Kind(k)})
+			t := measure.Target{Cluster: c, Kind: measure.Kind(k)}
+			if isPeer && !release.Mirrors && t.Kind == measure.Mirrored {
+				t.Kind = measure.Quorum
+			}
+			if isPeer {
+				t.Dir = s.o.peerDir
+			} else if len(s.o.uris) == 0 {
+				t.Dir = s.o.dir
+			}
+			if !slices.Contains(out, t) {
+				out = append(out, t)
+			}
 		}
 	}
 	return out
@@ -250,6 +269,9 @@ func (s *session) turns(ctx context.Context, targets []measure.Target) error {
 					s.progress.say("%s %s: %v", t.Cluster.Name(), t.Kind, err)
 					failed = errors.Join(failed, fmt.Errorf("%s %s: %w", t.Cluster.Name(), t.Kind, err))
 				}
+			}
+			if s.o.chain {
+				failed = errors.Join(failed, s.chainTurn(ctx, w, run+1))
 			}
 		}
 	}
@@ -312,6 +334,10 @@ func (s *session) one(ctx context.Context, t measure.Target, p measure.Params, r
 	if err != nil {
 		return err
 	}
+	return s.record(r, run)
+}
+
+func (s *session) record(r *measure.Result, run int) error {
 	r.Run, r.Command, r.Machine = run, s.command, machine()
 	s.results = append(s.results, r)
 	return s.o.save(r)

@@ -16,36 +16,37 @@ import (
 	"warren/bench/report"
 )
 
-// shortSet is what `make bench` measures.
+// ordinary are the flags of the short set: a public client library, and one kind of replicated queue on each broker.
+const ordinary = " --client amqp091 --kinds mirrored --runs 3 --warmup 1"
+
+// loads adds the place of the clients and the duration.
+const loads = ordinary + " --connect split -z 3"
+
+// shortSet is what `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not needed is stopped.
 var shortSet = []string{
-	"throughput --runs 3 -z 4 --warmup 2",
-	"chain --runs 3 -z 4 --warmup 1",
-	"throughput --queues 10 --runs 3 -z 3 --warmup 2",
-	"throughput -s 100 --runs 3 -z 3 --warmup 1",
-	"chain -s 100 --runs 3 -z 3 --warmup 1",
-	"throughput -s 10240 --runs 3 -z 3 --warmup 1",
-	"chain -s 10240 --runs 3 -z 3 --warmup 1",
-	"throughput -s 1048576 -c 50 --runs 3 -z 3 --warmup 1",
-	"chain -s 1048576 -c 50 --runs 3 -z 3 --warmup 1",
-	"latency -c 1 --rate 0 --runs 3 -z 3 --warmup 1",
-	"chain -c 1 --runs 3 -z 3 --warmup 1",
-	"latency --rate 2000 --runs 3 -z 4 --warmup 2",
-	"chain --rate 2000 --runs 3 -z 4 --warmup 1",
-	"latency --rate 1000 --runs 3 --peer-runs 1 -z 3 --warmup 1",
-	"chain --rate 1000 --runs 3 -z 3 --warmup 1",
-	"failover --victim follower,leader --runs 4 --peer-runs 1 -z 2 --warmup 1",
-	"sync --depth 300k --strategy online --runs 3 --peer-runs 1 --warmup 2",
-	"sync --depth 300k --strategy blocking --no-peer --warmup 1",
-	"sync --depth 300k --strategy delta --runs 3 --peer-runs 1 --warmup 1",
-	"failover --failure partition --no-peer --runs 3 -z 3 --warmup 1",
-	"ring --runs 3 (Ring|Chain)/size=1k/ring=3$",
+	"throughput -q 500 --chain" + loads,
+	"throughput --queues 100 -c 1 -q 500" + loads,
+	"throughput -q 10" + loads,
+	"throughput -s 10240 -q 500 --chain" + loads,
+	"throughput -s 1048576 -c 50 -q 50 --chain" + loads,
+	"latency -c 1 --rate 0 -q 500 --chain" + loads,
+	"latency --rate 100 -q 500 --chain" + loads,
+	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
+	"failover --victim follower,leader -z 1" + ordinary,
+	"sync --depth 300k --strategy online,blocking,delta --fill-once" + ordinary,
+	"failover --failure partition -z 1 --no-peer" + ordinary,
 }
 
-// fullSet adds measurements that take long.
-var fullSet = append(append([]string{}, shortSet...),
+// fullSet adds measurements that take long, and those with the benchmark's own client.
+var fullSet = append(slices.Clone(shortSet),
+	"throughput -q 500 --connect other -z 3"+ordinary,
+	"throughput --runs 3 -z 4 --warmup 2 --chain",
+	"throughput --queues 10 --runs 3 -z 3 --warmup 2",
+	"throughput -s 100 --runs 3 -z 3 --warmup 1 --chain",
+	"latency --rate 2000 --runs 3 -z 4 --warmup 2 --chain",
 	"throughput --kinds plain --runs 3 -z 4",
 	"failover --failure stop --runs 3 -z 4",
-	"failover --failure partition --no-warren --runs 1 -z 4",
+	"failover --failure partition --no-warren -z 1"+ordinary,
 	"rolling --runs 3",
 	"ring --runs 3",
 	"sync --depth 10k,100k,300k,1000k --bodies 100,1024,10240 --batch-size 2,50,4096 --strategy online,blocking --no-peer",
@@ -73,7 +74,7 @@ func runSuite(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 	fs := flag.NewFlagSet("warren-bench suite", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.BoolVar(&s.full, "full", false, "the full set, which takes hours")
-	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq")
+	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq (3.13.7 and 4.2.5)")
 	fs.StringVar(&s.page, "page", "docs/benchmarks-clusters.md", "the `file` to write, with pictures in the directory benchmarks beside it")
 	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results; it is overwritten")
 	fs.StringVar(&s.only, "only", "", "only measurements whose command holds this `text`; the results are added to the file")
@@ -136,7 +137,7 @@ func needs(measurement string, args []string) (names []string) {
 		names = append(names, "warren")
 	}
 	if i := slices.Index(args, "--peer"); i >= 0 {
-		names = append(names, args[i+1])
+		names = append(names, strings.Split(args[i+1], ",")...)
 	}
 	return names
 }
@@ -174,8 +175,10 @@ func (s *suite) call(line string) (measurement string, args []string, ok bool) {
 			flags = append(flags, w)
 		}
 	}
-	if withPeer {
-		flags = append(flags, "--peer", s.peer)
+	if withPeer && words[0] == "sync" { // quorum queues have no such operation
+		flags = append(flags, "--peer", "rabbitmq")
+	} else if withPeer {
+		flags = append(flags, "--peer", "rabbitmq,rabbitmq4")
 	}
 	flags = append(append(flags, s.common...), "--json", s.json)
 	return words[0], append(flags, rest...), true

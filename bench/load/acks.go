@@ -3,8 +3,6 @@ package load
 import (
 	"sync"
 	"time"
-
-	"warren/bench/wire"
 )
 
 // ackPacer acknowledges at a fixed rate, the oldest delivery first. With prefetch p the acknowledgement of delivery i lets
@@ -12,7 +10,7 @@ import (
 // so that a stall counts for every delivery that it held up.
 type ackPacer struct {
 	cfg  ConsumerConfig
-	conn *wire.Conn
+	conn connection
 
 	mu    sync.Mutex
 	got   uint64      // deliveries of this connection
@@ -21,7 +19,7 @@ type ackPacer struct {
 	more  chan struct{}
 }
 
-func newAckPacer(cfg ConsumerConfig, conn *wire.Conn) *ackPacer {
+func newAckPacer(cfg ConsumerConfig, conn connection) *ackPacer {
 	return &ackPacer{cfg: cfg, conn: conn, asked: make([]time.Time, cfg.Prefetch), more: make(chan struct{}, 1)}
 }
 

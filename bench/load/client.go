@@ -10,6 +10,7 @@ import (
 // client is what a Publisher and a Consumer have in common: how they end, and how they measure a stall.
 type client struct {
 	stop chan struct{}
+	once sync.Once // closes stop
 	done chan struct{}
 	err  error
 
@@ -54,8 +55,8 @@ func (c *client) AfterMark() (d time.Duration, ok bool) {
 	return c.afterMark, c.afterMark != stallNever
 }
 
-// Stop ends the client; a Publisher first waits until all its messages are settled. Call it at most once.
-func (c *client) Stop() { close(c.stop) }
+// Stop ends the client; a Publisher first waits until all its messages are settled.
+func (c *client) Stop() { c.once.Do(func() { close(c.stop) }) }
 
 // Done is closed when the client has ended.
 func (c *client) Done() <-chan struct{} { return c.done }

@@ -12,7 +12,7 @@ import (
 
 // readConfirms reads until the connection ends. base is how many messages were sent before this connection: its delivery
 // tags count from there.
-func (p *Publisher) readConfirms(conn *wire.Conn, base uint64) error {
+func (p *Publisher) readConfirms(conn connection, base uint64) error {
 	each := func(seq uint64) {
 		due := time.Unix(0, p.due[seq&uint64(len(p.due)-1)])
 		d := p.now.Sub(due)

@@ -16,6 +16,7 @@ import (
 // ConsumerConfig says what a consumer does.
 type ConsumerConfig struct {
 	URIs      []string
+	Library   Library
 	Queue     string
 	Prefetch  uint16 // 0: without limit; a paced consumer needs one
 	AckEvery  int    // one acknowledgement (multiple) for so many; 1: one each
@@ -48,7 +49,7 @@ func startConsumer(ctx context.Context, cfg ConsumerConfig, books *books, origin
 
 func (c *Consumer) run(ctx context.Context) error {
 	for attempt := 0; ; attempt++ {
-		conn, err := dial(ctx, c.cfg.URIs, attempt, c.cfg.Reconnect && attempt > 0, c.stop)
+		conn, err := dial(ctx, c.cfg.Library, c.cfg.URIs, attempt, c.cfg.Reconnect && attempt > 0, c.stop)
 		if err != nil {
 			return fmt.Errorf("consumer of %q: %w", c.cfg.Queue, err)
 		}
@@ -82,7 +83,7 @@ func (c *Consumer) stopped() bool {
 	}
 }
 
-func (c *Consumer) session(ctx context.Context, conn *wire.Conn) error {
+func (c *Consumer) session(ctx context.Context, conn connection) error {
 	if err := conn.Consume(c.cfg.Queue, c.cfg.Prefetch, c.cfg.AutoAck); err != nil {
 		return errors.Join(err, conn.Close())
 	}
@@ -107,7 +108,7 @@ func (c *Consumer) session(ctx context.Context, conn *wire.Conn) error {
 	return err
 }
 
-func (c *Consumer) read(conn *wire.Conn, acks *ackPacer) error {
+func (c *Consumer) read(conn connection, acks *ackPacer) error {
 	unacked := 0
 	for {
 		e, err := conn.Next()

@@ -23,11 +23,9 @@ type Group struct {
 	Consumers  []*Consumer
 	Origin     time.Time // from which series count
 
-	books *books
-	ctx   context.Context
-
-	stopped bool
-	cancel  context.CancelFunc
+	books  *books
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 // ErrLost: confirmed messages were never delivered.
@@ -155,6 +153,20 @@ func (g *Group) Run(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// AwaitStart waits until every publisher has had an answer, at most for limit. Some brokers need seconds to admit hundreds of clients.
+func (g *Group) AwaitStart(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for _, p := range g.Publishers {
+		for p.settled.Load() == 0 {
+			if err := g.Run(ctx, redialEvery); err != nil {
+				return fmt.Errorf("wait for the first confirm of publisher %d: %w", p.book.ID, err)
+			}
+		}
+	}
+	return nil
+}
+
 // Cut returns all latencies since the last Cut, and starts again.
 func (g *Group) Cut() (confirms, endToEnd, waits *hist.Hist) {
 	confirms, endToEnd, waits = new(hist.Hist), new(hist.Hist), new(hist.Hist)
@@ -171,10 +183,6 @@ func (g *Group) Cut() (confirms, endToEnd, waits *hist.Hist) {
 
 // StopPublishers stops them and waits until all is settled, at most for limit.
 func (g *Group) StopPublishers(ctx context.Context, limit time.Duration) error {
-	if g.stopped {
-		return nil
-	}
-	g.stopped = true
 	for _, p := range g.Publishers {
 		p.Stop()
 	}

@@ -10,7 +10,6 @@ import (
 
 	"warren/bench/hist"
 	"warren/bench/ledger"
-	"warren/bench/wire"
 )
 
 const (
@@ -24,6 +23,7 @@ const (
 // PublisherConfig says what a publisher does.
 type PublisherConfig struct {
 	URIs       []string // of which the first is used, and the next ones when a connection is lost
+	Library    Library
 	Queue      string
 	Size       int // bytes, at least ledger.HeadSize
 	Persistent bool
@@ -65,7 +65,7 @@ func startPublisher(ctx context.Context, cfg PublisherConfig, book *ledger.Book,
 func (p *Publisher) run(ctx context.Context) error {
 	pace := pacer{rate: p.cfg.Rate}
 	for attempt := 0; ; attempt++ {
-		conn, err := dial(ctx, p.cfg.URIs, attempt, p.cfg.Reconnect && attempt > 0, p.stop)
+		conn, err := dial(ctx, p.cfg.Library, p.cfg.URIs, attempt, p.cfg.Reconnect && attempt > 0, p.stop)
 		if err != nil {
 			return fmt.Errorf("publisher %d: %w", p.book.ID, err)
 		}
@@ -91,11 +91,11 @@ func (p *Publisher) run(ctx context.Context) error {
 }
 
 // dial connects to one of the URIs. With again it tries until it succeeds or is stopped (then it gives nil).
-func dial(ctx context.Context, uris []string, attempt int, again bool, stop <-chan struct{}) (*wire.Conn, error) {
+func dial(ctx context.Context, library Library, uris []string, attempt int, again bool, stop <-chan struct{}) (connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, redialLimit)
 	defer cancel()
 	for i := attempt; ; i++ {
-		conn, err := wire.Dial(ctx, uris[i%len(uris)])
+		conn, err := library.dial(ctx, uris[i%len(uris)])
 		if err == nil || !again {
 			return conn, err
 		}
@@ -110,8 +110,8 @@ func dial(ctx context.Context, uris []string, attempt int, again bool, stop <-ch
 }
 
 // session publishes over one connection until it is stopped and all is settled, or something fails.
-func (p *Publisher) session(ctx context.Context, conn *wire.Conn, pace *pacer) error {
-	if err := conn.Confirm(); err != nil {
+func (p *Publisher) session(ctx context.Context, conn connection, pace *pacer) error {
+	if err := conn.startPublishing(p.cfg); err != nil {
 		return errors.Join(err, conn.Close())
 	}
 	base := p.written.Load()
@@ -137,8 +137,7 @@ type readError struct{ error }
 
 func (e *readError) Unwrap() error { return e.error }
 
-func (p *Publisher) write(ctx context.Context, conn *wire.Conn, pace *pacer, read <-chan error) error {
-	template := conn.Template(p.cfg.Queue, p.cfg.Size, p.cfg.Persistent)
+func (p *Publisher) write(ctx context.Context, conn connection, pace *pacer, read <-chan error) error {
 	var head []byte
 	stop := p.stop
 	for stopping := false; ; {
@@ -181,7 +180,7 @@ func (p *Publisher) write(ctx context.Context, conn *wire.Conn, pace *pacer, rea
 			at := pace.at(first + i)
 			p.due[(seq+i)&uint64(len(p.due)-1)] = at.UnixNano()
 			head = ledger.Head{Book: p.book.ID, Seq: seq + i, At: at}.Append(head[:0])
-			conn.Publish(template, head)
+			conn.Publish(head)
 		}
 		p.written.Add(n)
 		if conn.Full() || free == n {
@@ -193,7 +192,7 @@ func (p *Publisher) write(ctx context.Context, conn *wire.Conn, pace *pacer, rea
 }
 
 // waitConfirms writes what is gathered and waits until a confirm comes in.
-func (p *Publisher) waitConfirms(ctx context.Context, conn *wire.Conn, stop <-chan struct{}, read <-chan error) error {
+func (p *Publisher) waitConfirms(ctx context.Context, conn connection, stop <-chan struct{}, read <-chan error) error {
 	if err := conn.Flush(); err != nil {
 		return err
 	}

@@ -20,16 +20,16 @@ import (
 const Bare Kind = "chain"
 
 // Chain measures a chain of that many bare nodes (package chain) with the message size, window and rate of p, as Throughput measures a queue.
-// command starts a node: "--next ADDR --file PATH" is added, and the node writes its address to its standard output. dir, which is made, is
-// for the logs; they are removed.
+// command starts a node: "--next ADDR --file PATH" is added, and the node writes its address to its standard output. The logs are in a new
+// directory within dir, which is removed afterwards.
 func Chain(ctx context.Context, command []string, dir string, nodes int, p Params) (_ *Result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
-	c := &chainNodes{command: command, dir: dir}
+	c := &chainNodes{command: command}
 	defer func() {
 		cancel()
 		err = errors.Join(err, c.stop())
 	}()
-	if err := c.start(ctx, nodes); err != nil {
+	if err := c.start(ctx, dir, nodes); err != nil {
 		return nil, err
 	}
 	r := &Result{Measurement: "throughput", Peer: "bare", Queue: Bare, Start: time.Now(), Params: p}
@@ -49,9 +49,10 @@ func Chain(ctx context.Context, command []string, dir string, nodes int, p Param
 		return nil, err
 	}
 	before, _, err := load.Cut()
-	began, client := time.Now(), proc.Self()
+	began, client, endDisk := time.Now(), proc.Self(), r.countDisk(dir, nodes)
 	err = errors.Join(err, pause(ctx, p.Duration))
 	after, latencies, cutErr := load.Cut()
+	endDisk(after - before)
 	r.Seconds, client = time.Since(began).Seconds(), proc.Self()-client
 	usage, watchErr := watch.Stop()
 	if err := errors.Join(err, cutErr, watchErr); err != nil {
@@ -84,8 +85,11 @@ type chainNodes struct {
 }
 
 // start starts the last node first: each is told the address of the next.
-func (c *chainNodes) start(ctx context.Context, n int) error {
-	if err := os.MkdirAll(c.dir, 0o755); err != nil {
+func (c *chainNodes) start(ctx context.Context, parent string, n int) (err error) {
+	if err = os.MkdirAll(parent, 0o755); err == nil {
+		c.dir, err = os.MkdirTemp(parent, "chain-")
+	}
+	if err != nil {
 		return fmt.Errorf("make the directory of the chain's logs: %w", err)
 	}
 	for i := n; i > 0; i-- {

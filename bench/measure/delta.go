@@ -9,46 +9,11 @@ import (
 	"warren/bench/load"
 )
 
-// deltaRun kills the node of a mirror, lets the load go on for a second, starts the node again and measures how long it takes
-// until its copy is synchronised again, and what the clients notice meanwhile. Seconds count from the start of the node's
-// process, its start included. What is proved is less than SyncRun proves: the list says that the mirror is back, and every
-// message is in the queue; the mirror that was away is not promoted.
-func deltaRun(ctx context.Context, t Target, p Params) (_ *Result, err error) {
-	const mirror = 1 // the node that goes; the queue's master is on node 0
-	r := &Result{Measurement: "sync", Peer: t.Cluster.Name(), Version: t.Cluster.Version(), Queue: t.Kind, Start: time.Now(), Params: p}
-	queues, err := prepare(ctx, t, "delta", 1)
-	defer func() { err = errors.Join(err, cleanUp(t, queues)) }()
-	if err != nil {
-		return nil, err
-	}
-	g := load.New(ctx)
-	defer g.Close()
-	if err := fill(ctx, g, t, queues[0], p); err != nil {
-		return nil, err
-	}
-	others, err := prepare(ctx, t, "neighbour", 1)
-	queues = append(queues, others...)
-	if err != nil {
-		return nil, err
-	}
-	both := startSides(g, t, queues, p, ConnectMaster)
-	if err := g.Run(ctx, p.Warmup); err != nil {
-		return nil, err
-	}
-	both.before()
-	s, err := returnOf(ctx, g, t, p, queues[0].name, mirror, both.cut)
-	if err != nil {
-		return nil, err
-	}
-	p.Prove = false
-	if err := both.end(ctx, g, t, p, queues[0], s); err != nil {
-		return nil, err
-	}
-	r.Sync, r.Counts, r.Seconds = s, g.Counts(), s.Seconds
-	return r, nil
-}
+// deltaNode is the node whose mirror goes and returns.
+const deltaNode = 1
 
-// returnOf kills a mirror's node and starts it again. cut is called just before the start.
+// returnOf kills a mirror's node, lets the load go on for a second, starts the node again and measures how long it takes until its copy
+// is listed as synchronised, the start of the process included. cut is called just before the start.
 func returnOf(ctx context.Context, g *load.Group, t Target, p Params, name string, node int, cut func()) (*Sync, error) {
 	if _, err := t.Cluster.Kill(ctx, node); err != nil {
 		return nil, err

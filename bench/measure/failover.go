@@ -17,9 +17,11 @@ const (
 	// FailPartition is a node that falls silent without a connection being closed: its process is stopped (SIGSTOP), as
 	// it would look to the others were its cable cut. It goes on after the measurement.
 	FailPartition = "partition"
+	// FailSilentMirror suspends the node of a mirror, which no client uses, for the duration of the measurement.
+	FailSilentMirror = "silent-mirror"
 )
 
-// Victims: whether the node that fails, which is always that of the queue's master, leads the metadata's Raft group as well.
+// Victims: whether the node that fails leads the metadata's Raft group as well.
 const (
 	VictimAny      = ""
 	VictimLeader   = "leader"
@@ -50,6 +52,13 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 	if err != nil {
 		return nil, err
 	}
+	nodes, silent := len(t.Cluster.Nodes()), p.Failure == FailSilentMirror
+	if silent {
+		if nodes < 3 {
+			return nil, fmt.Errorf("a silent mirror needs three nodes")
+		}
+		home = (home + 1) % nodes
+	}
 	queues, err := prepareFrom(ctx, t, "failover", 1, home)
 	if err != nil {
 		return nil, err
@@ -60,15 +69,22 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 		return nil, err
 	}
 	queues[0].node = master
+	failing := master
 	p.Connect = ConnectOther
+	if silent {
+		failing, p.Connect = (master+nodes-1)%nodes, ConnectSplit
+	}
 	r := &Result{
 		Measurement: "failover", Peer: t.Cluster.Name(), Version: t.Cluster.Version(), Queue: t.Kind, Start: time.Now(), Params: p,
 	}
 	f, restore := &Failover{Failure: p.Failure}, func() error { return nil }
 	defer func() { err = errors.Join(err, restore()) }()
 	err = interrupted(ctx, t, queues, p, r, f, func(g *load.Group) (err error) {
-		if f.Led, err = leads(ctx, t, p.Victim, master); err != nil {
+		if f.Led, err = leads(ctx, t, p.Victim, failing); err != nil {
 			return err
+		}
+		if silent {
+			return suspend(ctx, t, g, p, failing)
 		}
 		if restore, err = fail(ctx, t, g, f, master); err != nil {
 			return err
@@ -79,6 +95,18 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 		return nil, err
 	}
 	return r, nil
+}
+
+// suspend keeps a node silent for p.Duration, and lets the load go on for a moment after its return.
+func suspend(ctx context.Context, t Target, g *load.Group, p Params, node int) error {
+	if _, err := t.Cluster.Pause(ctx, node); err != nil {
+		return err
+	}
+	err := g.Run(ctx, p.Duration)
+	if err := errors.Join(err, t.Cluster.Resume(context.WithoutCancel(ctx), node)); err != nil {
+		return err
+	}
+	return g.Run(ctx, p.tail())
 }
 
 // interrupted lets a load run whose clients connect again elsewhere, and disturb take nodes away meanwhile. It writes into r and f what
@@ -93,6 +121,9 @@ func interrupted(ctx context.Context, t Target, queues []queue, p Params, r *Res
 	}
 	g := load.Start(ctx, pl)
 	defer g.Close()
+	if err := g.AwaitStart(ctx, readyLimit); err != nil {
+		return err
+	}
 	if err := g.Run(ctx, p.Warmup); err != nil {
 		return err
 	}
@@ -104,6 +135,8 @@ func interrupted(ctx context.Context, t Target, queues []queue, p Params, r *Res
 	if err := finish(ctx, g, p); err != nil {
 		return err
 	}
+	late, _, _ := g.Cut() // confirms that were outstanding at the end have waited longest
+	r.Confirm.Max = max(r.Confirm.Max, ms(late.Max()))
 	r.Counts, r.Failover = g.Counts(), f
 	f.Doubled, f.Unmarked = r.Counts.Doubled, r.Counts.Doubled-r.Counts.Redelivered
 	for _, p := range g.Publishers {

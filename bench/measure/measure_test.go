@@ -254,7 +254,7 @@ func TestConfirmAfterTheSyncCounts(t *testing.T) {
 func TestDelta(t *testing.T) {
 	tg, c := target(t, fakebroker.Faults{}, Mirrored)
 	c.queue = func(name string) peer.Queue {
-		if name == namePrefix+"mirrored.delta.1" && c.killed > c.startedAgain {
+		if name == namePrefix+"sync.1" && c.killed > c.startedAgain {
 			return peer.Queue{Mirrors: mirrors[:1], Synced: mirrors[:1]}
 		}
 		return peer.Queue{Mirrors: mirrors, Synced: mirrors}
@@ -360,5 +360,36 @@ func TestPartition(t *testing.T) {
 		if c.paused != 1 || c.resumed != 1 || c.killed != 0 || c.startedAgain != 0 {
 			t.Errorf("paused %d, resumed %d, killed %d, started %d", c.paused, c.resumed, c.killed, c.startedAgain)
 		}
+	}
+}
+
+// The public client keeps the same books as the benchmark's own.
+func TestThroughputWithThePublicClient(t *testing.T) {
+	for _, tc := range []struct {
+		faults fakebroker.Faults
+		want   error
+	}{{fakebroker.Faults{}, nil}, {fakebroker.Faults{Lose: 60}, load.ErrLost}, {fakebroker.Faults{Refuse: 60}, load.ErrRefused}} {
+		tg, _ := target(t, tc.faults, Plain)
+		p := params()
+		p.Library, p.Connect = load.AMQP091, ConnectSplit
+		if _, err := Throughput(t.Context(), tg, p); !errors.Is(err, tc.want) {
+			t.Errorf("%+v: error %v, want %v", tc.faults, err, tc.want)
+		}
+	}
+}
+
+// The wait for a confirm counts in full, also if it outlasts the silence of the mirror.
+func TestSilentMirror(t *testing.T) {
+	t.Parallel()
+	const wait = time.Second
+	tg, c := target(t, fakebroker.Faults{Pause: 100, PauseFor: wait}, Mirrored)
+	p := params()
+	p.Failure = FailSilentMirror
+	r, err := FailoverRun(t.Context(), tg, p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.paused != 1 || c.resumed != 1 || c.killed != 0 || r.Confirm.Max < ms(wait) {
+		t.Errorf("paused %d, resumed %d, killed %d; the longest wait was %v ms, want %v", c.paused, c.resumed, c.killed, r.Confirm.Max, wait)
 	}
 }

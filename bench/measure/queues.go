@@ -17,6 +17,8 @@ const (
 	namePrefix = "bench."
 	readyLimit = 60 * time.Second // for a queue's mirrors to come up
 	readyPoll  = 250 * time.Millisecond
+
+	automaticMirrors = `{"ha-mode":"all","ha-sync-mode":"automatic"}`
 )
 
 // queue is one queue of a measurement and the node that it was declared on.
@@ -47,9 +49,9 @@ func declare(uri, name string, kind Kind) error {
 	if _, err := ch.QueueDelete(name, false, false, false); err != nil {
 		return fmt.Errorf("delete queue %q: %w", name, err)
 	}
-	args := amqp.Table{}
+	args := amqp.Table{"x-queue-version": int32(2)} // the faster storage of RabbitMQ's classic queues
 	if kind == Quorum {
-		args["x-queue-type"] = "quorum"
+		args = amqp.Table{"x-queue-type": "quorum"}
 	}
 	if _, err := ch.QueueDeclare(name, true, false, false, false, args); err != nil {
 		return fmt.Errorf("declare queue %q: %w", name, err)
@@ -57,14 +59,16 @@ func declare(uri, name string, kind Kind) error {
 	return nil
 }
 
-func remove(uri, name string) error {
+func remove(uri string, queues []queue) error {
 	conn, ch, err := dialFull(uri)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := ch.QueueDelete(name, false, false, false); err != nil {
-		return fmt.Errorf("delete queue %q: %w", name, err)
+	for _, q := range queues {
+		if _, err := ch.QueueDelete(q.name, false, false, false); err != nil {
+			return fmt.Errorf("delete queue %q: %w", q.name, err)
+		}
 	}
 	return nil
 }
@@ -78,7 +82,7 @@ func prepare(ctx context.Context, t Target, what string, n int) ([]queue, error)
 func prepareFrom(ctx context.Context, t Target, what string, n, first int) ([]queue, error) {
 	nodes := t.Cluster.Nodes()
 	if t.Kind == Mirrored {
-		err := t.Cluster.SetPolicy(ctx, policyName, `^bench\.mirrored\.`, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+		err := t.Cluster.SetPolicy(ctx, policyName, `^bench\.mirrored\.`, automaticMirrors)
 		if err != nil {
 			return nil, err
 		}
@@ -135,11 +139,7 @@ func awaitCopies(ctx context.Context, t Target, queues []queue, mirrors int) err
 func cleanUp(t Target, queues []queue) error {
 	var err error
 	for _, n := range t.Cluster.Nodes() {
-		err = nil
-		for _, q := range queues {
-			err = errors.Join(err, remove(n.URI, q.name))
-		}
-		if err == nil {
+		if err = remove(n.URI, queues); err == nil {
 			return nil
 		}
 	}
@@ -164,15 +164,19 @@ func uris(t Target, q queue, connect string) []string {
 func plan(t Target, queues []queue, p Params) load.Plan {
 	var out load.Plan
 	for _, q := range queues {
-		addresses := uris(t, q, p.Connect)
+		consumersAt := p.Connect
+		if p.Connect == ConnectSplit {
+			consumersAt = ConnectOther
+		}
 		for range p.Publishers {
 			out.Publishers = append(out.Publishers, load.PublisherConfig{
-				URIs: addresses, Queue: q.name, Size: p.Size, Persistent: p.Persistent, Window: p.Window, Rate: p.Rate,
+				URIs: uris(t, q, p.Connect), Library: p.Library, Queue: q.name,
+				Size: p.Size, Persistent: p.Persistent, Window: p.Window, Rate: p.Rate,
 			})
 		}
 		for range p.Consumers {
 			out.Consumers = append(out.Consumers, load.ConsumerConfig{
-				URIs: addresses, Queue: q.name, Prefetch: uint16(p.Prefetch), AckEvery: p.AckEvery,
+				URIs: uris(t, q, consumersAt), Library: p.Library, Queue: q.name, Prefetch: uint16(p.Prefetch), AckEvery: p.AckEvery,
 			})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"warren/bench/hist"
 	"warren/bench/ledger"
+	"warren/bench/load"
 	"warren/bench/peer"
 	"warren/bench/proc"
 )
@@ -25,6 +26,8 @@ type Target struct {
 	Kind    Kind
 	// ListLimit is how long after a synchronisation the list of queues may take to show it; 0 is a default.
 	ListLimit time.Duration
+	// Dir is a directory on the disk that the nodes use; empty if that is not known.
+	Dir string
 }
 
 // watch measures the processes of all nodes until Stop.
@@ -47,6 +50,7 @@ func (t Target) listLimit() time.Duration {
 const (
 	ConnectMaster = "master" // to the node that the queue was declared on
 	ConnectOther  = "other"  // to the node after it
+	ConnectSplit  = "split"  // publishers as ConnectMaster, consumers as ConnectOther
 )
 
 // Params are a measurement's parameters. The names in JSON are the command line's.
@@ -61,12 +65,13 @@ type Params struct {
 	Rate       float64       `json:"rate,omitempty"` // of each publisher
 	Persistent bool          `json:"persistent"`
 	Connect    string        `json:"connect"`
+	Library    load.Library  `json:"client,omitempty"`
 	Warmup     time.Duration `json:"warmup_ns"`
 	Duration   time.Duration `json:"duration_ns"`
 	// Idle is how long nothing may arrive before what is missing counts as lost.
 	Idle time.Duration `json:"-"`
 
-	Failure string `json:"failure,omitempty"` // failover: kill, stop or partition
+	Failure string `json:"failure,omitempty"` // failover: kill, stop, partition or silent-mirror
 	Victim  string `json:"victim,omitempty"`  // failover: leader or follower of the metadata's Raft group; empty: any
 
 	Depth     int     `json:"depth,omitempty"`      // sync
@@ -136,6 +141,10 @@ type Result struct {
 	NodeMB    []float64 `json:"node_peak_mb,omitempty"`
 	MB        float64   `json:"peak_mb,omitempty"`
 
+	// The operations of the machine's disk per confirmed message and node; 0 if they are not known.
+	DiskWrites  float64 `json:"disk_writes_per_msg,omitempty"`
+	DiskFlushes float64 `json:"disk_flushes_per_msg,omitempty"`
+
 	Failover *Failover `json:"failover,omitempty"`
 	Sync     *Sync     `json:"sync,omitempty"`
 	Ring     *Ring     `json:"ring,omitempty"`
@@ -160,6 +169,17 @@ type Failover struct {
 	Doubled       uint64  `json:"doubled"` // deliveries of a message that had been delivered before
 	Unmarked      uint64  `json:"doubled_without_redelivered"`
 	Reconnects    int     `json:"reconnects"`
+}
+
+// countDisk begins to count the operations of the disk that holds dir. The returned function writes them into r.
+func (r *Result) countDisk(dir string, nodes int) (end func(confirmed uint64)) {
+	before, err := proc.Disk(dir)
+	return func(confirmed uint64) {
+		if after, afterErr := proc.Disk(dir); err == nil && afterErr == nil && confirmed > 0 {
+			n := float64(confirmed) * float64(nodes)
+			r.DiskWrites, r.DiskFlushes = float64(after.Writes-before.Writes)/n, float64(after.Flushes-before.Flushes)/n
+		}
+	}
 }
 
 func (r *Result) use(u proc.Usage, client time.Duration, confirmed uint64) {

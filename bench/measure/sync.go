@@ -8,7 +8,6 @@ import (
 
 	"warren/bench/hist"
 	"warren/bench/load"
-	"warren/bench/peer"
 )
 
 // Strategies of synchronisation.
@@ -16,7 +15,7 @@ const (
 	StrategyDefault  = ""         // whatever the broker does when it is told nothing
 	StrategyBlocking = "blocking" // of Warren's policies
 	StrategyOnline   = "online"
-	// StrategyDelta is no policy: a mirror's node is killed and comes back with what it has, see deltaRun.
+	// StrategyDelta is no policy: a mirror's node is killed and comes back with what it has, see returnOf.
 	StrategyDelta = "delta"
 )
 
@@ -88,13 +87,14 @@ type side struct {
 func startSide(g *load.Group, t Target, q queue, p Params, connect string, backlog bool) *side {
 	addresses := uris(t, q, connect)
 	s := &side{since: time.Now(), endToEnd: !backlog}
-	cfg := load.ConsumerConfig{URIs: addresses, Queue: q.name, Prefetch: sidePrefetch, AckEvery: 1}
+	cfg := load.ConsumerConfig{URIs: addresses, Library: p.Library, Queue: q.name, Prefetch: sidePrefetch, AckEvery: 1}
 	if backlog {
 		cfg.Rate = p.SideRate
 	}
 	s.c = g.Consume(cfg)
 	s.p = g.Publish(load.PublisherConfig{
-		URIs: addresses, Queue: q.name, Size: p.Size, Persistent: p.Persistent, Window: max(1, int(p.SideRate)*60), Rate: p.SideRate,
+		URIs: addresses, Library: p.Library, Queue: q.name,
+		Size: p.Size, Persistent: p.Persistent, Window: max(1, int(p.SideRate)*60), Rate: p.SideRate,
 	})
 	return s
 }
@@ -143,78 +143,54 @@ func (b sides) cut() {
 	b.neighbour.cut()
 }
 
-func (b sides) before() {
+// warmUp lets the clients run, and keeps what they saw in the second half as the figures before the synchronisation.
+func (b sides) warmUp(ctx context.Context, g *load.Group, d time.Duration) error {
+	if err := g.Run(ctx, d/2); err != nil {
+		return err
+	}
+	b.cut()
+	if err := g.Run(ctx, d/2); err != nil {
+		return err
+	}
 	b.own.before()
 	b.neighbour.before()
+	return nil
 }
 
-// end writes into s what the clients saw since before, ends them, and holds the broker to its word about q, which is own's queue.
-func (b sides) end(ctx context.Context, g *load.Group, t Target, p Params, q queue, s *Sync) error {
+// end ends the clients, and writes into s what they saw since the last cut.
+func (b sides) end(ctx context.Context, g *load.Group, s *Sync) error {
 	s.Queue, s.Neighbour = b.own.after(), b.neighbour.after()
 	if err := g.StopPublishers(ctx, settleLimit); err != nil {
 		return err
 	}
-	b.own.c.Stop()
-	<-b.own.c.Done()
-	if err := holdToWord(ctx, g, t, p, q, s); err != nil {
-		return err
+	for _, c := range []*load.Consumer{b.own.c, b.neighbour.c} {
+		c.Stop()
+		<-c.Done()
 	}
-	b.neighbour.c.Stop()
-	<-b.neighbour.c.Done()
 	s.Queue.complete(b.own)
 	s.Neighbour.complete(b.neighbour)
 	return nil
 }
 
-// SyncRun fills a queue that has one copy, gives it mirrors that are not synchronised, synchronises them while a paced
-// publisher and consumer work on it and on a neighbour, and measures what these notice. Then it holds the broker to its word.
-// Error: ErrNotSynced, ErrNothingToSync, load.ErrLost, peer.ErrUnsupported.
+// SyncRun measures one synchronisation of a new [Backlog], and then verifies its messages. After a delta the mirror that was away is not
+// promoted. Error: ErrNotSynced, ErrNothingToSync, load.ErrLost, peer.ErrUnsupported.
 func SyncRun(ctx context.Context, t Target, p Params) (_ *Result, err error) {
-	if t.Kind != Mirrored {
-		return nil, fmt.Errorf("synchronisation of a %s queue: %w", t.Kind, peer.ErrUnsupported)
-	}
-	if p.Strategy == StrategyDelta {
-		return deltaRun(ctx, t, p)
-	}
-	if err := canSync(ctx, t); err != nil {
-		return nil, err
-	}
-	r := &Result{Measurement: "sync", Peer: t.Cluster.Name(), Version: t.Cluster.Version(), Queue: t.Kind, Start: time.Now(), Params: p}
-	g := load.New(ctx)
-	defer g.Close()
-	queues, err := fillQueue(ctx, g, t, p)
-	defer func() { err = errors.Join(err, cleanUp(t, queues), t.Cluster.ClearPolicy(ctx, syncPolicy)) }()
+	verified := p
+	verified.Prove = p.Prove && p.Strategy != StrategyDelta
+	b, err := NewBacklog(ctx, t, verified)
 	if err != nil {
 		return nil, err
 	}
-	// Not on the first node: it is killed for the proof.
-	both := startSides(g, t, queues, p, ConnectOther)
-	if err := g.Run(ctx, min(time.Second, p.Warmup)); err != nil {
-		return nil, err
-	}
-	both.cut()
-	if err := g.Run(ctx, p.Warmup); err != nil {
-		return nil, err
-	}
-	both.before()
-	s, err := synchronise(ctx, g, t, p, queues[0].name, both.cut)
+	defer func() { err = errors.Join(err, b.Close(ctx)) }()
+	r, err := b.Run(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := both.end(ctx, g, t, p, queues[0], s); err != nil {
+	if r.Sync.ProvedCount, err = b.Verify(ctx); err != nil {
 		return nil, err
 	}
-	r.Sync, r.Counts, r.Seconds = s, g.Counts(), s.Seconds
+	r.Sync.Proved, r.Counts = verified.Prove, b.group.Counts()
 	return r, nil
-}
-
-// canSync asks the cluster before any work is done.
-func canSync(ctx context.Context, t Target) error {
-	c, ok := t.Cluster.(interface{ CanSync(context.Context) error })
-	if !ok {
-		return nil
-	}
-	return c.CanSync(ctx)
 }
 
 // fillQueue declares the queue, fills it, and declares its neighbour, which has synchronised mirrors from the start.
@@ -252,12 +228,9 @@ func fill(ctx context.Context, g *load.Group, t Target, q queue, p Params) error
 	return nil
 }
 
-// synchronise gives the queue mirrors and synchronises them. cut is called just before.
+// synchronise waits for the queue's new mirrors and synchronises them. cut is called just before.
 func synchronise(ctx context.Context, g *load.Group, t Target, p Params, name string, cut func()) (*Sync, error) {
 	want := len(t.Cluster.Nodes()) - 1
-	if err := t.Cluster.SetPolicy(ctx, syncPolicy, `^bench\.sync\.`, definition(p)); err != nil {
-		return nil, err
-	}
 	if err := awaitMirrors(ctx, t, name, want); err != nil {
 		return nil, err
 	}
@@ -351,22 +324,27 @@ func awaitMirrors(ctx context.Context, t Target, name string, want int) error {
 	}
 }
 
-// holdToWord consumes all messages of the queue. With Prove it first kills the master's node, so that a mirror's copy must have them all. Error: ErrNotSynced, load.ErrLost.
-func holdToWord(ctx context.Context, g *load.Group, t Target, p Params, q queue, s *Sync) (err error) {
+// holdToWord consumes all messages of the queues, and returns how many the first one had. With Prove it first kills the node of its
+// master, so that a mirror's copy must have them all. Error: ErrNotSynced, load.ErrLost.
+func holdToWord(ctx context.Context, g *load.Group, t Target, p Params, queues []queue) (_ uint64, err error) {
 	if p.Prove {
-		if _, err := t.Cluster.Kill(ctx, q.node); err != nil {
-			return err
+		if _, err := t.Cluster.Kill(ctx, queues[0].node); err != nil {
+			return 0, err
 		}
-		defer func() { err = errors.Join(err, t.Cluster.StartNode(ctx, q.node)) }()
+		defer func() { err = errors.Join(err, t.Cluster.StartNode(ctx, queues[0].node)) }()
 	}
-	before := g.Counts().Delivered
-	c := g.Consume(load.ConsumerConfig{URIs: uris(t, q, ConnectOther), Queue: q.name, Prefetch: 2000, AckEvery: 500, Reconnect: true})
+	var consumers []*load.Consumer
+	for _, q := range queues {
+		consumers = append(consumers, g.Consume(drainer(t, q, ConnectOther)))
+	}
 	err = g.Drain(ctx, p.Idle)
 	if p.Prove && errors.Is(err, load.ErrLost) {
 		err = fmt.Errorf("the promoted mirror lacks messages: %w: %w", ErrNotSynced, err)
 	}
-	c.Stop()
-	<-c.Done()
-	s.Proved, s.ProvedCount = p.Prove, g.Counts().Delivered-before
-	return errors.Join(err, c.Err())
+	for _, c := range consumers {
+		c.Stop()
+		<-c.Done()
+		err = errors.Join(err, c.Err())
+	}
+	return consumers[0].News(), err
 }

@@ -32,6 +32,9 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 	}
 	g := load.Start(ctx, plan(t, queues, p))
 	defer g.Close()
+	if err := g.AwaitStart(ctx, readyLimit); err != nil {
+		return nil, err
+	}
 	if err := g.Run(ctx, p.Warmup); err != nil {
 		return nil, err
 	}
@@ -39,18 +42,24 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 	if err != nil {
 		return nil, err
 	}
-	s, client := begin(g), proc.Self()
+	s, client, endDisk := begin(g), proc.Self(), r.countDisk(t.Dir, len(t.Cluster.Nodes()))
 	runErr := g.Run(ctx, p.Duration)
 	after := s.end(r)
 	client = proc.Self() - client
+	confirmed := after.Confirmed - s.before.Confirmed
+	endDisk(confirmed)
 	usage, err := watch.Stop()
 	if err := errors.Join(runErr, err); err != nil {
 		return nil, err
 	}
-	confirmed := after.Confirmed - s.before.Confirmed
 	r.use(usage, client, confirmed)
 	if confirmed == 0 {
 		return nil, fmt.Errorf("nothing was confirmed in %.3f s", r.Seconds)
+	}
+	if behind := int(after.Confirmed) - int(after.Delivered); p.Consumers > 0 && behind > drainPrefetch*len(queues) {
+		for _, q := range queues {
+			g.Consume(drainer(t, q, ConnectMaster))
+		}
 	}
 	if err := finish(ctx, g, p); err != nil {
 		return nil, err
@@ -60,6 +69,15 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 		r.GeneratorLate = max(r.GeneratorLate, ms(p.Late()))
 	}
 	return r, errors.Join(g.Refused(), g.Verify(after.Confirmed))
+}
+
+const drainPrefetch = 2000
+
+// drainer is a consumer that empties a queue as fast as possible, after the measurement.
+func drainer(t Target, q queue, connect string) load.ConsumerConfig {
+	return load.ConsumerConfig{
+		URIs: uris(t, q, connect), Queue: q.name, Prefetch: drainPrefetch, AckEvery: drainPrefetch / 4, Reconnect: true,
+	}
 }
 
 // span is a part of a load's time.

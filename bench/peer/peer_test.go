@@ -111,7 +111,7 @@ func TestRabbitMQ(t *testing.T) {
 	if err := os.WriteFile(file, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	c, err := RabbitMQ(t.Context(), file, t.TempDir(), 2, 3000)
+	c, err := RabbitMQ(t.Context(), Releases[0], file, t.TempDir(), 2, 3000)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,23 +17,63 @@ import (
 // epmdOffset is where Erlang's name server is, from the base port on; the script uses the hundred ports before.
 const epmdOffset = 100
 
+// shortPause is less than the 45 s after which Erlang's nodes may take a silent one for dead.
+const shortPause = 30 * time.Second
+
+// Release is a release of RabbitMQ that can be measured.
+type Release struct {
+	Name    string // of the cluster in results
+	Version string // empty: that of $PEER_VERSION, or the script's default
+	Mirrors bool   // it has mirrored queues
+	// Subdirectory and PortOffset keep its cluster apart from those of the other releases.
+	Subdirectory string
+	PortOffset   int
+}
+
+// Releases are the last release with mirrored queues, and a current one.
+var Releases = []Release{
+	{Name: "rabbitmq", Mirrors: true},
+	{Name: "rabbitmq4", Version: "4.2.5", Subdirectory: "4", PortOffset: 2 * epmdOffset},
+}
+
+// ReleaseNamed finds one of Releases.
+func ReleaseNamed(name string) (Release, bool) {
+	i := slices.IndexFunc(Releases, func(r Release) bool { return r.Name == name })
+	if i < 0 {
+		return Release{}, false
+	}
+	return Releases[i], true
+}
+
 type rabbitmq struct {
 	ctl
-	script  string
-	version string
-	nodes   []Node
-	pids    []int
-	started bool
+	name     string
+	policies map[string]string // those that were set, by name: the tool takes a second to start
+	pausedAt time.Time
+	script   string
+	version  string
+	nodes    []Node
+	pids     []int
+	started  bool
 }
 
 // RabbitMQ starts (or, if it runs already, uses) a RabbitMQ cluster through the peer script. The script's directory and ports
 // are its own, from basePort on.
-func RabbitMQ(ctx context.Context, script, dir string, nodes, basePort int) (Cluster, error) {
+func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, basePort int) (Cluster, error) {
+	dir, basePort = filepath.Join(dir, release.Subdirectory), basePort+release.PortOffset
 	// Node names are the same in every such cluster, so that each needs a name server of its own.
 	env := []string{"DIR=" + dir, "BASE_PORT=" + strconv.Itoa(basePort), "ERL_EPMD_PORT=" + strconv.Itoa(basePort+epmdOffset)}
-	r := &rabbitmq{script: script, ctl: ctl{argv: []string{script, "ctl", "1"}, env: env}}
+	if release.Version != "" {
+		env = append(env, "PEER_VERSION="+release.Version)
+	}
+	r := &rabbitmq{name: release.Name, policies: map[string]string{}, script: script, ctl: ctl{argv: []string{script, "ctl", "1"}, env: env}}
 	if err := r.status(ctx); err == nil && len(r.pids) == nodes {
 		return r, r.askVersion(ctx)
+	}
+	if len(r.pids) == 0 {
+		if err := portsAreFree(basePort+1, basePort+epmdOffset); err != nil {
+			return nil, fmt.Errorf("start %s: %w; choose other ports with --peer-base-port", r.name, err)
+		}
 	}
 	r.started = true
 	if err := r.start(ctx, nodes); err != nil {
@@ -42,8 +85,27 @@ func RabbitMQ(ctx context.Context, script, dir string, nodes, basePort int) (Clu
 	return r, nil
 }
 
+// portsAreFree keeps the nodes and their tools away from the cluster and the name server of somebody else.
+func portsAreFree(first, last int) error {
+	for port := first; port <= last; port++ {
+		ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if err != nil {
+			return err
+		}
+		if err := ln.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startLimit is how long the installation and the start of a cluster may take.
+const startLimit = 15 * time.Minute
+
 func (r *rabbitmq) start(ctx context.Context, nodes int) error {
-	if _, err := runTool(ctx, r.env, r.script, "start", strconv.Itoa(nodes)); err != nil {
+	limited, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	if _, err := (ctl{argv: []string{r.script}, env: r.env}).run(limited, "start", strconv.Itoa(nodes)); err != nil {
 		return err
 	}
 	if err := r.status(ctx); err != nil {
@@ -81,7 +143,7 @@ func (r *rabbitmq) status(ctx context.Context) error {
 	return nil
 }
 
-func (r *rabbitmq) Name() string    { return "rabbitmq" }
+func (r *rabbitmq) Name() string    { return r.name }
 func (r *rabbitmq) Version() string { return r.version }
 func (r *rabbitmq) Nodes() []Node   { return r.nodes }
 
@@ -93,6 +155,25 @@ func (r *rabbitmq) PIDs() ([]int, error) {
 		return nil, fmt.Errorf("%d of %d nodes of rabbitmq run", len(r.pids), len(r.nodes))
 	}
 	return r.pids, nil
+}
+
+// SetPolicy implements Cluster.
+func (r *rabbitmq) SetPolicy(ctx context.Context, name, pattern, definition string) error {
+	if r.policies[name] == pattern+definition {
+		return nil
+	}
+	delete(r.policies, name)
+	if err := r.ctl.SetPolicy(ctx, name, pattern, definition); err != nil {
+		return err
+	}
+	r.policies[name] = pattern + definition
+	return nil
+}
+
+// ClearPolicy implements Cluster.
+func (r *rabbitmq) ClearPolicy(ctx context.Context, name string) error {
+	delete(r.policies, name)
+	return r.ctl.ClearPolicy(ctx, name)
 }
 
 // Sync asks the node itself for the moments, because its tool takes a second to start.
@@ -148,12 +229,17 @@ func (r *rabbitmq) Pause(_ context.Context, node int) (time.Time, error) {
 		return time.Time{}, err
 	}
 	r.useOther(node)
+	r.pausedAt = time.Now()
 	return signal(pids[node], syscall.SIGSTOP)
 }
 
-// Resume implements Cluster. Were the node only let go on, each side would take the other for dead, and neither would heal
+// Resume implements Cluster. After a long pause each side takes the other for dead, and neither heals
 // that by itself (cluster_partition_handling is ignore by default): what an operator does is to restart it.
 func (r *rabbitmq) Resume(ctx context.Context, node int) error {
+	if time.Since(r.pausedAt) < shortPause {
+		_, err := signal(r.pids[node], syscall.SIGCONT)
+		return err
+	}
 	if _, err := runTool(ctx, r.env, r.script, "kill", strconv.Itoa(node+1)); err != nil {
 		return err
 	}

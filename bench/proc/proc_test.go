@@ -32,3 +32,13 @@ func TestGoneProcessIsAnError(t *testing.T) {
 		t.Error("a process that does not exist can be watched")
 	}
 }
+
+func TestParseDisk(t *testing.T) {
+	got, err := parseDisk("402 0 6924 101 554 270 5968 1286 0 1128 2333 0 0 0 0 304 946\n")
+	if want := (DiskOperations{Writes: 554, Flushes: 304}); err != nil || got != want {
+		t.Errorf("%+v, %v, want %+v", got, err, want)
+	}
+	if got, err := parseDisk("402 0 6924 101 554 270 5968 1286 0 1128 2333\n"); err == nil {
+		t.Errorf("a kernel that counts no flushes: %+v", got)
+	}
+}

@@ -4,129 +4,170 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
+	"warren/bench/load"
 	"warren/bench/measure"
 )
 
 // row is a line of the headline: what is measured, and from which results.
 type row struct {
-	what   string
-	format string // of a figure
-	of     func(*measure.Result) bool
-	value  func(*measure.Result) float64
+	what     string
+	decimals int
+	of       func(*measure.Result) bool
+	value    func(*measure.Result) float64
 }
 
-// The clusters in the columns.
-const (
-	ours          = "warren mirrored"
-	peersMirrored = "rabbitmq mirrored"
-	peersQuorum   = "rabbitmq quorum"
-	bareChain     = "bare chain"
-)
+// headlineColumns are the clusters that the headline compares, by their labels.
+var headlineColumns = []struct{ label, title string }{
+	{"warren mirrored", "Warren"}, {"rabbitmq mirrored", "RabbitMQ, mirrored"}, {"rabbitmq4 quorum", "RabbitMQ 4, quorum"},
+	{"bare chain", "bare chain"},
+}
 
 const kib = 1024 // the size of the messages in the headline, unless a row names another
 
-func load(queues, window int, rate float64) func(*measure.Result) bool {
-	return sized(kib, queues, window, rate)
+// shape is what tells the loads of the headline apart.
+type shape struct {
+	queues, size, window, prefetch int
+	rate                           float64
 }
 
-func sized(size, queues, window int, rate float64) func(*measure.Result) bool {
-	return func(r *measure.Result) bool {
-		p := r.Params
-		return (r.Measurement == "throughput" || r.Measurement == "latency") && p.Queues == queues && p.Window == window && p.Rate == rate && p.Size == size
-	}
+// selects reports whether r measured that load, with the consumers on another node than the master's.
+func (s shape) selects(r *measure.Result) bool {
+	p := r.Params
+	return (r.Measurement == "throughput" || r.Measurement == "latency") && p.Connect == measure.ConnectSplit && p.Persistent &&
+		p.Publishers == 1 && p.Consumers == 1 && s == shape{p.Queues, p.Size, p.Window, p.Prefetch, p.Rate}
 }
 
-func latencyAt(rate float64) func(*measure.Result) bool {
-	return func(r *measure.Result) bool {
-		return r.Measurement == "latency" && r.Params.Rate == rate && r.Params.Size == kib
-	}
-}
+var (
+	streaming  = shape{queues: 1, size: kib, window: 1000, prefetch: 500}.selects
+	manyQueues = shape{queues: 100, size: kib, window: 1, prefetch: 500}.selects
+	flood      = shape{queues: 1, size: kib, window: 1000, prefetch: 10}.selects
+	medium     = shape{queues: 1, size: 10 * kib, window: 1000, prefetch: 500}.selects
+	large      = shape{queues: 1, size: kib * kib, window: 50, prefetch: 50}.selects
+	single     = shape{queues: 1, size: kib, window: 1, prefetch: 500}.selects
+	trickle    = shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: 100}.selects
+)
 
-// failing selects failovers. Those of a peer, which has no separate Raft group, are compared with each of ours.
+// failing selects failures by the role of the node in Warren's Raft group. A peer has no such group, and stands beside a follower.
 func failing(failure, victim string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
-		return r.Measurement == "failover" && r.Params.Failure == failure && (r.Params.Victim == victim || victim == "" || r.Peer != "warren")
+		v := r.Params.Victim
+		return r.Measurement == "failover" && r.Params.Failure == failure &&
+			(v == victim || r.Peer != "warren" && victim == measure.VictimFollower)
 	}
 }
 
-// deep selects synchronisations of 300,000 messages. Those of a peer are compared with each of our strategies that copies.
+// deep selects synchronisations of 300,000 messages. A peer's own way blocks the queue.
 func deep(strategy string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
 		p := r.Params
-		same := p.Strategy == strategy || r.Peer != "warren" && p.Strategy == measure.StrategyDefault && strategy != measure.StrategyDelta
+		same := p.Strategy == strategy || r.Peer != "warren" && p.Strategy == measure.StrategyDefault && strategy == measure.StrategyBlocking
 		return r.Measurement == "sync" && p.Depth == 300_000 && p.Size == kib && p.BatchSize == 0 && same
 	}
 }
 
 func confirmed(r *measure.Result) float64      { return r.ConfirmedPerSec }
+func cpu(r *measure.Result) float64            { return r.CPU }
 func firstConfirm(r *measure.Result) float64   { return r.Failover.FirstConfirm }
-func syncSeconds(r *measure.Result) float64    { return r.Sync.Seconds }
-func longestConfirm(r *measure.Result) float64 { return r.Sync.Queue.ConfirmDuring.Max }
+func longestConfirm(r *measure.Result) float64 { return r.Confirm.Max }
 
-var headlineRows = []row{
-	{"confirmed messages per second, one publisher and one consumer, window 1000", "%.0f", load(1, 1000, 0), confirmed},
-	{"… with messages of 100 B", "%.0f", sized(100, 1, 1000, 0), confirmed},
-	{"… with messages of 10 KiB", "%.0f", sized(10*kib, 1, 1000, 0), confirmed},
-	{"… with messages of 1 MiB, window 50", "%.0f", sized(kib*kib, 1, 50, 0), confirmed},
-	{"confirmed messages per second, one at a time", "%.0f", load(1, 1, 0), confirmed},
-	{"confirmed messages per second, ten queues with a publisher and a consumer each", "%.0f", load(10, 1000, 0), confirmed},
-	{"CPU time of all three nodes per message, window 1000", "%.1f µs", load(1, 1000, 0), func(r *measure.Result) float64 { return r.CPU }},
-	{"confirm latency at window 1, p50", "%.2f ms", load(1, 1, 0), func(r *measure.Result) float64 { return r.Confirm.P50 }},
-	{"confirm latency at 2,000 per second, p50", "%.2f ms", latencyAt(2000), func(r *measure.Result) float64 { return r.Confirm.P50 }},
-	{"confirm latency at 2,000 per second, p99", "%.1f ms", latencyAt(2000), func(r *measure.Result) float64 { return r.Confirm.P99 }},
-	{"processors that the three nodes use at 1,000 per second", "%.2f", latencyAt(1000),
-		func(r *measure.Result) float64 { return r.CPU * r.ConfirmedPerSec / 1e6 }},
-	{"memory of three nodes under load (window 1000)", "%.0f MB", load(1, 1000, 0), func(r *measure.Result) float64 { return r.MB }},
-	{"master killed (SIGKILL): time to the first confirm", "%.0f ms", failing(measure.FailKill, measure.VictimFollower), firstConfirm},
-	{"… if it was also the Raft leader", "%.0f ms", failing(measure.FailKill, measure.VictimLeader), firstConfirm},
-	{"master suspended (SIGSTOP): time to the first confirm", "%.0f ms", failing(measure.FailPartition, ""), firstConfirm},
-	{"synchronising 300,000 messages of 1 KiB, online", "%.2f s", deep(measure.StrategyOnline), syncSeconds},
-	{"… longest wait for a confirm", "%.0f ms", deep(measure.StrategyOnline), longestConfirm},
-	{"… longest wait for a delivery", "%.0f ms", deep(measure.StrategyOnline),
-		func(r *measure.Result) float64 { return r.Sync.Queue.DeliverDuring.Max }},
-	{"… longest wait for a confirm on another queue", "%.0f ms", deep(measure.StrategyOnline),
-		func(r *measure.Result) float64 { return r.Sync.Neighbour.ConfirmDuring.Max }},
-	{"… longest time from publisher to consumer on another queue", "%.0f ms", deep(measure.StrategyOnline),
-		func(r *measure.Result) float64 { return r.Sync.Neighbour.DeliverDuring.Max }},
-	{"the same copy, blocking: longest wait for a confirm", "%.0f ms", deep(measure.StrategyBlocking), longestConfirm},
-	{"mirror complete again after a restart, queue of 300,000 (including process start)", "%.2f s", deep(measure.StrategyDelta), syncSeconds},
+func syncRows(what, strategy string) []row {
+	longest := func(b measure.Beside) float64 { return max(b.ConfirmDuring.Max, b.DeliverDuring.Max) }
+	return []row{
+		{what + ", s", 2, deep(strategy), func(r *measure.Result) float64 { return r.Sync.Seconds }},
+		{"… longest wait of the queue's clients, ms", 0, deep(strategy), func(r *measure.Result) float64 { return longest(r.Sync.Queue) }},
+		{"… of another queue's clients, ms", 0, deep(strategy), func(r *measure.Result) float64 { return longest(r.Sync.Neighbour) }},
+	}
 }
+
+var headlineRows = slices.Concat([]row{
+	{"1 KiB, window 1,000, prefetch 500: confirms per second", 0, streaming, confirmed},
+	{"… processor time of all nodes per message, µs", 0, streaming, cpu},
+	{"… memory of all nodes, MB", 0, streaming, func(r *measure.Result) float64 { return r.MB }},
+	{"100 queues, each with one publish under way: confirms per second", 0, manyQueues, confirmed},
+	{"… processor time of all nodes per message, µs", 0, manyQueues, cpu},
+	{"prefetch 10 beside a flood of publishes: deliveries per second", 0, flood, func(r *measure.Result) float64 { return r.DeliveredPerSec }},
+	{"10 KiB: confirms per second", 0, medium, confirmed},
+	{"1 MiB, window 50: confirms per second", 0, large, confirmed},
+	{"one at a time: confirms per second", 0, single, confirmed},
+	{"… p99 of the wait for a confirm, ms", 1, single, func(r *measure.Result) float64 { return r.Confirm.P99 }},
+	{"100 messages per second: disk writes per message and node", 2, trickle, func(r *measure.Result) float64 { return r.DiskWrites }},
+	{"… disk flushes", 2, trickle, func(r *measure.Result) float64 { return r.DiskFlushes }},
+	{"master killed: time to the next confirm, ms", 0, failing(measure.FailKill, measure.VictimFollower), firstConfirm},
+	{"… if its node led the Raft group", 0, failing(measure.FailKill, measure.VictimLeader), firstConfirm},
+	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
+	{"mirror suspended for 2 s: longest wait for a confirm, ms", 0, failing(measure.FailSilentMirror, measure.VictimFollower), longestConfirm},
+	{"… if its node led the Raft group", 0, failing(measure.FailSilentMirror, measure.VictimLeader), longestConfirm},
+},
+	syncRows("300,000 messages to two new mirrors, online", measure.StrategyOnline),
+	syncRows("the same, blocking", measure.StrategyBlocking),
+	syncRows("a killed mirror of that queue returns (delta), with the start of its node", measure.StrategyDelta),
+)
 
 const notMeasured = "–"
 
 func label(r *measure.Result) string { return fmt.Sprintf("%s %s", r.Peer, r.Queue) }
 
-// inHeadline reports whether the headline has a figure from r.
-func inHeadline(r *measure.Result) bool {
-	return slices.Contains([]string{ours, peersMirrored, peersQuorum, bareChain}, label(r)) &&
-		slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
+// columnOf returns the headline's column for r, or -1. The headline has only what the public client measured.
+func columnOf(r *measure.Result) int {
+	if r.Params.Library != load.AMQP091 {
+		return -1
+	}
+	return slices.IndexFunc(headlineColumns, func(c struct{ label, title string }) bool { return c.label == label(r) })
 }
 
-// Headline writes the table that compares the clusters: for each the median with the smallest and the largest run. It writes nothing if
-// none of the rows was measured.
+// inHeadline reports whether the headline has a figure from r.
+func inHeadline(r *measure.Result) bool {
+	return columnOf(r) >= 0 && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
+}
+
+// Headline writes the table that compares the clusters: for each the median with the smallest and the largest run, and the number of the
+// row's command. Rows that were not measured are left out.
 func Headline(w io.Writer, results []*measure.Result) error {
 	if !slices.ContainsFunc(results, inHeadline) {
 		return nil
 	}
-	out := "\n| same work on each | Warren | RabbitMQ mirrored | RabbitMQ quorum | bare chain |\n| --- | --- | --- | --- | --- |\n"
-	for _, a := range headlineRows {
-		of := map[string][]*measure.Result{}
-		for _, r := range results {
-			if a.of(r) {
-				of[label(r)] = append(of[label(r)], r)
-			}
-		}
-		cells := []string{a.what, a.cell(of[ours]), a.cell(of[peersMirrored]), a.cell(of[peersQuorum]), a.cell(of[bareChain])}
-		out += "| " + strings.Join(cells, " | ") + " |\n"
+	out := "\n| |"
+	for _, c := range headlineColumns {
+		out += " " + c.title + " |"
 	}
-	out += "\nEach figure is the median of its runs, with the smallest and the largest in brackets; a dash was not measured. " +
-		"The bare chain is three processes that only pass messages on, sync them in groups and acknowledge them (`warren-bench chain`).\n"
+	out += " command |\n|" + strings.Repeat(" --- |", len(headlineColumns)+2) + "\n"
+	for _, a := range headlineRows {
+		out += a.line(results)
+	}
+	out += `
+Each figure is the median of three runs, unless it says otherwise, with the smallest and the largest in brackets. A dash was not measured, or
+the broker has no such operation. The bare chain is three processes without protocol, queue or consumer: they pass bytes on, sync them in
+groups and acknowledge them.
+`
 	if _, err := io.WriteString(w, out); err != nil {
 		return fmt.Errorf("write the headline: %w", err)
 	}
 	return nil
+}
+
+func (a *row) line(results []*measure.Result) string {
+	runs := make([][]*measure.Result, len(headlineColumns))
+	var numbers []string
+	all := commands(results)
+	for _, r := range results {
+		if i := columnOf(r); i >= 0 && a.of(r) {
+			runs[i] = append(runs[i], r)
+			if n := strconv.Itoa(slices.Index(all, r.Command) + 1); !slices.Contains(numbers, n) {
+				numbers = append(numbers, n)
+			}
+		}
+	}
+	if len(numbers) == 0 {
+		return ""
+	}
+	out := "| " + a.what
+	for _, of := range runs {
+		out += " | " + a.cell(of)
+	}
+	return out + " | " + strings.Join(numbers, ", ") + " |\n"
 }
 
 func (a *row) cell(runs []*measure.Result) string {
@@ -134,13 +175,39 @@ func (a *row) cell(runs []*measure.Result) string {
 		return notMeasured
 	}
 	mid, least, most := median(runs, a.value)
-	out := fmt.Sprintf(a.format, mid)
-	number, _, _ := strings.Cut(a.format, " ")
-	if low, high := fmt.Sprintf(number, least), fmt.Sprintf(number, most); low != high {
+	if most == 0 { // the machine does not tell
+		return notMeasured
+	}
+	out := grouped(mid, a.decimals)
+	if low, high := grouped(least, a.decimals), grouped(most, a.decimals); low != high {
 		out += fmt.Sprintf(" (%s–%s)", low, high)
 	}
-	if len(runs) == 1 {
+	switch len(runs) {
+	case 1:
 		return out + ", 1 run"
+	case 3:
+		return out
+	default:
+		return fmt.Sprintf("%s, %d runs", out, len(runs))
 	}
-	return fmt.Sprintf("%s, %d runs", out, len(runs))
+}
+
+// grouped formats a number that is not negative with commas between the thousands.
+func grouped(v float64, decimals int) string {
+	s := strconv.FormatFloat(v, 'f', decimals, 64)
+	whole, _, _ := strings.Cut(s, ".")
+	for i := len(whole) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// commands returns the command lines of the results, each once.
+func commands(results []*measure.Result) (out []string) {
+	for _, r := range results {
+		if !slices.Contains(out, r.Command) {
+			out = append(out, r.Command)
+		}
+	}
+	return out
 }

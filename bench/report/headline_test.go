@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/bench/load"
 	"warren/bench/measure"
 )
 
@@ -22,7 +23,7 @@ func headline(t *testing.T, results ...*measure.Result) map[string][]string {
 	t.Helper()
 	rows := map[string][]string{}
 	for _, line := range strings.Split(headlineText(t, results...), "\n") {
-		if cells := strings.Split(strings.Trim(line, "| "), " | "); len(cells) == 5 {
+		if cells := strings.Split(strings.Trim(line, "| "), " | "); len(cells) == 6 {
 			rows[cells[0]] = cells[1:]
 		}
 	}
@@ -32,33 +33,39 @@ func headline(t *testing.T, results ...*measure.Result) map[string][]string {
 func rate(peer string, kind measure.Kind, perSec float64) *measure.Result {
 	return &measure.Result{
 		Measurement: "throughput", Peer: peer, Queue: kind, ConfirmedPerSec: perSec, CPU: 25,
-		Params: measure.Params{Publishers: 1, Consumers: 1, Queues: 1, Window: 1000, Size: 1024},
+		Params: measure.Params{
+			Publishers: 1, Consumers: 1, Queues: 1, Window: 1000, Prefetch: 500, Size: 1024, Persistent: true,
+			Connect: measure.ConnectSplit, Library: load.AMQP091,
+		},
 	}
 }
 
 func syncOf(peer, strategy string, depth int, seconds float64) *measure.Result {
 	return &measure.Result{
-		Measurement: "sync", Peer: peer, Queue: measure.Mirrored, Params: measure.Params{Depth: depth, Size: 1024, Strategy: strategy},
-		Sync: &measure.Sync{Depth: depth, Seconds: seconds},
+		Measurement: "sync", Peer: peer, Queue: measure.Mirrored,
+		Params: measure.Params{Depth: depth, Size: 1024, Strategy: strategy, Library: load.AMQP091},
+		Sync:   &measure.Sync{Depth: depth, Seconds: seconds},
 	}
 }
 
 // A line of the headline has the median of each cluster's runs, their spread and their number.
 func TestHeadline(t *testing.T) {
+	ownClient := rate("warren", measure.Mirrored, 1e6)
+	ownClient.Params.Library = load.Wire
 	got := headline(t, rate("warren", measure.Mirrored, 50000), rate("warren", measure.Mirrored, 70000), rate("warren", measure.Mirrored, 58000),
-		rate("rabbitmq", measure.Mirrored, 7000), rate("bare", measure.Bare, 100_000),
-	)["confirmed messages per second, one publisher and one consumer, window 1000"]
-	if want := []string{"58000 (50000–70000), 3 runs", "7000, 1 run", notMeasured, "100000, 1 run"}; !slices.Equal(got, want) {
+		rate("rabbitmq", measure.Mirrored, 7000), rate("rabbitmq", measure.Quorum, 1), rate("bare", measure.Bare, 100_000), ownClient,
+	)["1 KiB, window 1,000, prefetch 500: confirms per second"]
+	if want := []string{"58,000 (50,000–70,000)", "7,000, 1 run", notMeasured, "100,000, 1 run", "1"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 func TestSummaryShowsEachMeasurementOnce(t *testing.T) {
 	var page bytes.Buffer
-	if err := Summary(&page, t.TempDir(), results(), nil); err != nil {
+	if err := Summary(&page, t.TempDir(), append(results(), rate("warren", measure.Mirrored, 12345)), nil); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"41000 (30000–50000)", "| sync 1000 × 100 B |", "warren-bench throughput"} {
+	for _, text := range []string{"41000 (30000–50000)", "345", "| sync 1000 × 100 B |", "warren-bench throughput"} {
 		if n := strings.Count(page.String(), text); n != 1 {
 			t.Errorf("%q is there %d times, want once:\n%s", text, n, &page)
 		}
@@ -66,18 +73,20 @@ func TestSummaryShowsEachMeasurementOnce(t *testing.T) {
 }
 
 // Synchronisations of another depth or strategy are not taken for the ones that the rows name, and what a peer does by itself
-// stands beside our strategies.
+// stands beside our blocking strategy.
 func TestHeadlineTakesWhatItNames(t *testing.T) {
 	rows := headline(t, syncOf("warren", "online", 300_000, 1.25), syncOf("warren", "online", 100_000, 0.1), syncOf("warren", "blocking", 300_000, 0.2),
 		syncOf("warren", "delta", 300_000, 2), syncOf("rabbitmq", "", 300_000, 5), syncOf("rabbitmq", "delta", 300_000, 9))
-	online, back := rows["synchronising 300,000 messages of 1 KiB, online"], rows["mirror complete again after a restart, queue of 300,000 (including process start)"]
-	if online[0] != "1.25 s, 1 run" || !strings.HasPrefix(online[1], "5.00 s") {
-		t.Errorf("online: %q", online)
+	for what, want := range map[string][]string{
+		"300,000 messages to two new mirrors, online, s":                               {"1.25, 1 run", notMeasured},
+		"the same, blocking, s":                                                        {"0.20, 1 run", "5.00, 1 run"},
+		"a killed mirror of that queue returns (delta), with the start of its node, s": {"2.00, 1 run", "9.00, 1 run"},
+	} {
+		if got := rows[what]; len(got) < 2 || !slices.Equal(got[:2], want) {
+			t.Errorf("%s: %q, want %q", what, got, want)
+		}
 	}
-	if back[0] != "2.00 s, 1 run" || !strings.HasPrefix(back[1], "9.00 s") {
-		t.Errorf("delta: %q", back)
-	}
-	if got := rows["confirm latency at window 1, p50"]; got[0] != notMeasured {
-		t.Errorf("what was not measured: %q", got)
+	if got, ok := rows["one at a time: confirms per second"]; ok {
+		t.Errorf("a row that was not measured: %q", got)
 	}
 }

@@ -25,12 +25,28 @@ type picture struct {
 
 // Pictures draws the results as SVG files into a directory, and returns the names of the files.
 func Pictures(dir string, results []*measure.Result) ([]string, error) {
+	return draw(dir, allPictures(Rows(results)))
+}
+
+func allPictures(rows []Row) []picture {
+	return slices.Concat(bars(rows), overTime(rows), stalls(rows))
+}
+
+// summaryPictures show what no figure does: the waits of a queue's clients during a synchronisation, in each broker's default way.
+func summaryPictures(rows []Row) []picture {
+	rows = slices.DeleteFunc(rows, func(row Row) bool {
+		r := row.Runs[0]
+		return !inHeadline(r) || r.Sync == nil || r.Params.Strategy != measure.StrategyOnline && r.Params.Strategy != measure.StrategyDefault
+	})
+	return slices.DeleteFunc(overTime(rows), func(p picture) bool { return !strings.HasSuffix(p.name, "-queue") })
+}
+
+func draw(dir string, pictures []picture) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make the directory of the pictures: %w", err)
 	}
-	rows := Rows(results)
 	var names []string
-	for _, p := range slices.Concat(bars(rows), overTime(rows), stalls(rows)) {
+	for _, p := range pictures {
 		name := p.name + ".svg"
 		if err := os.WriteFile(filepath.Join(dir, name), p.svg, 0o644); err != nil {
 			return nil, fmt.Errorf("write a picture: %w", err)
@@ -153,11 +169,13 @@ func stalls(rows []Row) []picture {
 	return []picture{{"sync-stall-against-depth", p.SVG()}}
 }
 
+var brokerName = strings.NewReplacer("warren", "Warren", "rabbitmq4", "RabbitMQ", "rabbitmq", "RabbitMQ")
+
 // heading says what was measured, and on which machine.
 func heading(w io.Writer, results []*measure.Result) error {
 	var versions, machines []string
 	for _, r := range results {
-		if v := strings.TrimSpace(r.Peer + " " + r.Version); r.Version != "" && !slices.Contains(versions, v) {
+		if v := strings.TrimSpace(brokerName.Replace(r.Peer) + " " + r.Version); r.Version != "" && !slices.Contains(versions, v) {
 			versions = append(versions, v)
 		}
 		if r.Machine != "" && !slices.Contains(machines, r.Machine) {
@@ -166,31 +184,37 @@ func heading(w io.Writer, results []*measure.Result) error {
 	}
 	_, err := fmt.Fprintf(w, `# Whole clusters, compared with RabbitMQ
 
-Written by `+"`make bench`"+` from %d runs of %s on %s.
+Written by `+"`make bench`"+` from %d runs of %s.
+Hardware: %s.
 
-All nodes and the client ran on that one machine, and the compared clusters took turns. Unless noted, messages have 1 KiB and are persistent,
-mirrored queues have a copy on every node (`+"`ha-mode: all`"+`), and every publish is confirmed. Every run checks that everything
-confirmed has arrived. After a synchronisation the master is killed, and the mirror's messages are counted.
-`, len(results), strings.Join(versions, " and "), strings.Join(machines, "; "))
+The nodes of all clusters and the client share that machine and its disk, and the clusters take turns. Each has three nodes, with a copy of
+every queue on each; RabbitMQ's mirrored queues have `+"`x-queue-version`"+` 2. Messages are persistent, confirmed and acknowledged one by one, and
+have 1 KiB unless noted. The client is the unmodified amqp091-go. Under the loads, publishers use the master's node and consumers another one.
+Every run checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's messages are counted.
+`, len(results), strings.Join(versions, ", "), strings.Join(machines, "; "))
 	if err != nil {
 		return fmt.Errorf("write the heading: %w", err)
 	}
 	return nil
 }
 
+// resultsFile is the flag that changes nothing about a measurement.
+var resultsFile = regexp.MustCompile(` --json \S+`)
+
 // Document writes a page in Markdown: the headline, tables of all results, the commands, and the pictures, which it draws into dir.
 // failures describes the measurements that failed.
 func Document(w io.Writer, dir string, results []*measure.Result, failures []string) error {
-	return document(w, dir, results, results, failures)
+	return document(w, dir, allPictures(Rows(results)), results, results, failures)
 }
 
-// Summary is Document with each measurement shown once: the tables have only the results that the headline lacks.
+// Summary is Document with each measurement shown once: the tables have only the results that the headline lacks, and there are
+// few pictures.
 func Summary(w io.Writer, dir string, results []*measure.Result, failures []string) error {
-	return document(w, dir, results, slices.DeleteFunc(slices.Clone(results), inHeadline), failures)
+	return document(w, dir, summaryPictures(Rows(results)), results, slices.DeleteFunc(slices.Clone(results), inHeadline), failures)
 }
 
-func document(w io.Writer, dir string, results, detailed []*measure.Result, failures []string) error {
-	names, err := Pictures(dir, results)
+func document(w io.Writer, dir string, pictures []picture, results, detailed []*measure.Result, failures []string) error {
+	names, err := draw(dir, pictures)
 	if err != nil {
 		return err
 	}
@@ -208,12 +232,8 @@ func document(w io.Writer, dir string, results, detailed []*measure.Result, fail
 		out.WriteString("\nWhat failed, and is missing above or has fewer runs:\n\n```\n" + strings.Join(failures, "\n") + "\n```\n")
 	}
 	out.WriteString("\nCommands:\n\n```\n")
-	seen := map[string]bool{}
-	for _, r := range results {
-		if !seen[r.Command] {
-			seen[r.Command] = true
-			out.WriteString(r.Command + "\n")
-		}
+	for i, command := range commands(results) {
+		fmt.Fprintf(&out, "%2d  %s\n", i+1, resultsFile.ReplaceAllString(command, ""))
 	}
 	out.WriteString("```\n")
 	for _, n := range names {

@@ -68,7 +68,7 @@ func TestDocumentNamesPicturesThatExist(t *testing.T) {
 	if err := Document(&out, dir, results(), []string{"warren-bench dance: no music"}); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"6 runs", "| 6000, 1 run |", "warren-bench dance: no music"} {
+	for _, want := range []string{"6 runs", "| 1 | 6000 |", "warren-bench dance: no music"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

@@ -83,6 +83,15 @@ func work(r *measure.Result) string {
 	if p.Rate > 0 {
 		out += fmt.Sprintf(" --rate %.0f", p.Rate)
 	}
+	if p.Prefetch > 0 {
+		out += fmt.Sprintf(" -q %d", p.Prefetch)
+	}
+	if p.Connect != "" && p.Connect != measure.ConnectMaster {
+		out += " --connect " + p.Connect
+	}
+	if p.Library != "" {
+		out += " --client " + string(p.Library)
+	}
 	return out
 }
 

@@ -1,0 +1,57 @@
+package load
+
+import (
+	"context"
+
+	"warren/bench/wire"
+)
+
+// Library is the AMQP client that a publisher or consumer uses.
+type Library string
+
+// Libraries.
+const (
+	// Wire is package wire. It gathers many publishes or acknowledgements into one write, so the broker is what limits a load.
+	Wire Library = ""
+	// AMQP091 is the unmodified github.com/rabbitmq/amqp091-go, used as an application uses it.
+	AMQP091 Library = "amqp091"
+)
+
+// connection is a connection with one channel, which either publishes or consumes. The methods are those of [wire.Conn].
+type connection interface {
+	// startPublishing asks for confirms, and says what Publish sends.
+	startPublishing(cfg PublisherConfig) error
+	// Publish gathers a message whose body begins with head.
+	Publish(head []byte)
+	Consume(queue string, prefetch uint16, noAck bool) error
+	Ack(tag uint64, multiple bool)
+	Full() bool
+	Flush() error
+	Next() (wire.Event, error)
+	Buffered() bool
+	Close() error
+	Closed() bool
+}
+
+func (l Library) dial(ctx context.Context, uri string) (connection, error) {
+	if l == AMQP091 {
+		return dialAMQP091(ctx, uri)
+	}
+	conn, err := wire.Dial(ctx, uri)
+	if err != nil {
+		return nil, err
+	}
+	return &wireConnection{Conn: conn}, nil
+}
+
+type wireConnection struct {
+	*wire.Conn
+	template *wire.Template
+}
+
+func (c *wireConnection) startPublishing(cfg PublisherConfig) error {
+	c.template = c.Template(cfg.Queue, cfg.Size, cfg.Persistent)
+	return c.Confirm()
+}
+
+func (c *wireConnection) Publish(head []byte) { c.Conn.Publish(c.template, head) }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -72,6 +73,8 @@ const syncLimit = 30 * time.Minute
 type ctl struct {
 	argv []string // program and leading arguments
 	env  []string // added to the environment
+	// noMirrors: the tool refuses the columns of mirrored queues.
+	noMirrors bool
 }
 
 func (c ctl) run(ctx context.Context, args ...string) ([]byte, error) {
@@ -165,8 +168,16 @@ func (c ctl) Queues(ctx context.Context, names []string) (map[string]Queue, erro
 	return all, nil
 }
 
+// upToMirrors matches the columns of a line that stand before those of the mirrors.
+var upToMirrors = regexp.MustCompile(`(?m)^[^\t\n]*\t[^\t\n]*\t`)
+
 func (c ctl) list(ctx context.Context) ([]byte, error) {
-	return c.run(ctx, append([]string{"list_queues", "-q", "--no-table-headers"}, queueColumns...)...)
+	args := append([]string{"list_queues", "-q", "--no-table-headers"}, queueColumns...)
+	if !c.noMirrors {
+		return c.run(ctx, args...)
+	}
+	out, err := c.run(ctx, slices.DeleteFunc(args, func(column string) bool { return strings.HasSuffix(column, "slave_pids") })...)
+	return upToMirrors.ReplaceAll(out, []byte("$0\t\t")), err
 }
 
 // parseQueue finds a queue in what list_queues prints: a line for each, columns between tabs. The JSON form is of no use here:

@@ -128,3 +128,13 @@ func TestRabbitMQ(t *testing.T) {
 		t.Errorf("a cluster that ran before is not stopped: %v", err)
 	}
 }
+
+// RabbitMQ 4 refuses the columns of mirrored queues.
+func TestListWithoutMirrors(t *testing.T) {
+	const tool = `case "$*" in *slave*) exit 64 ;; esac; printf 'q\t<a@h.1.2.3>\ta@h\t[a@h, b@h]\t7\trunning\n'`
+	got, err := ctl{argv: []string{"sh", "-c", tool, "sh"}, noMirrors: true}.Queue(t.Context(), "q")
+	want := Queue{Master: "a@h", Mirrors: []string{"b@h"}, Synced: []string{"b@h"}, Messages: 7, State: "running"}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v; want %+v", got, err, want)
+	}
+}

@@ -67,11 +67,16 @@ func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, b
 		env = append(env, "PEER_VERSION="+release.Version)
 	}
 	r := &rabbitmq{name: release.Name, policies: map[string]string{}, script: script, ctl: ctl{argv: []string{script, "ctl", "1"}, env: env}}
+	r.noMirrors = !release.Mirrors
 	if err := r.status(ctx); err == nil && len(r.pids) == nodes {
 		return r, r.askVersion(ctx)
 	}
 	if len(r.pids) == 0 {
-		if err := portsAreFree(basePort+1, basePort+epmdOffset); err != nil {
+		last := basePort + epmdOffset
+		if len(r.nodes) > 0 { // the name server may be left from an earlier start
+			last--
+		}
+		if err := portsAreFree(basePort+1, last); err != nil {
 			return nil, fmt.Errorf("start %s: %w; choose other ports with --peer-base-port", r.name, err)
 		}
 	}

@@ -61,7 +61,9 @@ func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Clu
 	_, err = runTool(ctx, w.env, binary, "cluster", "start", "--detach", "--nodes", strconv.Itoa(nodes), "--dir", dir,
 		"--port-offset", strconv.Itoa(portOffset))
 	if err != nil {
-		return nil, err
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandLimit)
+		defer cancel()
+		return nil, errors.Join(err, w.Shutdown(ctx))
 	}
 	return w, nil
 }

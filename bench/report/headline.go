@@ -68,7 +68,14 @@ func deep(strategy string) func(*measure.Result) bool {
 	}
 }
 
-func confirmed(r *measure.Result) float64      { return r.ConfirmedPerSec }
+// passed is the rate of messages that were both confirmed and delivered: a broker gains nothing by letting a backlog grow.
+func passed(r *measure.Result) float64 {
+	if r.Queue == measure.Bare {
+		return r.ConfirmedPerSec
+	}
+	return min(r.ConfirmedPerSec, r.DeliveredPerSec)
+}
+
 func cpu(r *measure.Result) float64            { return r.CPU }
 func firstConfirm(r *measure.Result) float64   { return r.Failover.FirstConfirm }
 func longestConfirm(r *measure.Result) float64 { return r.Confirm.Max }
@@ -83,15 +90,16 @@ func syncRows(what, strategy string) []row {
 }
 
 var headlineRows = slices.Concat([]row{
-	{"1 KiB, window 1,000, prefetch 500: confirms per second", 0, streaming, confirmed},
+	{"1 KiB, window 1,000, prefetch 500: messages per second", 0, streaming, passed},
 	{"… processor time of all nodes per message, µs", 0, streaming, cpu},
 	{"… memory of all nodes, MB", 0, streaming, func(r *measure.Result) float64 { return r.MB }},
-	{"100 queues, each with one publish under way: confirms per second", 0, manyQueues, confirmed},
+	{"100 queues, each with one publish under way: messages per second", 0, manyQueues, passed},
 	{"… processor time of all nodes per message, µs", 0, manyQueues, cpu},
 	{"prefetch 10 beside a flood of publishes: deliveries per second", 0, flood, func(r *measure.Result) float64 { return r.DeliveredPerSec }},
-	{"10 KiB: confirms per second", 0, medium, confirmed},
-	{"1 MiB, window 50: confirms per second", 0, large, confirmed},
-	{"one at a time: confirms per second", 0, single, confirmed},
+	{"… confirms per second", 0, flood, func(r *measure.Result) float64 { return r.ConfirmedPerSec }},
+	{"10 KiB: messages per second", 0, medium, passed},
+	{"1 MiB, window 50: messages per second", 0, large, passed},
+	{"one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, func(r *measure.Result) float64 { return r.Confirm.P99 }},
 	{"100 messages per second: disk writes per message and node", 2, trickle, func(r *measure.Result) float64 { return r.DiskWrites }},
 	{"… disk flushes", 2, trickle, func(r *measure.Result) float64 { return r.DiskFlushes }},
@@ -139,8 +147,8 @@ func Headline(w io.Writer, results []*measure.Result) error {
 	}
 	out += `
 Each figure is the median of three runs, unless it says otherwise, with the smallest and the largest in brackets. A dash was not measured, or
-the broker has no such operation. The bare chain is three processes without protocol, queue or consumer: they pass bytes on, sync them in
-groups and acknowledge them.
+the broker has no such operation. Messages per second are the lower of confirms and deliveries. The bare chain is three processes without
+protocol, queue or consumer: they pass bytes on, sync them in groups and acknowledge them.
 `
 	if _, err := io.WriteString(w, out); err != nil {
 		return fmt.Errorf("write the headline: %w", err)

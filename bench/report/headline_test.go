@@ -32,7 +32,7 @@ func headline(t *testing.T, results ...*measure.Result) map[string][]string {
 
 func rate(peer string, kind measure.Kind, perSec float64) *measure.Result {
 	return &measure.Result{
-		Measurement: "throughput", Peer: peer, Queue: kind, ConfirmedPerSec: perSec, CPU: 25,
+		Measurement: "throughput", Peer: peer, Queue: kind, ConfirmedPerSec: perSec, DeliveredPerSec: min(perSec, 70000), CPU: 25,
 		Params: measure.Params{
 			Publishers: 1, Consumers: 1, Queues: 1, Window: 1000, Prefetch: 500, Size: 1024, Persistent: true,
 			Connect: measure.ConnectSplit, Library: load.AMQP091,
@@ -52,9 +52,9 @@ func syncOf(peer, strategy string, depth int, seconds float64) *measure.Result {
 func TestHeadline(t *testing.T) {
 	ownClient := rate("warren", measure.Mirrored, 1e6)
 	ownClient.Params.Library = load.Wire
-	got := headline(t, rate("warren", measure.Mirrored, 50000), rate("warren", measure.Mirrored, 70000), rate("warren", measure.Mirrored, 58000),
+	got := headline(t, rate("warren", measure.Mirrored, 50000), rate("warren", measure.Mirrored, 90000), rate("warren", measure.Mirrored, 58000),
 		rate("rabbitmq", measure.Mirrored, 7000), rate("rabbitmq", measure.Quorum, 1), rate("bare", measure.Bare, 100_000), ownClient,
-	)["1 KiB, window 1,000, prefetch 500: confirms per second"]
+	)["1 KiB, window 1,000, prefetch 500: messages per second"]
 	if want := []string{"58,000 (50,000–70,000)", "7,000, 1 run", notMeasured, "100,000, 1 run", "1"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -86,7 +86,7 @@ func TestHeadlineTakesWhatItNames(t *testing.T) {
 			t.Errorf("%s: %q, want %q", what, got, want)
 		}
 	}
-	if got, ok := rows["one at a time: confirms per second"]; ok {
+	if got, ok := rows["one at a time: messages per second"]; ok {
 		t.Errorf("a row that was not measured: %q", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"warren/bench/load"
 	"warren/bench/peer"
+	"warren/bench/proc"
 )
 
 // Backlog is a queue that is filled once and then synchronised again and again, because filling and emptying it takes some brokers far
@@ -47,6 +48,7 @@ func (b *Backlog) Run(ctx context.Context, p Params) (*Result, error) {
 	if err := prepare(ctx); err != nil {
 		return nil, err
 	}
+	proc.Settle(t.Dir)
 	both := startSides(g, t, b.queues, p, connect)
 	if err := both.warmUp(ctx, g, p.Warmup); err != nil {
 		return nil, err

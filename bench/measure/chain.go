@@ -36,6 +36,7 @@ func Chain(ctx context.Context, command []string, dir string, nodes int, p Param
 	if p.Window == 1 || p.Rate > 0 {
 		r.Measurement = "latency"
 	}
+	proc.Settle(dir)
 	load, err := chain.Begin(c.first, p.Size, p.Window, p.Rate)
 	if err != nil {
 		return nil, err

@@ -141,7 +141,8 @@ type Result struct {
 	NodeMB    []float64 `json:"node_peak_mb,omitempty"`
 	MB        float64   `json:"peak_mb,omitempty"`
 
-	// The operations of the machine's disk per confirmed message and node; 0 if they are not known.
+	// The operations of the machine's disk per confirmed message and node, if it counts them.
+	DiskCounted bool    `json:"disk_counted,omitempty"`
 	DiskWrites  float64 `json:"disk_writes_per_msg,omitempty"`
 	DiskFlushes float64 `json:"disk_flushes_per_msg,omitempty"`
 
@@ -176,6 +177,7 @@ func (r *Result) countDisk(dir string, nodes int) (end func(confirmed uint64)) {
 	before, err := proc.Disk(dir)
 	return func(confirmed uint64) {
 		if after, afterErr := proc.Disk(dir); err == nil && afterErr == nil && confirmed > 0 {
+			r.DiskCounted = true
 			n := float64(confirmed) * float64(nodes)
 			r.DiskWrites, r.DiskFlushes = float64(after.Writes-before.Writes)/n, float64(after.Flushes-before.Flushes)/n
 		}

@@ -30,6 +30,7 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 	r := &Result{
 		Measurement: what, Peer: t.Cluster.Name(), Version: t.Cluster.Version(), Queue: t.Kind, Start: time.Now(), Params: p,
 	}
+	proc.Settle(t.Dir)
 	g := load.Start(ctx, plan(t, queues, p))
 	defer g.Close()
 	if err := g.AwaitStart(ctx, readyLimit); err != nil {

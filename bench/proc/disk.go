@@ -32,6 +32,15 @@ func Disk(path string) (DiskOperations, error) {
 	return parseDisk(string(b))
 }
 
+// Settle has the file system that holds dir write what earlier runs have left in its cache, so that the next run does not pay for that.
+// Without a directory it does nothing.
+func Settle(dir string) {
+	if d, err := os.Open(dir); err == nil {
+		_ = unix.Syncfs(int(d.Fd())) // a disk that fails shows in the run
+		_ = d.Close()
+	}
+}
+
 func parseDisk(stat string) (ops DiskOperations, err error) {
 	fields := strings.Fields(stat)
 	if len(fields) <= flushesField {

@@ -50,6 +50,8 @@ var (
 	trickle    = shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: 100}.selects
 )
 
+func diskCounted(r *measure.Result) bool { return trickle(r) && r.DiskCounted }
+
 // failing selects failures by the role of the node in Warren's Raft group. A peer has no such group, and stands beside a follower.
 func failing(failure, victim string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
@@ -101,8 +103,8 @@ var headlineRows = slices.Concat([]row{
 	{"1 MiB, window 50: messages per second", 0, large, passed},
 	{"one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, func(r *measure.Result) float64 { return r.Confirm.P99 }},
-	{"100 messages per second: disk writes per message and node", 2, trickle, func(r *measure.Result) float64 { return r.DiskWrites }},
-	{"… disk flushes", 2, trickle, func(r *measure.Result) float64 { return r.DiskFlushes }},
+	{"100 messages per second: disk writes per message and node", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskWrites }},
+	{"… disk flushes", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskFlushes }},
 	{"master killed: time to the next confirm, ms", 0, failing(measure.FailKill, measure.VictimFollower), firstConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailKill, measure.VictimLeader), firstConfirm},
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
@@ -183,9 +185,6 @@ func (a *row) cell(runs []*measure.Result) string {
 		return notMeasured
 	}
 	mid, least, most := median(runs, a.value)
-	if most == 0 { // the machine does not tell
-		return notMeasured
-	}
 	out := grouped(mid, a.decimals)
 	if low, high := grouped(least, a.decimals), grouped(most, a.decimals); low != high {
 		out += fmt.Sprintf(" (%s–%s)", low, high)

@@ -33,7 +33,8 @@ var shortSet = []string{
 	"latency --rate 100 -q 500 --chain" + loads,
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
 	"failover --victim follower,leader -z 1" + ordinary,
-	"sync --depth 300k --strategy online,blocking,delta --fill-once" + ordinary,
+	"sync --depth 30k --strategy online,blocking,delta --fill-once" + ordinary,
+	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
 	"failover --failure partition -z 1 --no-peer" + ordinary,
 }
 
@@ -50,7 +51,7 @@ var fullSet = append(slices.Clone(shortSet),
 	"rolling --runs 3",
 	"ring --runs 3",
 	"sync --depth 10k,100k,300k,1000k --bodies 100,1024,10240 --batch-size 2,50,4096 --strategy online,blocking --no-peer",
-	"sync --depth 10k,100k,300k --bodies 1024 --no-warren",
+	"sync --depth 300k --strategy blocking,delta --fill-once --no-warren"+ordinary,
 	"sync --depth 10k,100k,1000k --strategy delta --no-peer",
 )
 

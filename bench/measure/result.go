@@ -41,7 +41,7 @@ func (t Target) watch() (*proc.Watcher, error) {
 
 func (t Target) listLimit() time.Duration {
 	if t.ListLimit == 0 {
-		return time.Minute
+		return 10 * time.Minute
 	}
 	return t.ListLimit
 }

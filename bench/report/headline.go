@@ -61,12 +61,12 @@ func failing(failure, victim string) func(*measure.Result) bool {
 	}
 }
 
-// deep selects synchronisations of 300,000 messages. A peer's own way blocks the queue.
-func deep(strategy string) func(*measure.Result) bool {
+// deep selects synchronisations of so many messages. A peer's own way blocks the queue.
+func deep(depth int, strategy string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
 		p := r.Params
 		same := p.Strategy == strategy || r.Peer != "warren" && p.Strategy == measure.StrategyDefault && strategy == measure.StrategyBlocking
-		return r.Measurement == "sync" && p.Depth == 300_000 && p.Size == kib && p.BatchSize == 0 && same
+		return r.Measurement == "sync" && p.Depth == depth && p.Size == kib && p.BatchSize == 0 && same
 	}
 }
 
@@ -82,13 +82,21 @@ func cpu(r *measure.Result) float64            { return r.CPU }
 func firstConfirm(r *measure.Result) float64   { return r.Failover.FirstConfirm }
 func longestConfirm(r *measure.Result) float64 { return r.Confirm.Max }
 
-func syncRows(what, strategy string) []row {
+func syncRows(depth int) (rows []row) {
 	longest := func(b measure.Beside) float64 { return max(b.ConfirmDuring.Max, b.DeliverDuring.Max) }
-	return []row{
-		{what + ", s", 2, deep(strategy), func(r *measure.Result) float64 { return r.Sync.Seconds }},
-		{"… longest wait of the queue's clients, ms", 0, deep(strategy), func(r *measure.Result) float64 { return longest(r.Sync.Queue) }},
-		{"… of another queue's clients, ms", 0, deep(strategy), func(r *measure.Result) float64 { return longest(r.Sync.Neighbour) }},
+	for _, s := range []struct{ strategy, what string }{
+		{measure.StrategyOnline, "%s messages to two new mirrors, online, s"},
+		{measure.StrategyBlocking, "%s messages to two new mirrors, blocking, s"},
+		{measure.StrategyDelta, "a killed mirror of %s messages returns (delta), with the start of its node, s"},
+	} {
+		of := deep(depth, s.strategy)
+		rows = append(rows,
+			row{fmt.Sprintf(s.what, grouped(float64(depth), 0)), 2, of, func(r *measure.Result) float64 { return r.Sync.Seconds }},
+			row{"… longest wait of the queue's clients, ms", 0, of, func(r *measure.Result) float64 { return longest(r.Sync.Queue) }},
+			row{"… of another queue's clients, ms", 0, of, func(r *measure.Result) float64 { return longest(r.Sync.Neighbour) }},
+		)
 	}
+	return rows
 }
 
 var headlineRows = slices.Concat([]row{
@@ -110,11 +118,7 @@ var headlineRows = slices.Concat([]row{
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
 	{"mirror suspended for 2 s: longest wait for a confirm, ms", 0, failing(measure.FailSilentMirror, measure.VictimFollower), longestConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailSilentMirror, measure.VictimLeader), longestConfirm},
-},
-	syncRows("300,000 messages to two new mirrors, online", measure.StrategyOnline),
-	syncRows("the same, blocking", measure.StrategyBlocking),
-	syncRows("a killed mirror of that queue returns (delta), with the start of its node", measure.StrategyDelta),
-)
+}, syncRows(30_000), syncRows(300_000))
 
 const notMeasured = "–"
 

@@ -78,9 +78,9 @@ func TestHeadlineTakesWhatItNames(t *testing.T) {
 	rows := headline(t, syncOf("warren", "online", 300_000, 1.25), syncOf("warren", "online", 100_000, 0.1), syncOf("warren", "blocking", 300_000, 0.2),
 		syncOf("warren", "delta", 300_000, 2), syncOf("rabbitmq", "", 300_000, 5), syncOf("rabbitmq", "delta", 300_000, 9))
 	for what, want := range map[string][]string{
-		"300,000 messages to two new mirrors, online, s":                               {"1.25, 1 run", notMeasured},
-		"the same, blocking, s":                                                        {"0.20, 1 run", "5.00, 1 run"},
-		"a killed mirror of that queue returns (delta), with the start of its node, s": {"2.00, 1 run", "9.00, 1 run"},
+		"300,000 messages to two new mirrors, online, s":                                     {"1.25, 1 run", notMeasured},
+		"300,000 messages to two new mirrors, blocking, s":                                   {"0.20, 1 run", "5.00, 1 run"},
+		"a killed mirror of 300,000 messages returns (delta), with the start of its node, s": {"2.00, 1 run", "9.00, 1 run"},
 	} {
 		if got := rows[what]; len(got) < 2 || !slices.Equal(got[:2], want) {
 			t.Errorf("%s: %q, want %q", what, got, want)

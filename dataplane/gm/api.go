@@ -67,6 +67,7 @@ type Output struct {
 	From      uint64   // BaselineRaised
 	Class     Class    // Deliver
 	Payload   []byte   // Deliver: immutable, may alias the received frame
+	Tail      []byte   // Deliver of an own message: what follows Payload (Group.BroadcastParts)
 	Received  uint64   // Progress
 	Persisted uint64   // Progress
 	Baselines []Baseline

@@ -200,3 +200,60 @@ func TestR5BatchOfAnOlderView(t *testing.T) {
 	_, means := sends(g)
 	want(t, "the wire", means, "batch v2 #0:1+4")
 }
+
+// A payload in two parts arrives as one, alone, in a batch and in fragments, and its tail is not copied. The frame of a fragment may be
+// overwritten as soon as the receiver says that it has copied it.
+func TestBroadcastParts(t *testing.T) {
+	r := newRing(2, Config{Fragment: 4 * inPlace})
+	r.settle()
+	a, b := r.groups[0], r.groups[1]
+	for _, run := range [][][2]int{
+		{{5, 600}}, {{5, 600}, {7, 0}, {inPlace, 1}, {0, 9}}, {{5, 9 * inPlace}}, {{4 * inPlace, inPlace}}, {{5 * inPlace, 3}},
+	} {
+		var want, tails, got [][]byte
+		for i, sizes := range run {
+			head, tail := bytes.Repeat([]byte{byte(2*i + 1)}, sizes[0]), bytes.Repeat([]byte{byte(2*i + 2)}, sizes[1])
+			if _, err := a.BroadcastParts(head, tail, Bulk); err != nil {
+				t.Fatal(err)
+			}
+			want, tails = append(want, slices.Concat(head, tail)), append(tails, tail)
+		}
+		inPlaceBytes, fragmented := 0, len(want[0]) > 4*inPlace
+		for _, o := range a.Take(nil) {
+			if o.Kind != Send {
+				continue
+			}
+			for _, p := range o.Rest {
+				if len(p) > 0 && slices.ContainsFunc(tails, func(tail []byte) bool { return len(tail) > 0 && within(p, tail) }) {
+					inPlaceBytes += len(p)
+				}
+			}
+			frame := slices.Clone(o.Whole())
+			if err := b.Receive(r.members[0], frame); err != nil || b.Copied() != fragmented {
+				t.Fatalf("%v: error %v, copied %v", run, err, b.Copied())
+			}
+			if b.Copied() {
+				clear(frame)
+			}
+		}
+		for _, o := range b.Take(nil) {
+			if o.Kind == Deliver {
+				got = append(got, o.Payload)
+			}
+		}
+		if !slices.EqualFunc(got, want, bytes.Equal) || inPlaceBytes != len(slices.Concat(tails...)) {
+			t.Errorf("%v: %d messages arrived, or they differ; %d bytes of their tails were sent in place", run, len(got), inPlaceBytes)
+		}
+	}
+}
+
+// A fragment of a view that the receiver does not have yet is kept, not copied.
+func TestFragmentKeptAsideIsNotCopied(t *testing.T) {
+	r := newRing(2, Config{Fragment: inPlace})
+	r.settle()
+	e := &entry{s: r.groups[0].me, num: 1, payload: make([]byte, 2*inPlace)}
+	frame := append(fragmentHead(2, e, 0, inPlace), e.payload[:inPlace]...)
+	if err := r.groups[1].Receive(r.members[0], frame); err != nil || r.groups[1].Copied() {
+		t.Errorf("error %v, copied %v", err, r.groups[1].Copied())
+	}
+}

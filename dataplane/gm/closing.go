@@ -10,7 +10,7 @@ func (g *Group) startTokens() {
 	for i := 0; i < len(g.senders); i++ {
 		if s := g.senders[i]; s.state == stateClosing {
 			if g.rule == mutation.CloseWithoutToken {
-				g.broadcast(encodeClosed(s.id, s.recv), classClosed)
+				g.broadcast(message{payload: encodeClosed(s.id, s.recv)}, classClosed)
 				continue
 			}
 			g.startToken(s)
@@ -87,7 +87,7 @@ func (g *Group) tokenBack(s *sender, lo, hi uint64) {
 		equal = lo == s.tokStart
 	}
 	if equal {
-		g.broadcast(encodeClosed(s.id, lo), classClosed)
+		g.broadcast(message{payload: encodeClosed(s.id, lo)}, classClosed)
 		return
 	}
 	s.tokOut = false

@@ -11,21 +11,27 @@ import (
 // it must not change any more. Errors: ErrWindowFull, ErrExpelled, ErrNotJoined, ErrTooLarge. Bulk may be broadcast by
 // one member at a time only (R10).
 func (g *Group) Broadcast(payload []byte, c Class) (uint64, error) {
-	switch {
+	return g.BroadcastParts(payload, nil, c)
+}
+
+// BroadcastParts is Broadcast of head followed by tail, so that a body need not be copied behind what describes it. The other members
+// are delivered one payload; this one is delivered the parts (Output.Tail).
+func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
+	switch size := len(head) + len(tail); {
 	case g.expelled:
 		return 0, ErrExpelled
 	case g.view.Version == 0 || g.fresh:
 		return 0, ErrNotJoined
 	case c > Barrier:
 		return 0, fmt.Errorf("gm: broadcast: unknown class %d", c)
-	case len(payload) > g.cfg.MaxMessage:
-		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", len(payload), g.cfg.MaxMessage, ErrTooLarge)
+	case size > g.cfg.MaxMessage:
+		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", size, g.cfg.MaxMessage, ErrTooLarge)
 	case g.succ == nil:
 	case c == Bulk && g.Full(), c != Bulk && g.control >= int64(g.cfg.ControlWindow):
 		g.wantOpen = true
 		return 0, ErrWindowFull
 	}
-	n := g.broadcast(payload, c)
+	n := g.broadcast(message{payload: head, tail: tail}, c)
 	g.check()
 	return n, nil
 }
@@ -45,9 +51,9 @@ func (g *Group) Lazy(number uint64) {
 	}
 }
 
-func (g *Group) broadcast(payload []byte, c Class) uint64 {
+func (g *Group) broadcast(m message, c Class) uint64 {
 	n := g.me.recv + 1
-	g.accept(g.me, n, c, message{payload: payload})
+	g.accept(g.me, n, c, m)
 	if g.succ == nil {
 		g.complete()
 	}
@@ -60,7 +66,8 @@ type message struct {
 	frame   []byte
 	at, of  uint16 // its place in frame, among so many
 	payload []byte
-	credit  int64 // owed to the predecessor
+	tail    []byte // see entry
+	credit  int64  // owed to the predecessor
 }
 
 // accept is the common part of R1 and R2: append, forward, deliver, in this order. What is forwarded leaves, gathered into
@@ -73,7 +80,7 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 	}
 	if g.succ != nil {
 		e := g.log.append(s, num, c)
-		e.view, e.frame, e.at, e.of, e.payload = m.view, m.frame, m.at, m.of, m.payload
+		e.view, e.frame, e.at, e.of, e.payload, e.tail = m.view, m.frame, m.at, m.of, m.payload, m.tail
 		g.log.bytes += e.size()
 		if s == g.me {
 			g.count(e, 1)
@@ -87,7 +94,7 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 	if c == classClosed {
 		g.deliverClosed(s, num, m.payload)
 	} else {
-		g.emit(Output{Kind: Deliver, Sender: s.id, Number: num, Class: c, Payload: m.payload})
+		g.emit(Output{Kind: Deliver, Sender: s.id, Number: num, Class: c, Payload: m.payload, Tail: m.tail})
 	}
 	g.noteToken(s)
 }

@@ -88,6 +88,9 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 		} else {
 			large++
 		}
+		if len(x.tail) > 0 {
+			large++
+		}
 	}
 	b := appendHead(make([]byte, 0, size), frameBatch, view)
 	b = appendRef(b, e.s)
@@ -98,11 +101,15 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 		parts = make([][]byte, 0, 2*large+1)
 	}
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
-		b = wire.AppendBytesHeader(append(b, byte(x.class)), len(x.payload))
+		b = wire.AppendBytesHeader(append(b, byte(x.class)), x.len())
 		if len(x.payload) < inPlace {
 			b = append(b, x.payload...)
 		} else {
 			parts = append(parts, b, x.payload)
+			b = b[len(b):]
+		}
+		if len(x.tail) > 0 {
+			parts = append(parts, b, x.tail)
 			b = b[len(b):]
 		}
 	}
@@ -121,7 +128,7 @@ func fragmentHead(view uint64, e *entry, offset, size int) []byte {
 	b = appendRef(b, e.s)
 	b = wire.AppendUint(b, e.num)
 	b = wire.AppendUint(b, uint64(e.class))
-	b = wire.AppendUint(b, uint64(len(e.payload)))
+	b = wire.AppendUint(b, uint64(e.len()))
 	b = wire.AppendUint(b, uint64(offset))
 	return wire.AppendBytesHeader(b, size)
 }

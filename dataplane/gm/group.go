@@ -33,6 +33,7 @@ type Group struct {
 	spare     []Output
 	small     int // calls of Take in a row that needed little of a large buffer
 	rx        parsed
+	copied    bool // see Copied
 	scratch   []byte
 	wantOpen  bool // somebody got ErrWindowFull
 	userDirty bool // the user is to be told of progress

@@ -12,11 +12,26 @@ type entry struct {
 	lazy       bool   // an own one that nobody waits for
 	at, of     uint16 // it is the at-th, from 0, of the messages in frame
 	payload    []byte
+	tail       []byte // of an own one: the rest of payload, which the user has elsewhere
 	prev, next *entry
 	after      *entry // the sender's next one
 }
 
-func (e *entry) size() int64 { return int64(len(e.payload)) + MessageOverhead }
+func (e *entry) len() int { return len(e.payload) + len(e.tail) }
+
+func (e *entry) size() int64 { return int64(e.len()) + MessageOverhead }
+
+// parts are the bytes of the message from one offset up to another, where they stand.
+func (e *entry) parts(from, to int) [][]byte {
+	switch n := len(e.payload); {
+	case to <= n:
+		return [][]byte{e.payload[from:to]}
+	case from >= n:
+		return [][]byte{e.tail[from-n : to-n]}
+	default:
+		return [][]byte{e.payload[from:], e.tail[:to-n]}
+	}
+}
 
 // Entries kept for reuse: by a group at work, and by one that was cooled, for ten thousand groups may be idle.
 const (

@@ -110,11 +110,11 @@ func (g *Group) inOneFrame(e *entry) int {
 			credit -= x.size()
 		}
 		if n > 0 && !whole {
-			if room -= len(x.payload); room < 0 || g.asItCame(x) || !g.gathers(x) {
+			if room -= x.len(); room < 0 || g.asItCame(x) || !g.gathers(x) {
 				break
 			}
 		} else {
-			room -= len(x.payload)
+			room -= x.len()
 		}
 		n++
 	}
@@ -123,7 +123,7 @@ func (g *Group) inOneFrame(e *entry) int {
 
 // gathers tells whether a message may share a frame with its neighbours.
 func (g *Group) gathers(e *entry) bool {
-	return e.class != classClosed && len(e.payload) <= g.batchBytes()
+	return e.class != classClosed && e.len() <= g.batchBytes()
 }
 
 func (g *Group) batchBytes() int { return min(batchBytes, g.cfg.Fragment) }
@@ -144,7 +144,7 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	lazy := true
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
 		lazy = lazy && x.lazy
-		if len(x.payload) <= g.cfg.Fragment {
+		if x.len() <= g.cfg.Fragment {
 			*room -= x.size()
 		}
 	}
@@ -155,7 +155,7 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	case n > 1:
 		frame, rest := encodeBatch(v, e, n)
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: frame, Rest: rest, Lazy: lazy})
-	case len(e.payload) > g.cfg.Fragment:
+	case e.len() > g.cfg.Fragment:
 		return g.fragment(e, room)
 	default:
 		g.encode(e)
@@ -166,13 +166,10 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 // fragment sends a large message as far as there is room, and returns whether all of it was sent (R11).
 func (g *Group) fragment(e *entry, room *int64) bool {
 	for at := &g.out.offset; *room > 0; {
-		piece := e.payload[*at:]
-		piece = piece[:min(len(piece), g.cfg.Fragment, int(max(*room, leastFragment)))]
-		g.emit(Output{
-			Kind: Send, To: g.succ.id, Frame: fragmentHead(g.view.Version, e, *at, len(piece)), Rest: [][]byte{piece},
-		})
-		*room -= int64(len(piece)) + MessageOverhead
-		if *at += len(piece); *at == len(e.payload) {
+		size := int(min(int64(e.len()-*at), int64(g.cfg.Fragment), max(*room, leastFragment)))
+		g.emit(Output{Kind: Send, To: g.succ.id, Frame: fragmentHead(g.view.Version, e, *at, size), Rest: e.parts(*at, *at+size)})
+		*room -= int64(size) + MessageOverhead
+		if *at += size; *at == e.len() {
 			*at = 0
 			return true
 		}
@@ -187,8 +184,8 @@ const leastFragment = 16 << 10
 func (g *Group) encode(e *entry) {
 	v := g.view.Version
 	e.frame, e.at, e.of, e.view = nil, 0, 1, v
-	if size := len(e.payload); size >= inPlace {
-		g.emit(Output{Kind: Send, To: g.succ.id, Frame: dataHead(v, e.s, e.num, e.class, size, 0), Rest: [][]byte{e.payload}, Lazy: e.lazy})
+	if size := e.len(); size >= inPlace || len(e.tail) > 0 {
+		g.emit(Output{Kind: Send, To: g.succ.id, Frame: dataHead(v, e.s, e.num, e.class, size, 0), Rest: e.parts(0, size), Lazy: e.lazy})
 		return
 	}
 	e.frame, e.payload = encodeData(v, e.s, e.num, e.class, e.payload)

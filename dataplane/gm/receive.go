@@ -55,6 +55,7 @@ func (a *asideFrames) drop(node string, inc uint64) {
 // keeps frame: it must not change any more. A *FrameError means that the peer speaks nonsense: close the link, tell
 // LinkDown.
 func (g *Group) Receive(from Member, frame []byte) error {
+	g.copied = false
 	if g.expelled || !g.linkUp(from.Node, from.Incarnation) {
 		g.discarded++
 		return nil
@@ -64,6 +65,7 @@ func (g *Group) Receive(from Member, frame []byte) error {
 		why = g.rx.parse(frame, g.cfg.MaxMessage)
 	}
 	if why == "" {
+		g.copied = g.rx.typ == frameFragment && g.rx.view <= g.view.Version
 		why = g.dispatch(from, &g.rx)
 	}
 	g.rx.raw, g.rx.body = nil, nil // an idle group holds no frame
@@ -73,6 +75,10 @@ func (g *Group) Receive(from Member, frame []byte) error {
 	g.check()
 	return nil
 }
+
+// Copied says that the group has kept nothing of the frame of the last Receive, whose memory may be used again. That is so of the fragments of
+// a large message.
+func (g *Group) Copied() bool { return g.copied }
 
 // dispatch applies R5 and hands the frame to its rule. It returns why a frame is malformed.
 func (g *Group) dispatch(from Member, p *parsed) string {

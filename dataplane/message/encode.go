@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"warren/dataplane/large"
 	"warren/dataplane/message/wire"
 )
 
@@ -24,7 +25,13 @@ const (
 //	[version, flags (1: persistent), priority, expiry, exchange, routing key, properties, body]
 //
 // of which all but properties and body take 8 bytes and the two names for most messages. Decode reads it.
-func Append(b []byte, m *Message) []byte {
+func Append(b []byte, m *Message) []byte { return large.Append(AppendHead(b, m), m.Body) }
+
+// InPlace is the size from which on a body is sent from where it is, behind what AppendHead has made: a copy would cost more.
+const InPlace = 512
+
+// AppendHead is Append without the bytes of the body, which are the end of the encoding.
+func AppendHead(b []byte, m *Message) []byte {
 	b = wire.AppendArray(b, fields)
 	b = wire.AppendUint(b, Version)
 	var flags uint64
@@ -37,12 +44,20 @@ func Append(b []byte, m *Message) []byte {
 	b = wire.AppendString(b, m.Exchange)
 	b = wire.AppendString(b, m.RoutingKey)
 	b = wire.AppendBytes(b, m.Properties)
-	return wire.AppendBytes(b, m.Body)
+	return wire.AppendBytesHeader(b, len(m.Body))
 }
 
 // Size is at least what Append adds for m, for a buffer of the right size.
 func Size(m *Message) int {
 	return 40 + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body)
+}
+
+// Split returns the body if it is to be sent in place, else nil, and at least the size of the encoding without it.
+func Split(m *Message) (inPlace []byte, size int) {
+	if len(m.Body) < InPlace {
+		return nil, Size(m)
+	}
+	return m.Body, Size(m) - len(m.Body)
 }
 
 // Decode reads a message from r. Its slices and strings alias the input of r, which must not change while the message is

@@ -18,6 +18,8 @@ type Ring interface {
 	// Broadcast sends payload, which the ring keeps, to all members and returns the number that it was given.
 	// gm.ErrWindowFull: Bulk does not fit now; a gm.WindowOpen follows.
 	Broadcast(class gm.Class, payload []byte) (number uint64, err error)
+	// BroadcastParts is Broadcast of head followed by tail.
+	BroadcastParts(class gm.Class, head, tail []byte) (number uint64, err error)
 	// Full says whether Bulk does not fit now; a gm.WindowOpen follows.
 	Full() bool
 	// Lazy says that nobody waits for the newest own message: it may leave a few milliseconds later, with others.

@@ -191,10 +191,10 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	}
 	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
-		if r.ring.Full() { // before the body is copied
+		if r.ring.Full() { // before anything is encoded
 			return queue.TakenFull, 0, nil
 		}
-		if w.number, err = r.bulk(encodePublish(&e)); err != nil {
+		if w.number, err = r.bulk(publishParts(&e)); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
 				return queue.TakenFull, 0, nil
 			}
@@ -254,11 +254,11 @@ func (r *Replica) wait(w waiting, n need) waiting {
 }
 
 // bulk broadcasts what uses credit; it must not overtake what waits.
-func (r *Replica) bulk(payload []byte) (uint64, error) {
+func (r *Replica) bulk(head, tail []byte) (uint64, error) {
 	if len(r.term.outbox) > 0 {
 		return 0, gm.ErrWindowFull
 	}
-	n, err := r.ring.Broadcast(gm.Bulk, payload)
+	n, err := r.ring.BroadcastParts(gm.Bulk, head, tail)
 	if err == nil {
 		r.term.last = n
 		return n, nil
@@ -290,7 +290,7 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	}
 	w := waiting{}
 	if r.ring != nil {
-		if w.number, err = r.bulk(encodeRefused(s.Ref, number)); err != nil {
+		if w.number, err = r.bulk(encodeRefused(s.Ref, number), nil); err != nil {
 			if errors.Is(err, gm.ErrWindowFull) {
 				return queue.TakenFull, nil
 			}

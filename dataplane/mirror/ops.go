@@ -94,10 +94,15 @@ func encodePositionOp(code opCode, seq uint64) []byte {
 	return wire.AppendUint(head(start(12), 1, code), seq)
 }
 
-func encodePublish(e *backingqueue.Entry) []byte {
-	b := head(start(message.Size(&e.Message)), 4, opPublish)
+// publishParts encodes a publish. A body that is not small is not copied: it is the second part.
+func publishParts(e *backingqueue.Entry) (first, body []byte) {
+	body, size := message.Split(&e.Message)
+	b := head(start(size), 4, opPublish)
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, e.Seq), e.Ref), e.Number)
-	return message.Append(b, &e.Message)
+	if body == nil {
+		return message.Append(b, &e.Message), nil
+	}
+	return message.AppendHead(b, &e.Message), body
 }
 
 func encodeRefused(ref, number uint64) []byte {

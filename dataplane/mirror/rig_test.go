@@ -112,6 +112,15 @@ func (g *rig) Resigned(w Resignation)                   { g.resigned = append(g.
 
 func (g *rig) Full() bool { return g.full }
 
+func encodePublish(e *backingqueue.Entry) []byte {
+	first, body := publishParts(e)
+	return append(first, body...)
+}
+
+func (g *rig) BroadcastParts(c gm.Class, head, tail []byte) (uint64, error) {
+	return g.Broadcast(c, append(head[:len(head):len(head)], tail...))
+}
+
 func (g *rig) Broadcast(c gm.Class, p []byte) (uint64, error) {
 	if g.full {
 		return 0, fmt.Errorf("rig: %w", gm.ErrWindowFull)

@@ -246,8 +246,10 @@ func (r simRing) Install(v gm.View) error {
 
 func (r simRing) Full() bool { return r.g.Full() }
 
-func (r simRing) Broadcast(c gm.Class, p []byte) (uint64, error) {
-	n, err := r.g.Broadcast(p, c)
+func (r simRing) Broadcast(c gm.Class, p []byte) (uint64, error) { return r.BroadcastParts(c, p, nil) }
+
+func (r simRing) BroadcastParts(c gm.Class, head, tail []byte) (uint64, error) {
+	n, err := r.g.BroadcastParts(head, tail, c)
 	r.n.pump()
 	return n, err
 }

@@ -107,7 +107,7 @@ func (x *bench) carry(tb testing.TB, m protocol.Message) protocol.Message {
 	if !x.wire {
 		return m
 	}
-	m, err := protocol.Decode(protocol.Append(make([]byte, 0, protocol.WireSize(m)), m))
+	m, err := protocol.Decode(protocol.Append(nil, m))
 	if err != nil {
 		tb.Fatal(err)
 	}

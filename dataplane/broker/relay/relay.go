@@ -114,9 +114,9 @@ func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay 
 }
 
 func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
-	head := binary.AppendUvarint(make([]byte, 0, 10+protocol.WireSize(m)), uint64(queue))
+	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
 	info, _ := r.links.Peer(to.Name)
-	left, err := r.links.Queue(info.ID, link.Flow{Queue: uint64(queue), Lane: lane}, kind, protocol.Append(head, m))
+	left, err := r.links.Queue(info.ID, link.Flow{Queue: uint64(queue), Lane: lane}, kind, protocol.Parts(head, m)...)
 	if err != nil && !errors.Is(err, link.ErrNotConnected) { // of the link's end both halves are told, and they resume
 		r.log.Error("queue frame not sent", "queue", queue, "peer", to.Name, "error", err)
 	}

@@ -14,7 +14,31 @@ const Version = 1
 //	[version, kind, epoch, session, the fields of the message in the order in which its type lists them …]
 //
 // where structs within are arrays of their fields (embedded ones inline). Decode reads it.
-func Append(b []byte, m Message) []byte {
+func Append(b []byte, m Message) []byte { return appendMessage(b, m, nil) }
+
+// Parts is what Append makes of head, in parts: bodies that are not small stay where they are.
+func Parts(head []byte, m Message) [][]byte {
+	size, bodies := measure(m)
+	p := parts{list: make([][]byte, 0, 2*bodies+1)}
+	last := appendMessage(append(make([]byte, 0, len(head)+size), head...), m, &p)
+	return append(p.list, last)
+}
+
+// parts are those that are complete.
+type parts struct{ list [][]byte }
+
+// message is message.Append, but may end the part b and return the next one. With a nil receiver it never does.
+func (p *parts) message(b []byte, m *message.Message) []byte {
+	body, _ := message.Split(m)
+	if p == nil || body == nil {
+		return message.Append(b, m)
+	}
+	b = message.AppendHead(b, m)
+	p.list = append(p.list, b, body)
+	return b[len(b):]
+}
+
+func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
 	n := 4
 	b = wire.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
@@ -24,9 +48,9 @@ func Append(b []byte, m Message) []byte {
 	b = wire.AppendUint(b, h.Session)
 	switch m := m.(type) {
 	case *Publish:
-		return appendPublish(b, m)
+		return appendPublish(b, m, p)
 	case *Deliver:
-		return appendDeliver(b, m)
+		return appendDeliver(b, m, p)
 	case *Confirm:
 		return appendConfirm(b, m)
 	case *Ack:
@@ -44,7 +68,7 @@ func Append(b []byte, m Message) []byte {
 	case *Welcome:
 		return appendCredit(appendCredit(b, m.Publish), m.Consumer)
 	case *Reply:
-		return appendReply(b, m)
+		return appendReply(b, m, p)
 	case *Cancelled:
 		return wire.AppendUint(wire.AppendUint(b, m.Consumer), uint64(m.Code))
 	}
@@ -60,28 +84,35 @@ var bodyFields = [...]int{
 // laterFields is how many elements were added since; an older node neither sends nor reads them.
 var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1}
 
-// WireSize is at least what Append adds for a Publish or Deliver, for a buffer of the right size; about so for the others.
-func WireSize(m Message) int {
-	n := 64
+// measure returns how many bodies Parts leaves in place, and the size of the rest: at least that of a Publish or Deliver, about that of the
+// others.
+func measure(m Message) (size, bodies int) {
+	size = 64
+	add := func(m *message.Message) {
+		body, rest := message.Split(m)
+		if size += 48 + rest; body != nil {
+			bodies++
+		}
+	}
 	switch m := m.(type) {
 	case *Publish:
 		for i := range m.Items {
-			n += 32 + message.Size(&m.Items[i].Message)
+			add(&m.Items[i].Message)
 		}
 	case *Deliver:
 		for i := range m.Items {
-			n += 48 + message.Size(&m.Items[i].Message)
+			add(&m.Items[i].Message)
 		}
-		n += 96 * len(m.Origins)
+		size += 96 * len(m.Origins)
 	case *Ack:
-		n += 20*len(m.Seqs) + 128*len(m.Named)
+		size += 20*len(m.Seqs) + 128*len(m.Named)
 	case *Confirm:
-		n += 32 * len(m.Results)
+		size += 32 * len(m.Results)
 	}
-	return n
+	return size, bodies
 }
 
-func appendPublish(b []byte, m *Publish) []byte {
+func appendPublish(b []byte, m *Publish, p *parts) []byte {
 	b = wire.AppendArray(b, len(m.Items))
 	for i := range m.Items {
 		it := &m.Items[i]
@@ -89,12 +120,12 @@ func appendPublish(b []byte, m *Publish) []byte {
 		b = wire.AppendUint(b, it.Ref)
 		b = wire.AppendUint(b, it.Number)
 		b = wire.AppendBool(b, it.Void)
-		b = message.Append(b, &it.Message)
+		b = p.message(b, &it.Message)
 	}
 	return b
 }
 
-func appendDeliver(b []byte, m *Deliver) []byte {
+func appendDeliver(b []byte, m *Deliver, p *parts) []byte {
 	b = wire.AppendArray(b, len(m.Origins))
 	for i := range m.Origins {
 		b = appendOrigin(b, &m.Origins[i])
@@ -109,7 +140,7 @@ func appendDeliver(b []byte, m *Deliver) []byte {
 		b = wire.AppendUint(b, uint64(it.Origin))
 		b = wire.AppendUint(b, it.Number)
 		b = wire.AppendBool(b, it.Redelivered)
-		b = message.Append(b, &it.Message)
+		b = p.message(b, &it.Message)
 	}
 	return b
 }
@@ -183,7 +214,7 @@ func appendCall(b []byte, m *Call) []byte {
 	return wire.AppendUint(wire.AppendUint(b, m.After.Ref), m.After.Number)
 }
 
-func appendReply(b []byte, m *Reply) []byte {
+func appendReply(b []byte, m *Reply, p *parts) []byte {
 	b = wire.AppendUint(b, m.ID)
 	b = wire.AppendUint(b, uint64(m.Code))
 	b = wire.AppendUint(b, m.Messages)
@@ -192,7 +223,7 @@ func appendReply(b []byte, m *Reply) []byte {
 		return wire.AppendArray(b, 0)
 	}
 	b = wire.AppendArray(b, bodyFields[KindDeliver])
-	return appendDeliver(b, m.Get)
+	return appendDeliver(b, m.Get, p)
 }
 
 func appendCredit(b []byte, c Credit) []byte {

@@ -30,6 +30,7 @@ type frameReader struct {
 	r          io.Reader
 	max        int  // largest body
 	pieces     bool // the link's protocol knows them
+	bodies     *recycled
 	buf        []byte
 	start, end int
 	carved     bool // bodies in buf were handed out: it is not read into again
@@ -67,7 +68,7 @@ func (f *frameReader) next() (FrameKind, []byte, error) {
 // body reads the body of a frame whose header stands at start.
 func (f *frameReader) body(size int) ([]byte, error) {
 	if frameHeader+size > chunkSize/2 {
-		body := make([]byte, size)
+		body := f.bodies.take(size)
 		f.start += frameHeader
 		return body, f.read(body)
 	}

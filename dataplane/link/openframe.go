@@ -1,9 +1,13 @@
 package link
 
-import "sync"
+import (
+	"sync"
+
+	"warren/dataplane/large"
+)
 
 const (
-	// pieceBuffer is the memory taken for a frame of which the first piece is here; it grows with what arrives.
+	// pieceBuffer is the least memory for a frame of which the first piece is here; it grows with what arrives (large.Room).
 	pieceBuffer = 256 << 10
 	// growUpTo is the largest buffer that a link's reader makes itself. Heartbeats are not read while it clears or copies memory.
 	growUpTo = 4 << 20
@@ -30,7 +34,7 @@ func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 	switch {
 	case o.final != nil || o.got <= len(o.body):
 	case o.got <= growUpTo:
-		grown := make([]byte, min(o.size, growUpTo, max(o.got, 2*len(o.body), pieceBuffer)))
+		grown := make([]byte, min(growUpTo, large.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
 		copy(grown, o.body)
 		o.body = grown
 	default:

@@ -156,7 +156,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 }
 
 func (s *session) readLoop() error {
-	r := frameReader{r: deadlineReader{s}, max: s.maxFrame, pieces: s.info.Protocol >= protocolPieces}
+	r := frameReader{r: deadlineReader{s}, max: s.maxFrame, pieces: s.info.Protocol >= protocolPieces, bodies: &s.t.bodies}
 	defer r.makers.Wait()
 	for {
 		kind, body, err := r.next()

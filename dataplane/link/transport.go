@@ -36,6 +36,7 @@ type Transport struct {
 	refused  logLimiter
 	auth     acceptor
 	chunks   sync.Pool // outgoing buffers
+	bodies   recycled
 	sent     atomic.Uint64
 	received atomic.Uint64
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -132,6 +133,8 @@ func (s *session) writeLoop() error {
 		s.idle()
 		select {
 		case <-s.wake:
+			// Go runs a goroutine that was just woken before all others. Those that are ready to run may have frames for this write, too.
+			runtime.Gosched()
 		case <-keepalive.C:
 			if !wrote {
 				_ = s.send(kindKeepalive)

@@ -1,0 +1,31 @@
+package link
+
+import "sync"
+
+// A large message crosses a ring in frames of a little more than 128 KiB, which their receiver copies and drops. New memory for each would
+// double what the message takes, so bodies from leastRecycled to mostRecycled bytes are read into buffers that were given back.
+const (
+	leastRecycled = 120 << 10
+	mostRecycled  = 136 << 10
+)
+
+// recycled holds *[]byte.
+type recycled struct{ pool sync.Pool }
+
+// take returns a buffer of that length, whose content is to be overwritten. r may be nil.
+func (r *recycled) take(size int) []byte {
+	if r == nil || size < leastRecycled || size > mostRecycled {
+		return make([]byte, size)
+	}
+	if b, ok := r.pool.Get().(*[]byte); ok && cap(*b) >= size {
+		return (*b)[:size]
+	}
+	return make([]byte, size, mostRecycled)
+}
+
+// Recycle takes back the body of a frame that a handler was given, or the end of it. Nobody may use any of that body afterwards.
+func (t *Transport) Recycle(body []byte) {
+	if leastRecycled <= cap(body) && cap(body) <= mostRecycled {
+		t.bodies.pool.Put(&body)
+	}
+}

@@ -50,7 +50,7 @@ func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	for _, p := range parts {
 		size += len(p)
 	}
-	switch n, err := unix.Pwritev(int(f.direct.Fd()), parts, off); {
+	switch n, err := blockingPwritev(f.direct.Fd(), parts, off); {
 	case err == nil && n == size:
 		return nil
 	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.EOPNOTSUPP):

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -17,11 +18,17 @@ func (j *Journal) commits() {
 		for !j.kicked && !j.closing && j.err == nil && len(j.lanes) == 0 {
 			j.wake.Wait()
 		}
+		j.mu.Unlock()
+		runtime.Gosched() // the queues that are ready to run may share this commit
+		j.mu.Lock()
 		if j.err != nil {
 			j.mu.Unlock()
 			return
 		}
-		j.kicked = false
+		if j.kicked = false; j.soon {
+			j.soon = false
+			j.timer.Stop()
+		}
 		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.leaving = nil, nil, 0, j.pending

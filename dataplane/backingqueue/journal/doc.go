@@ -3,7 +3,7 @@
 // A queue writes through a Stream. Put copies a record into the batch that is being gathered and returns at once with the
 // record's place; Sync wakes the committer, a goroutine that writes what has gathered with one write and one fdatasync,
 // and then tells every stream of the batch how far it is durable. While it does so the next batch gathers, so the busier
-// the node the more confirms share a sync, and an idle node waits for nobody. SyncSoon, for removals, waits up to 5 ms for
+// the node the more confirms share a sync, and an idle node waits for nobody. SyncSoon, for removals, waits up to 20 ms for
 // somebody else's sync to share.
 //
 // The newest file is allocated ahead, a MiB at a time, so that a sync need not write its size and place as well; it

@@ -26,7 +26,7 @@ const (
 	zeroAtOnce = 128 << 10
 	smallBatch = 16 << 10
 	// soonWithin bounds the wait of SyncSoon.
-	soonWithin = 5 * time.Millisecond
+	soonWithin = 20 * time.Millisecond
 	// pushAt is how much unsynced content starts a commit that nobody asked for.
 	pushAt = 4 << 20
 )
@@ -151,7 +151,7 @@ type Journal struct {
 	doneGen  uint64 // of the last batch that is durable
 	kicked   bool
 	rotate   bool // the next record begins a file
-	soon     bool // timer runs
+	soon     bool // timer runs, for the batch being gathered
 	timer    *time.Timer
 	closing  bool
 	err      error
@@ -371,7 +371,7 @@ func startTimer(t *time.Timer, after time.Duration, f func()) *time.Timer {
 func (j *Journal) soonOver() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.soon = false; len(j.chunks) > 0 || len(j.streams) > 0 {
+	if j.soon {
 		j.kick()
 	}
 }

@@ -222,3 +222,30 @@ func TestSyncSoon(t *testing.T) {
 		}
 	})
 }
+
+// A steady trickle of messages, each removed before the next one comes, costs one commit for each.
+func TestRemovalsShareTheNextCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := testJournal(t, vfs.NewMem(), 0, nil)
+		s := NewStream(nil)
+		const messages = 10
+		for lsn := range uint64(2 * messages) {
+			if _, err := j.Put(s, lsn+1, payload(lsn+1), nil, false); err != nil {
+				t.Fatal(err)
+			}
+			if lsn%2 == 0 {
+				j.SyncSoon()
+				time.Sleep(9 * time.Millisecond)
+			} else {
+				j.Sync()
+				time.Sleep(time.Millisecond)
+			}
+		}
+		if n := j.Metrics().Syncs; n != messages {
+			t.Errorf("%d syncs, want %d", n, messages)
+		}
+		if err := j.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

@@ -31,6 +31,7 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 	if !q.durable || !e.Message.Persistent || h.closed {
 		return nil
 	}
+	q.st.published.Store(true)
 	return h.admit(cost(&e), 0)
 }
 

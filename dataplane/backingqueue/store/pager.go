@@ -61,6 +61,10 @@ func (s *Store) page() error {
 	}
 }
 
+// willRead says whether the commit that begins has messages that will be read from the disk: memory has no room for them, and some are a
+// master's. Mirrors do not read, and the page cache would only cost them a copy and new memory.
+func (s *Store) willRead() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
+
 // shrinkCache forgets messages that the disk has, so that a long backlog does not take the memory that others need.
 func (s *Store) shrinkCache() {
 	over := s.cached.Load() - s.o.Cache

@@ -48,7 +48,7 @@ func (s *Store) start() error {
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
 		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.MakeRoom, Spare: s.space.left.Load,
 		Large: s.o.LargeMessage,
-		Keep:  func() bool { return s.cached.Load() > s.o.Cache }, // memory has no room for it
+		Keep:  s.willRead,
 	}, survey{r})
 	if err != nil {
 		return err

@@ -70,6 +70,8 @@ type Store struct {
 
 	ram    atomic.Int64 // bytes of messages in memory, with what holding them costs
 	cached atomic.Int64 // of these, the disk has so many as well, or will have them with the next commit
+	// published says that a master has taken a publish since the last commit.
+	published atomic.Bool
 
 	owner    journal.Ownership // tells this store's files from those of others
 	format   atomic.Int32      // version of the format of new files

@@ -46,6 +46,7 @@ type conn struct {
 	reapAt    int        // how long running may become before it is cleaned up
 	channelID uint64
 	timeout   time.Duration // for a read, 0: none
+	gathering gathering
 
 	began      time.Time
 	waiting    atomic.Int64 // during the handshake: since when the client has been silent, ms since 1970; 0: it is the node's turn
@@ -89,6 +90,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.waiting.Store(time.Now().UnixMilli())
 		defer c.waiting.Store(0)
 	}
+	c.gather()
 	if c.timeout > 0 {
 		if err := c.nc.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 			return 0, err

@@ -46,6 +46,23 @@ func (m *meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// writeParts writes parts one after the other, with one system call where the connection can do that.
+func (m *meter) writeParts(parts net.Buffers) (err error) {
+	var n int64
+	if c, ok := m.data.(interface {
+		WriteBuffers(*net.Buffers) (int64, error)
+	}); ok {
+		n, err = c.WriteBuffers(&parts)
+	} else {
+		n, err = parts.WriteTo(m.data)
+	}
+	if n > 0 {
+		m.sent.Add(uint64(n))
+		m.writes.Add(1)
+	}
+	return err
+}
+
 func (m *meter) traffic() Traffic {
 	return Traffic{
 		Received: m.received.Load(), Reads: m.reads.Load(), Sent: m.sent.Load(), Writes: m.writes.Load(), Pending: pending(m.Conn),

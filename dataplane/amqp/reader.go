@@ -489,6 +489,7 @@ func (c *conn) unblock() {
 
 // deliver puts the assembled command into its channel's inbox; while that is full, the client is not read.
 func (c *conn) deliver(s *slot) {
+	c.gathering.note(s.ch.depth(s.asm.cmd.id))
 	for !s.ch.in.offer(&s.asm.cmd) {
 		select {
 		case <-s.ch.in.room:

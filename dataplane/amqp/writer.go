@@ -22,7 +22,7 @@ const (
 // writer owns the sending side of a connection once the handshake is done. Channels that have something to say queue up;
 // the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
 type writer struct {
-	nc       net.Conn
+	nc       *meter
 	frameMax int
 	bufs     *sync.Pool // of *[]byte; a connection holds a buffer only while it writes
 
@@ -45,7 +45,7 @@ type writer struct {
 }
 
 // newWriter makes a writer; broken is called when a write failed.
-func newWriter(nc net.Conn, frameMax uint32, bufs *sync.Pool, broken func()) *writer {
+func newWriter(nc *meter, frameMax uint32, bufs *sync.Pool, broken func()) *writer {
 	return &writer{
 		nc: nc, frameMax: int(frameMax), bufs: bufs, broken: broken,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
@@ -262,11 +262,10 @@ func (w *writer) content(channel uint16, m *message.Message) {
 		}
 		n := uint32(len(part))
 		w.buf[start+3], w.buf[start+4], w.buf[start+5], w.buf[start+6] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
-		w.flush()
 		if w.err == nil {
-			_, w.err = w.nc.Write(part)
+			w.err = w.nc.writeParts(net.Buffers{w.buf, part})
 		}
-		w.buf = append(w.buf, frameEnd)
+		w.buf, w.wrote = append(w.buf[:0], frameEnd), true
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,8 @@ type Conn struct {
 	one  [1][]byte // for Write
 	vecs []unix.Iovec
 	left []unix.Iovec // of vecs
+
+	drained bool
 }
 
 // transfer is one direction. The function that makes the calls is made once, since each new one would be allocated.
@@ -57,7 +60,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	t := &c.in
 	t.b, t.n, t.errno = b, 0, 0
 	err := c.raw.Read(t.try)
-	t.b = nil
+	t.b, c.drained = nil, t.n < len(b)
 	switch {
 	case err != nil:
 		return 0, err
@@ -67,6 +70,28 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	return t.n, nil
+}
+
+// Drained says whether the last Read has taken all that there was.
+func (c *Conn) Drained() bool { return c.drained }
+
+// gatherBytes is how much may arrive during Gather before the kernel tells Go's poller of it.
+const gatherBytes = 64 << 10
+
+// Gather is for the reader: it sleeps while input gathers, without a thread being woken for each packet.
+func (c *Conn) Gather(d time.Duration) {
+	c.wakeAt(gatherBytes)
+	time.Sleep(d)
+	c.wakeAt(1)
+}
+
+// wakeAt sets how many bytes make the connection readable. That fails only if it is closed, which the next Read reports.
+func (c *Conn) wakeAt(bytes int32) {
+	_ = c.raw.Control(func(fd uintptr) { setLowWater(fd, bytes) })
+}
+
+func setLowWater(fd uintptr, bytes int32) {
+	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, uintptr(unsafe.Pointer(&bytes)), unsafe.Sizeof(bytes), 0)
 }
 
 func (c *Conn) read(fd uintptr) bool {

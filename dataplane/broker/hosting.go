@@ -20,7 +20,7 @@ import (
 )
 
 // consumerWindow is what may be under way to one consumer that its client has not read.
-var consumerWindow = protocol.Credit{Count: 1024, Bytes: 1 << 20}
+var consumerWindow = protocol.Credit{Count: 1024, Bytes: 4 << 20}
 
 // hostConfig is what this node's copies of queues work with.
 func (inc *incarnation) hostConfig(again bool) queuehost.Config {

@@ -77,7 +77,7 @@ func (p *Process) Wake() int64 {
 	if !p.delivers() {
 		return 0
 	}
-	at := p.nextExpiry
+	at := p.ready.bias.wake(p.nextExpiry)
 	if e := p.set.Expires; e.Set && p.consumers.count == 0 && (at == 0 || p.lastUse+e.Value < at) {
 		at = p.lastUse + e.Value
 	}

@@ -89,6 +89,10 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		}
 		return true
 	}
+	if p.ready.bias.holds() && !IsLetter(o.id) {
+		p.waiting = true
+		return false
+	}
 	ruling := accept
 	if !item.Void {
 		if ruling = p.judge(o, item); ruling == wait || ruling == waitLong {
@@ -123,6 +127,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	}
 	if taken == TakenNew && !item.Void {
 		p.tally[info.Published]++
+		p.ready.bias.countPublish(item.Message.Body)
 		if p.doubtful && item.Number <= o.tried {
 			p.mark(seq)
 		}

@@ -20,6 +20,7 @@ type ready struct {
 	redelivered map[uint64]struct{}
 	levels      []level // of a priority queue, the lowest first
 	scanned     bool    // levels know all that is ready
+	bias        consumerBias
 }
 
 // requeued is a message at the tail: it follows all positions below before.
@@ -206,6 +207,7 @@ func (p *Process) next() (backingqueue.Entry, bool) {
 		l, e, ok := p.first()
 		if !ok {
 			p.remove(rs, ReasonExpired)
+			p.ready.bias.caughtUp()
 			return e, false
 		}
 		if reason, dies := p.doomed(&e); dies {
@@ -218,6 +220,7 @@ func (p *Process) next() (backingqueue.Entry, bool) {
 		}
 		p.popHead(l, e.Seq)
 		p.remove(rs, ReasonExpired)
+		p.ready.bias.countDelivery(e.Message.Body)
 		return e, true
 	}
 	return backingqueue.Entry{}, false

@@ -52,6 +52,7 @@ func (p *Process) Configure(s Settings) {
 func (p *Process) SetTime(now int64) {
 	p.consumers.elapse(now - p.now)
 	p.now = now
+	p.ready.bias.advance(now)
 	p.window.Roll(now, &p.tally)
 	if p.growth.Due(now) && p.active() {
 		p.growth.Measure(now, p.readyCount(), len(p.unacked))

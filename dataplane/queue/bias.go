@@ -1,0 +1,79 @@
+package queue
+
+// A flood of publishes takes the processors that acknowledgements and deliveries need, so the backlog grows just when it should not. The
+// queue then paces its publishers: it takes as many messages as it delivers. But a queue is also there to hold a backlog for consumers that
+// are slow by themselves, and only an attempt tells the two cases apart.
+const (
+	// biasPeriod is the time over which publishes and deliveries are compared, in milliseconds.
+	biasPeriod = 100
+	// leastDeliveries is how many deliveries a period must have: fewer are not limited by the broker.
+	leastDeliveries = 50
+	// pacedPeriods follow each free one while pacing helps, so publishers keep a quarter of their rate at least. restPeriods pass
+	// before the next attempt when it does not.
+	pacedPeriods = 3
+	restPeriods  = 30
+	// pacedBatch is how many publishes are let in at a time, so that they still share frames and commits.
+	pacedBatch = 128
+)
+
+// consumerBias decides when publishes wait for deliveries.
+type consumerBias struct {
+	began                int64 // the present period
+	published, delivered int   // in it
+	freeRate             int   // deliveries of the last period that was not paced
+	paced, rest          int   // periods that are left
+	allowed              int   // publishes that may be taken while it paces
+	earned               int   // deliveries that have not been added to allowed
+}
+
+// advance ends the period if its time is over.
+func (b *consumerBias) advance(now int64) {
+	elapsed := now - b.began
+	if 0 <= elapsed && elapsed < biasPeriod {
+		return
+	}
+	rate := int(int64(b.delivered) * biasPeriod / max(elapsed, biasPeriod))
+	switch {
+	case b.paced > 0 && !clearlyMore(rate, b.freeRate):
+		b.paced, b.rest = 0, restPeriods
+	case b.paced > 0:
+		b.paced--
+	case b.rest > 0:
+		b.rest--
+	case rate >= leastDeliveries && clearlyMore(b.published, b.delivered):
+		b.paced, b.freeRate, b.allowed, b.earned = pacedPeriods, rate, 0, 0
+	}
+	b.began, b.published, b.delivered = now, 0, 0
+}
+
+// holds says whether the next publish has to wait.
+func (b *consumerBias) holds() bool { return b.paced > 0 && b.allowed <= 0 }
+
+func (b *consumerBias) countPublish(body []byte) {
+	b.published += weight(body)
+	b.allowed -= weight(body)
+}
+
+func (b *consumerBias) countDelivery(body []byte) {
+	b.delivered += weight(body)
+	if b.earned += weight(body); b.earned >= pacedBatch {
+		b.allowed, b.earned = b.allowed+b.earned, 0
+	}
+}
+
+// weight is as how many messages one counts: a large body costs as much as many small ones.
+func weight(body []byte) int { return 1 + len(body)/(8<<10) }
+
+// clearlyMore says whether a exceeds b by more than an eighth.
+func clearlyMore(a, b int) bool { return 8*a > 9*b }
+
+// caughtUp says that a consumer has room and nothing is ready.
+func (b *consumerBias) caughtUp() { b.paced = 0 }
+
+// wake returns the earlier of a time, where 0 is none, and that at which waiting publishes are to be looked at.
+func (b *consumerBias) wake(at int64) int64 {
+	if end := b.began + biasPeriod; b.paced > 0 && (at == 0 || end < at) {
+		return end
+	}
+	return at
+}

@@ -19,23 +19,23 @@ import (
 // ordinary are the flags of the short set: a public client library, and one kind of replicated queue on each broker.
 const ordinary = " --client amqp091 --kinds mirrored --runs 3 --warmup 1"
 
-// loads adds the place of the clients and the duration.
-const loads = ordinary + " --connect split -z 3"
+// loads adds the place of the clients.
+const loads = ordinary + " --connect split"
 
 // shortSet is what `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not needed is stopped.
 var shortSet = []string{
-	"throughput -q 500 --chain" + loads,
-	"throughput --queues 100 -c 1 -q 500" + loads,
-	"throughput -q 10" + loads,
-	"throughput -s 10240 -q 500 --chain" + loads,
-	"throughput -s 1048576 -c 50 -q 50 --chain" + loads,
-	"latency -c 1 --rate 0 -q 500 --chain" + loads,
-	"latency --rate 100 -q 500 --chain" + loads,
+	"throughput -q 500 -z 3 --chain" + loads,
+	"throughput --queues 100 -c 1 -q 500 -z 2" + loads,
+	"throughput -q 10 -z 2" + loads,
+	"throughput -s 10240 -q 500 -z 2 --chain" + loads,
+	"throughput -s 1048576 -c 50 -q 50 -z 3 --chain" + loads,
+	"latency -c 1 --rate 0 -q 500 -z 2 --chain" + loads,
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
 	"failover --victim follower,leader -z 1" + ordinary,
-	"sync --depth 30k --strategy online,blocking,delta --fill-once" + ordinary,
+	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
 	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
 	"failover --failure partition -z 1 --no-peer" + ordinary,
+	"latency --rate 100 -q 500 -z 2 --chain --no-peer" + loads,
 }
 
 // fullSet adds measurements that take long, and those with the benchmark's own client.

@@ -118,7 +118,7 @@ var headlineRows = slices.Concat([]row{
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
 	{"mirror suspended for 2 s: longest wait for a confirm, ms", 0, failing(measure.FailSilentMirror, measure.VictimFollower), longestConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailSilentMirror, measure.VictimLeader), longestConfirm},
-}, syncRows(30_000), syncRows(300_000))
+}, syncRows(10_000), syncRows(300_000))
 
 const notMeasured = "–"
 

@@ -36,7 +36,7 @@ func allPictures(rows []Row) []picture {
 func summaryPictures(rows []Row) []picture {
 	rows = slices.DeleteFunc(rows, func(row Row) bool {
 		r := row.Runs[0]
-		return !deep(30_000, measure.StrategyOnline)(r) && (r.Peer == "warren" || !deep(30_000, measure.StrategyBlocking)(r))
+		return !deep(10_000, measure.StrategyOnline)(r) && (r.Peer == "warren" || !deep(10_000, measure.StrategyBlocking)(r))
 	})
 	return slices.DeleteFunc(overTime(rows), func(p picture) bool { return !strings.HasSuffix(p.name, "-queue") })
 }

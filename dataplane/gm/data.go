@@ -224,8 +224,8 @@ func (g *Group) noteBulk(s *sender, c Class) {
 	}
 }
 
-// gather collects the fragments of one message (R11) and returns it once it is whole. Memory is taken for what has arrived,
-// never for what a frame announces.
+// gather collects the fragments of one message (R11) and returns it once it is whole. Up to finalBufferFrom, memory is taken for
+// what has arrived, not for what a frame announces.
 func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 	f := &g.in.partial
 	if f.s == nil {
@@ -235,8 +235,11 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 		return nil, "fragments do not fit together"
 	}
 	if need := len(f.body) + len(p.body); need > cap(f.body) {
-		grown := make([]byte, 0, large.Room(int64(max(need, partialBuffer)), int64(f.total)))
-		f.body = large.Append(grown, f.body)
+		room := int64(f.total)
+		if need <= finalBufferFrom {
+			room = large.Room(int64(max(need, partialBuffer)), room)
+		}
+		f.body = large.Append(make([]byte, 0, room), f.body)
 	}
 	f.body = append(f.body, p.body...)
 	if uint64(len(f.body)) < f.total {
@@ -248,6 +251,9 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 // partialBuffer is the least memory for a larger message of which the first fragment is here. A message of up to eight times as much
 // (large.Room) gets its final buffer at once.
 const partialBuffer = 256 << 10
+
+// finalBufferFrom is how much of a message must have arrived for it to get its final buffer: more steps would add an eighth to its memory.
+const finalBufferFrom = 1 << 20
 
 // dropStable removes the messages of s that are stable from the log, save those that still wait for the successor's credit:
 // a successor that the sender did not count when they became stable gets them nevertheless, or it would see a gap.

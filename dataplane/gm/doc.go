@@ -99,6 +99,7 @@
 //
 // A frame above Config.MaxFrame, of another version or type, truncated, with a list above 12288 elements, a body above
 // Config.MaxMessage, an unknown class or a place outside of the view is a *FrameError. Decoding allocates nothing in
-// proportion to what a frame claims, only to what has arrived. testdata/v1 holds one frame of each kind that every later
+// proportion to what a frame claims, only to what has arrived, until that is a MiB of one message.
+// testdata/v1 holds one frame of each kind that every later
 // version must read.
 package gm

@@ -89,10 +89,6 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		}
 		return true
 	}
-	if p.ready.bias.holds() && !IsLetter(o.id) {
-		p.waiting = true
-		return false
-	}
 	ruling := accept
 	if !item.Void {
 		if ruling = p.judge(o, item); ruling == wait || ruling == waitLong {

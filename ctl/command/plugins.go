@@ -157,7 +157,15 @@ func changePlugins(name, summary, doing string) command {
 					return err
 				}
 			}
-			return c.notePlugins(name != "disable")
+			if err := c.notePlugins(name != "disable"); err != nil || name != "disable" {
+				return err
+			}
+			for _, p := range httpPlugins {
+				if c.set["all"] || slices.Contains(c.args, p.name) {
+					print(c.env.Stderr, fmt.Sprintf("Warning: the port of %s stays open until the node starts with %s.tcp = none\n", p.serves, p.group))
+				}
+			}
+			return nil
 		},
 	}
 }

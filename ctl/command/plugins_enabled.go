@@ -29,16 +29,18 @@ var (
 )
 
 // readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange if that is among them, and returns
-// a warning for each one whose function Warren lacks. The error is a trust store whose directory is not named.
+// a warning for each one whose function Warren lacks, and for each port that is open without its plugin. The error is a trust store whose
+// directory is not named.
 func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
 	source, text := "environment variable RABBITMQ_ENABLED_PLUGINS", env.Getenv("RABBITMQ_ENABLED_PLUGINS")
-	if text == "" {
+	listed := text != ""
+	if !listed {
 		source = enabledPluginsFile(s.ConfigFile, env)
 		content, err := os.ReadFile(source)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
 		}
-		text = erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
+		listed, text = err == nil, erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
 	}
 	names := pluginName.FindAllString(text, -1)
 	if slices.Contains(names, trustStorePlugin) && len(s.Config.SSLListeners) > 0 && s.Config.ClientTLS.TrustStore == "" {
@@ -48,9 +50,43 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	for _, name := range missingPlugins(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == trustStorePlugin })) {
 		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: name + " has no effect: " + whyNoPlugin(name)})
 	}
+	if listed {
+		for _, text := range portsWithoutPlugin(s.Config, names) {
+			warnings = append(warnings, config.Warning{File: source, Line: 1, Text: text})
+		}
+	}
 	own, _ := (&call{env: env}).explicitPlugins() // rabbitmq-plugins reports a list that cannot be read
 	s.Config.EventExchange = slices.Contains(names, eventPlugin) || slices.Contains(own, eventPlugin)
 	return warnings, nil
+}
+
+// httpPlugins are the plugins that open a port in RabbitMQ, each with those that depend on it.
+var httpPlugins = []struct {
+	name, group, serves string
+	dependents          []string
+	listeners           func(*config.Config) config.HTTP
+}{
+	{"rabbitmq_management", "management", "the HTTP API and the console", []string{
+		"rabbitmq_federation_management", "rabbitmq_shovel_management", "rabbitmq_stream_management", "rabbitmq_top", "rabbitmq_tracing",
+	}, func(c *config.Config) config.HTTP { return c.Management.HTTP }},
+	{"rabbitmq_prometheus", "prometheus", "the metrics", nil, func(c *config.Config) config.HTTP { return c.Prometheus.HTTP }},
+}
+
+// portsWithoutPlugin says which ports are open although RabbitMQ would not open them with these plugins, and how to close each.
+func portsWithoutPlugin(c *config.Config, enabled []string) (texts []string) {
+	for _, p := range httpPlugins {
+		if slices.ContainsFunc(enabled, func(name string) bool { return name == p.name || slices.Contains(p.dependents, name) }) {
+			continue
+		}
+		const open = "%s is not listed, but port %d serves %s; to close it, %s"
+		if port := p.listeners(c).TCP.Port; port != 0 {
+			texts = append(texts, fmt.Sprintf(open, p.name, port, p.serves, "set "+p.group+".tcp = none"))
+		}
+		if port := p.listeners(c).SSL.Port; port != 0 {
+			texts = append(texts, fmt.Sprintf(open, p.name, port, p.serves, "remove "+p.group+".ssl.port and set "+p.group+".tcp = none"))
+		}
+	}
+	return texts
 }
 
 // enabledPluginsFile is the file that the environment names, or the one beside the configuration.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,7 +58,8 @@ func TestExplicitPlugins(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(s.etc, "warren"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	s.run("rabbitmq-plugins", "disable", "--all")
+	s.run("rabbitmq-plugins", "-q", "disable", "--all").want(t, exitOK,
+		"The list of explicitly enabled plugins has changed. What is built in keeps working.\n", "starts with prometheus.tcp = none")
 	s.run("rabbitmq-plugins", "enable", "rabbitmq_shovel")
 	s.run("rabbitmq-plugins", "-q", "list", "-E", "-m").want(t, exitOK, "rabbitmq_shovel\n", "")
 	s.run("rabbitmq-plugins", "-q", "list", "-e", "prometheus").want(t, exitOK, "[e*] rabbitmq_prometheus "+Version+"\n", "")
@@ -65,7 +67,7 @@ func TestExplicitPlugins(t *testing.T) {
 
 func TestEnabledPluginsFile(t *testing.T) {
 	dir := t.TempDir()
-	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management,\r\n rabbitmq_mqtt, 'rabbitmq_event_exchange']."
+	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_mqtt, 'rabbitmq_event_exchange']."
 	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -73,5 +75,29 @@ func TestEnabledPluginsFile(t *testing.T) {
 	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of MQTT cannot connect") || !node.Config.EventExchange {
 		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
+	}
+}
+
+func TestPortsWithoutTheirPluginsAreReported(t *testing.T) {
+	const api, metrics = "port 15672 serves the HTTP API and the console; to close it, set management.tcp = none", "set prometheus.tcp = none"
+	for _, tc := range []struct {
+		plugins, conf string
+		want          []string
+	}{
+		{"", "", nil},
+		{"[].", "", []string{api, metrics}},
+		{"[rabbitmq_shovel_management].", "", []string{metrics}},
+		{"[rabbitmq_prometheus].", "", []string{api}},
+		{"[].", "management.tcp = none\nprometheus.tcp = none", nil},
+		{"[rabbitmq_prometheus].", "management.ssl.port = 1\nmanagement.ssl.certfile = c\nmanagement.ssl.keyfile = k", []string{"remove management.ssl"}},
+	} {
+		files := map[string]string{"rabbitmq/rabbitmq.conf": tc.conf}
+		if tc.plugins != "" {
+			files["rabbitmq/enabled_plugins"] = tc.plugins
+		}
+		warnings, err := readConfig(&launch.Config{}, "", etcWith(t, files, nil))
+		if err != nil || !slices.EqualFunc(warnings, tc.want, func(w config.Warning, want string) bool { return strings.Contains(w.Text, want) }) {
+			t.Errorf("%q with %q: warnings %v, error %v; want %q", tc.plugins, tc.conf, warnings, err, tc.want)
+		}
 	}
 }

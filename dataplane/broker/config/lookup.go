@@ -23,6 +23,18 @@ func (p *parser) apply(s Setting) {
 	p.fail(fmt.Errorf("unknown key %q%s", keyName(s.Key), p.suggest(parts)))
 }
 
+// applyQuoted keeps the quotes in the value, so that a password stays what it was in RabbitMQ, and says that it does.
+func (p *parser) applyQuoted(s Setting) {
+	const hint = "the quotation marks are part of the value, as in RabbitMQ; use single quotes ('…') or none"
+	faults := len(p.errs)
+	p.apply(s)
+	if len(p.errs) == faults {
+		p.warn("%s: %s", keyName(s.Key), hint)
+		return
+	}
+	p.errs[faults] = fmt.Errorf("%w; %s", p.errs[faults], hint)
+}
+
 // knows says whether RabbitMQ or Warren has a key.
 func (p *parser) knows(name string) bool {
 	parts := splitKey(name)

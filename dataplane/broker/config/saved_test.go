@@ -92,3 +92,22 @@ func TestFilesAsWindowsSavesThem(t *testing.T) {
 		t.Errorf("a value in Windows-1252: %v", err)
 	}
 }
+
+func TestDoubleQuotesStayAndAreReported(t *testing.T) {
+	const hint = "quotation marks are part of the value"
+	for _, value := range []string{`"secret"`, "“secret”"} {
+		c, warnings, err := Parse("f", []byte("default_user = "+value))
+		if err != nil || c.DefaultUser != value || len(warnings) != 1 {
+			t.Fatalf("%s: warnings %v, error %v", value, warnings, err)
+		}
+		if text := warnings[0].Text; !strings.Contains(text, hint) || strings.Contains(text, "secret") {
+			t.Errorf("the warning is %q", text)
+		}
+	}
+	if _, _, err := Parse("f", []byte(`heartbeat = "5"`)); err == nil || !strings.Contains(err.Error(), hint) {
+		t.Errorf("a number in quotes: %v", err)
+	}
+	if c, warnings, err := Parse("f", []byte(`default_user = '"a"'`)); err != nil || c.DefaultUser != `"a"` || len(warnings) != 0 {
+		t.Errorf("within single quotes: warnings %v, error %v", warnings, err)
+	}
+}

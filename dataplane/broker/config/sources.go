@@ -88,6 +88,8 @@ func Read(from Sources) (*Config, []Warning, error) {
 			p.c.Shovels = append(p.c.Shovels, *l.shovel)
 		case l.terms && !p.knows(l.Key):
 			p.warn("%v", &ignoredError{l.Key})
+		case l.quoted:
+			p.applyQuoted(l.Setting)
 		default:
 			p.apply(l.Setting)
 		}
@@ -132,7 +134,7 @@ func parseLines(f File, p *parser) (lines []line) {
 		}
 		s, ok, err := parseLine(text)
 		if ok || err != nil {
-			lines = append(lines, line{place: place{f.Name, n}, Setting: s, err: err})
+			lines = append(lines, line{place: place{f.Name, n}, Setting: s, err: err, quoted: hasOtherQuotes(text)})
 		}
 	}
 	return lines

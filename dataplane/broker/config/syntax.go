@@ -114,6 +114,13 @@ func parseValue(rest string) (string, error) {
 	return value, nil
 }
 
+// hasOtherQuotes says whether the value of a line begins with a double quote, or with a quotation mark from a word processor.
+func hasOtherQuotes(text string) bool {
+	_, value, _ := strings.Cut(text, "=")
+	first, _ := utf8.DecodeRuneInString(strings.TrimSpace(value))
+	return strings.ContainsRune(`"“”„‘’`, first)
+}
+
 // splitKey splits at the dots that are not escaped by a backslash, and removes the escapes.
 func splitKey(key string) []string {
 	var parts []string
@@ -159,6 +166,8 @@ type line struct {
 	Setting
 	err   error
 	terms bool // it is from a file with Erlang's terms
+	// quoted: the value begins with a quotation mark that is no part of the syntax.
+	quoted bool
 	// replaces names a list whose earlier entries no longer count. Such a line has nothing else.
 	replaces string
 	// shovel is a static shovel. Such a line has nothing else but its place.

@@ -66,7 +66,7 @@ var queueArguments = []queueArgument{
 		return oneOf(v, fmt.Sprintf(`"unsupported queue mode '%v'"`, v), "default", "lazy")
 	}},
 	{key: "x-queue-version", types: classic, check: func(v any, args amqp.Table) string {
-		if n, ok := amqp.Integer(v); ok && n != 1 && n != 2 {
+		if n, ok := amqp.Integer(v); ok && (n == 0 || n > 2) {
 			return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
 		}
 		return number(1, 2)(v, args)

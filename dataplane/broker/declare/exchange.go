@@ -13,10 +13,10 @@ import (
 // differs first, and the metadata find that. The error is an *amqp.Error.
 func Exchange(vhost string, d amqp.ExchangeDeclare, exists bool) (*state.DeclareExchange, error) {
 	if d.Type == "" {
-		return nil, amqp.Errorf(amqp.CommandInvalid, "invalid exchange type ''")
+		return nil, amqp.Errorf(amqp.PreconditionFailed, "invalid exchange type ''")
 	}
 	if !exchange.ValidType(d.Type) {
-		return nil, amqp.Errorf(amqp.CommandInvalid, "unknown exchange type '%s'", d.Type)
+		return nil, amqp.Errorf(amqp.PreconditionFailed, "unknown exchange type '%s'", d.Type)
 	}
 	args, err := amqp.AppendTable(nil, d.Arguments)
 	if err != nil {
@@ -51,7 +51,7 @@ func checkExchange(vhost string, d amqp.ExchangeDeclare) error {
 			return amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
 		if !exchange.ValidType(inner) {
-			return amqp.Errorf(amqp.CommandInvalid, "unknown exchange type '%s'", inner)
+			return amqp.Errorf(amqp.PreconditionFailed, "unknown exchange type '%s'", inner)
 		}
 		d.Type = inner
 	}

@@ -53,8 +53,8 @@ func TestExchange(t *testing.T) {
 		{exchange.ConsistentHash, amqp.Table{"hash-property": "other"}, false, "PRECONDITION_FAILED - Unsupported property: other"},
 		{exchange.ConsistentHash, amqp.Table{"hash-property": "message_id", "hash-header": "h"}, false,
 			"PRECONDITION_FAILED - hash-header and hash-property are mutually exclusive"},
-		{"", nil, true, "COMMAND_INVALID - invalid exchange type ''"},
-		{"nosuch", nil, true, "COMMAND_INVALID - unknown exchange type 'nosuch'"},
+		{"", nil, true, "PRECONDITION_FAILED - invalid exchange type ''"},
+		{"nosuch", nil, true, "PRECONDITION_FAILED - unknown exchange type 'nosuch'"},
 	} {
 		cmd, err := Exchange("/", amqp.ExchangeDeclare{Name: "e", Type: c.typ, Arguments: c.args}, c.exists)
 		got := ""

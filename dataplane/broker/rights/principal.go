@@ -64,10 +64,11 @@ func (p *Principal) Check(q amqp.Question) error {
 	case amqp.KindVHost:
 		return amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s'", q.VHost, p.user.Name)
 	case amqp.KindTopic:
-		return amqp.Errorf(amqp.AccessRefused, "access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
-			q.RoutingKey, q.Name, q.VHost, p.user.Name)
+		return amqp.Errorf(amqp.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
+			q.Permission, q.RoutingKey, q.Name, q.VHost, p.user.Name)
 	}
-	return amqp.Errorf(amqp.AccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'", q.Kind, q.Name, q.VHost, p.user.Name)
+	return amqp.Errorf(amqp.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
+		q.Permission, q.Kind, q.Name, q.VHost, p.user.Name)
 }
 
 // MayEnter is Check for a virtual host.

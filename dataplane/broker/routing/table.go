@@ -192,6 +192,9 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	}
 	cc, bcc, err := amqp.ExtraKeys(m.Properties)
 	if err != nil {
+		if _, exists := v.exchanges[m.Exchange]; !exists && m.Exchange != "" {
+			return &exchange.UnknownExchangeError{Name: m.Exchange} // RabbitMQ looks for the exchange first
+		}
 		return err
 	}
 	if m.Exchange == "" && len(cc)+len(bcc) == 0 {

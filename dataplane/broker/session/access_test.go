@@ -167,7 +167,7 @@ func TestPermissionsChange(t *testing.T) {
 		c.declare("q", nil)
 		r.user("u", "^other$", ".*", ".*")
 		_, err := c.QueueDeclare(context.Background(), amqp.QueueDeclare{Name: "q"})
-		refused(t, "declare without permission", err, amqp.AccessRefused, "access to queue 'q'")
+		refused(t, "declare without permission", err, amqp.AccessRefused, "configure access to queue 'q'")
 		r.meta.Must(&state.ClearPermission{User: "u", Vhost: "/"})
 		refused(t, "publish without any permission", publish(), amqp.AccessRefused, "access to exchange 'amq.fanout'")
 	})
@@ -215,6 +215,6 @@ func TestTopicPermissions(t *testing.T) {
 			t.Errorf("bind: %v", err)
 		}
 		err := c.QueueBind(ctx, amqp.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "u.#"})
-		refused(t, "bind", err, amqp.AccessRefused, "access to topic 'u.#'")
+		refused(t, "bind", err, amqp.AccessRefused, "read access to topic 'u.#'")
 	})
 }

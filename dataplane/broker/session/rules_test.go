@@ -103,7 +103,8 @@ func TestStaleMetadataDecideNothing(t *testing.T) {
 func TestInvalidExchangesAreNotCreated(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		before := r.meta.Applied()
-		refused(t, "type", c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "round"}), amqp.CommandInvalid, "unknown exchange type")
+		refused(t, "type", c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "round"}), amqp.PreconditionFailed,
+			"unknown exchange type")
 		d := amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: amqp.Table{"x-recent-history-length": int32(0)}}
 		refused(t, "length", c.ExchangeDeclare(t.Context(), d), amqp.PreconditionFailed, "must be an integer from 1")
 		if r.meta.Applied() != before {

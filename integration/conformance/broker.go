@@ -18,7 +18,7 @@ import (
 	"warren/dataplane/amqp"
 )
 
-// Broker is where scripts run, as user guest, one at a time.
+// Broker is where scripts run, as user guest, one at a time in each virtual host.
 type Broker struct {
 	AMQP, HTTP string // host:port, and the URL before /api
 	VHost      string
@@ -50,6 +50,9 @@ func (b Broker) policyPath(kind, name string) string {
 	return kind + "/" + url.PathEscape(b.VHost) + "/" + name
 }
 
+// httpClient keeps a connection for each of the scripts that are played at once.
+var httpClient = &http.Client{Timeout: answerTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: 2 * time.Second}}
+
 func (b Broker) request(method, path string, body any) (status int, answer []byte, err error) {
 	var content []byte
 	if body != nil {
@@ -63,7 +66,7 @@ func (b Broker) request(method, path string, body any) (status int, answer []byt
 	}
 	request.SetBasicAuth("guest", "guest")
 	request.Header.Set("Content-Type", "application/json")
-	response, err := (&http.Client{Timeout: answerTimeout}).Do(request)
+	response, err := httpClient.Do(request)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -105,7 +108,8 @@ func (b Broker) Run(steps []string) (answers []string, err error) {
 		r.lettering, r.busy = r.lettering || strings.Contains(step, "dead-letter-exchange"), false
 		answer, err := r.step(strings.Fields(step))
 		if closed := (*closedError)(nil); errors.As(err, &closed) {
-			answer, err = refusal(step, closed), r.reopen(closed.connection)
+			answer = strings.ReplaceAll(refusal(step, closed), "vhost '"+b.VHost+"'", "vhost 'v'") // as in the recorded scripts
+			err = r.reopen(closed.connection)
 		}
 		if err == nil && r.busy {
 			err = r.settle()
@@ -175,7 +179,7 @@ func (r *run) settle() error {
 	case r.ReportsLetters:
 		look = r.figures
 	case r.lettering:
-		needed, pause = 4, time.Millisecond // RabbitMQ does not say what is under way
+		needed, pause = 3, time.Millisecond // RabbitMQ does not say what is under way
 	}
 	last, same := "", 0
 	for deadline := time.Now().Add(answerTimeout); same < needed; time.Sleep(pause) {
@@ -198,8 +202,14 @@ func (r *run) settle() error {
 }
 
 func (r *run) depths() (state string, quiet bool, err error) {
-	for _, name := range slices.Sorted(maps.Keys(r.queues)) {
-		answer, err := r.control.call(queueDeclare, uint16(0), name, byte(1), amqp.Table{})
+	names := slices.Sorted(maps.Keys(r.queues))
+	for _, name := range names {
+		if err := r.control.send(queueDeclare, uint16(0), name, byte(1), amqp.Table{}); err != nil {
+			return "", false, err
+		}
+	}
+	for _, name := range names {
+		answer, err := r.control.read()
 		if err != nil {
 			return "", false, fmt.Errorf("count the messages of %s: %w", name, err)
 		}

@@ -48,6 +48,7 @@ const answerTimeout = 30 * time.Second
 type client struct {
 	conn net.Conn
 	in   *bufio.Reader
+	out  *bufio.Writer // flushed before each read
 }
 
 // reply is a method from the broker, with its content if it has any.
@@ -75,7 +76,7 @@ func dial(address, vhost string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &client{conn, bufio.NewReader(conn)}
+	c := &client{conn, bufio.NewReader(conn), bufio.NewWriter(conn)}
 	if _, err = conn.Write([]byte("AMQP\x00\x00\x09\x01")); err == nil {
 		_, err = c.read()
 	}
@@ -137,7 +138,7 @@ func (c *client) send(method uint32, args ...any) (err error) {
 	if method>>16 == connectionOpen>>16 {
 		channel = 0
 	}
-	_, err = c.conn.Write(frame(1, channel, b))
+	_, err = c.out.Write(frame(1, channel, b))
 	return err
 }
 
@@ -147,7 +148,7 @@ func (c *client) sendContent(properties, body []byte) error {
 	if len(body) > 0 {
 		frames = append(frames, frame(3, 1, body)...)
 	}
-	_, err := c.conn.Write(frames)
+	_, err := c.out.Write(frames)
 	return err
 }
 
@@ -161,6 +162,9 @@ func (c *client) call(method uint32, args ...any) (reply, error) {
 func (c *client) readFrame() ([]byte, error) {
 	var head [7]byte
 	_ = c.conn.SetDeadline(time.Now().Add(answerTimeout)) // the read reports a closed connection
+	if err := c.out.Flush(); err != nil {
+		return nil, err
+	}
 	if _, err := io.ReadFull(c.in, head[:]); err != nil {
 		return nil, err
 	}

@@ -173,7 +173,7 @@ func (g *generator) queue(name string) {
 		g.argument(15, "x-queue-type", "S:classic"),
 		g.argument(20, "x-single-active-consumer", "t:true"),
 		g.argument(25, "x-consumer-timeout", "I:3600000"),
-		g.argument(25, "x-queue-master-locator", "S:client-local"),
+		strings.Replace(g.argument(25, "x-queue-master-locator", "S:client-local"), "D:10", "S:random", 1), // RabbitMQ never answers a decimal
 		g.maybe(20, "own="+g.field()))
 }
 
@@ -223,7 +223,11 @@ func (g *generator) policy() {
 		}
 		keys = append(keys, g.maybe(2, fmt.Sprintf(`"dead-letter-exchange":%q,"dead-letter-routing-key":%q`, exchange, key)))
 	}
-	switch definition := strings.Join(strings.Fields(strings.Join(keys, " ")), ","); {
+	definition := strings.Join(strings.Fields(strings.Join(keys, " ")), ",")
+	if !strings.Contains(definition, "dead-letter") { // RabbitMQ would not let new messages wait behind the older ones
+		definition = strings.Replace(definition, `"message-ttl":0`, `"message-ttl":3600000`, 1)
+	}
+	switch {
 	case definition == "" || g.IntN(8) == 0:
 		g.add(verb, name)
 	case verb == "policy" && g.IntN(8) == 0:

@@ -46,10 +46,7 @@ func (r *run) step(words []string) (string, error) {
 	case "publish", "mandatory":
 		return r.publishFields(name, words[2], words[3], verb == "mandatory", fields(4))
 	case "retry":
-		if r.last.properties == nil {
-			return "nothing to publish", nil
-		}
-		return r.publish(name, words[2], false, r.last.properties, r.last.body)
+		return r.retry(name, words[2])
 	case "get":
 		return r.get(name, false)
 	case "drain":
@@ -180,6 +177,21 @@ func (r *run) publishFields(exchange, key, body string, mandatory bool, fields [
 	return r.publish(exchange, key, mandatory, encoded, []byte(body))
 }
 
+func (r *run) retry(exchange, key string) (string, error) {
+	if r.last.properties == nil {
+		return "nothing to publish", nil
+	}
+	editor := amqp.EditProperties(r.last.properties)
+	if _, dead := editor.Header("x-death"); dead {
+		editor.DeleteHeader("CC") // as in formatProperties
+	}
+	properties, err := editor.Bytes()
+	if err != nil {
+		return "", err
+	}
+	return r.publish(exchange, key, false, properties, r.last.body)
+}
+
 func (r *run) publish(exchange, key string, mandatory bool, properties, body []byte) (string, error) {
 	r.busy = true
 	err := r.client.send(basicPublish, uint16(0), exchange, key, bit(mandatory))
@@ -205,12 +217,11 @@ func (r *run) publish(exchange, key string, mandatory bool, properties, body []b
 const empty = "empty"
 
 func (r *run) get(queue string, noAck bool) (string, error) {
-	r.busy = true
 	answer, err := r.client.call(basicGet, uint16(0), queue, bit(noAck))
 	if err != nil || answer.method != basicGetOK {
 		return empty, err
 	}
-	if r.last = answer; !noAck {
+	if r.last, r.busy = answer, true; !noAck {
 		r.held = append(r.held, delivery{binary.BigEndian.Uint64(answer.args), queue})
 	}
 	exchange, rest := shortString(answer.args[9:])
@@ -227,8 +238,8 @@ func (r *run) drain(queue string) (string, error) {
 	var all []string
 	for {
 		one, err := r.get(queue, true)
-		if err == nil && r.lettering {
-			err = r.settle()
+		if err == nil && r.lettering && r.busy {
+			err, r.busy = r.settle(), false
 		}
 		if all = append(all, one); one == empty || err != nil {
 			return strings.Join(all, "\n"), err

@@ -24,6 +24,8 @@ var normalRules = []struct {
 	{regexp.MustCompile(`\b(127\.0\.0\.1|localhost|::1)((?::| port |', |", )"?)\d{4,5}\b`), "$1${2}PORT"},
 	{regexp.MustCompile(`\brmq(\d)@localhost`), "rabbit$1@localhost"},
 	{regexp.MustCompile(`<\d+\.\d+\.\d+>`), "<PID>"},
+	// Warren's own capability, however a client prints it.
+	{regexp.MustCompile(`, ?"warren\.resends"(: ?true|:\["t",1\])?`), ""},
 	// The product's version, platform and texts about itself.
 	{regexp.MustCompile(`"(version|platform|copyright|information|cluster_name)": ?"[^"]*"`), `"$1": "…"`},
 }

@@ -36,9 +36,14 @@ type peer struct {
 
 func startPeer(t *testing.T, script string) *peer {
 	t.Helper()
+	return startPeerOf(t, script, 3)
+}
+
+func startPeerOf(t *testing.T, script string, nodes int) *peer {
+	t.Helper()
 	p := &peer{script, t.TempDir()}
 	t.Cleanup(func() { _, _ = p.command(context.Background(), "", "wipe").CombinedOutput() })
-	if out, err := p.command(t.Context(), "", "start", "3").CombinedOutput(); err != nil {
+	if out, err := p.command(t.Context(), "", "start", strconv.Itoa(nodes)).CombinedOutput(); err != nil {
 		t.Fatalf("start RabbitMQ: %v\n%s", err, out)
 	}
 	return p

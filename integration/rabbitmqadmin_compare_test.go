@@ -32,29 +32,40 @@ var adminCommands = []string{
 	"delete queue name=NAME.args", "delete vhost name=NAME", "close connection name=none", "-u guest -p wrong list queues", "unknown", "",
 }
 
-// TestCompareRabbitmqadmin: RabbitMQ's rabbitmqadmin, the script that nodes serve, and the tool that is built in print the same.
-func TestCompareRabbitmqadmin(t *testing.T) {
-	const theirs = "/usr/bin/rabbitmqadmin" // of Debian's rabbitmq-server
-	c := cluster.Start(t, 3)
-	declareQueue(t, c, 1, "orders")
-	publishBodies(t, c, 1, "orders", 1, 3, 10)
-	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all"}`)
-	answer, err := http.Get(c.HTTPAddress(1) + "/cli/rabbitmqadmin")
+// downloadAdmin saves the script that a node serves.
+func downloadAdmin(t *testing.T, address string) (file string) {
+	t.Helper()
+	answer, err := http.Get(address + "/cli/rabbitmqadmin")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer answer.Body.Close()
 	script, err := io.ReadAll(answer.Body)
-	ours := filepath.Join(t.TempDir(), "rabbitmqadmin")
+	file = filepath.Join(t.TempDir(), "rabbitmqadmin")
 	if err == nil {
-		err = os.WriteFile(ours, script, 0o755)
+		err = os.WriteFile(file, script, 0o755)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	return file
+}
+
+// TestCompareRabbitmqadmin: RabbitMQ's rabbitmqadmin, the script that nodes serve, and the tool that is built in print the same.
+func TestCompareRabbitmqadmin(t *testing.T) {
+	p := startPeerOf(t, peerScript, 1)
+	theirs := downloadAdmin(t, "http://127.0.0.1:"+strings.TrimSuffix(peerPort, "00")+"11")
+	if err := run(p.command(t.Context(), "", "wipe")); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.Start(t, 3)
+	declareQueue(t, c, 1, "orders")
+	publishBodies(t, c, 1, "orders", 1, 3, 10)
+	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all"}`)
+	ours := downloadAdmin(t, c.HTTPAddress(1))
 	port := c.HTTPAddress(1)[strings.LastIndex(c.HTTPAddress(1), ":")+1:]
 	run := func(program, name, line string) string {
-		args := []string{"-P", port}
+		args := []string{"-H", "127.0.0.1", "-P", port}
 		for word := range strings.FieldsSeq(line) {
 			args = append(args, strings.ReplaceAll(word, "NAME", name))
 		}

@@ -83,7 +83,7 @@ final class Connections {
             CountDownLatch down = new CountDownLatch(1);
             StringBuffer told = new StringBuffer();
             c.addShutdownListener(e -> { told.append(Frame.failure(e)).append(' ').append(e.isInitiatedByApplication()); down.countDown(); });
-            t.tries("declare", () -> c.createChannel().exchangeDeclare("java.x", "java-type"));
+            t.tries("prefetch size", () -> { c.createChannel().basicQos(1, 1, false); return null; });
             down.await();
             t.say("down", told.toString());
             t.say(c.isOpen());

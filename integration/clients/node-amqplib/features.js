@@ -39,7 +39,7 @@ both('dlx.reasons', async (t, q) => {
   const dead = `${q}.dead`;
   await ch.assertQueue(dead);
   await ch.assertQueue(q, { deadLetterExchange: '', deadLetterRoutingKey: dead, maxLength: 2 });
-  ch.sendToQueue(q, b('rejected'), { headers: { a: 1 }, CC: ['node.none'], persistent: true });
+  ch.sendToQueue(q, b('rejected'), { headers: { a: 1 }, BCC: ['node.none'], persistent: true });
   const [m] = await t.take(ch, q, 1, {});
   ch.reject(m, false);
   await t.take(ch, dead);

@@ -232,7 +232,7 @@ both('publish.header-types', async (t, q) => {
     },
   });
   const [m] = await t.take(ch, q);
-  t.say(Object.keys(m.properties.headers));
+  t.say(Object.keys(m.properties.headers).sort());
   await ch.deleteQueue(q);
 });
 

@@ -129,7 +129,7 @@ def _(c):
         c.channel.queue_bind(queues[-1], x, "to%d" % i)
     last = c.declare("last")
     c.channel.queue_bind(last, x, "to3")
-    c.publish("to0", "three hops", exchange=x, headers={"CC": ["extra"], "own": "h"})
+    c.publish("to0", "three hops", exchange=x, headers={"BCC": ["extra"], "own": "h"})
     c.drain(last, 1, details=True)
 
 

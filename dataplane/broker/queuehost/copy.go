@@ -58,7 +58,6 @@ type (
 type queueCopy struct {
 	host   *Host
 	id     backingqueue.ID
-	log    *slog.Logger
 	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
 	actor  *driver.Actor
 
@@ -68,6 +67,7 @@ type queueCopy struct {
 	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
 	record   atomic.Pointer[state.Queue] // q
 
+	log        *slog.Logger
 	q          *state.Queue
 	args       amqp.Table // q's
 	replica    *mirror.Replica
@@ -91,14 +91,23 @@ type queueCopy struct {
 	letters letters
 }
 
+// newCopy is called while the metadata wait, so it leaves the work to prepare.
 func newCopy(h *Host, q *state.Queue) *queueCopy {
-	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q, log: h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)}
+	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
+	c.record.Store(q)
+	c.actor = h.cfg.Rings.NewActor(c)
+	return c
+}
+
+// prepare comes before the copy's first event.
+func (c *queueCopy) prepare() {
+	h, q := c.host, c.q
+	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
 	args, err := declare.Arguments(q.Arguments)
 	if err != nil {
 		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
 	}
 	c.args = args
-	c.record.Store(q)
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
@@ -107,8 +116,6 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c = c, c, c, c, c
 	c.letters.init(c)
 	c.configure()
-	c.actor = h.cfg.Rings.NewActor(c)
-	return c
 }
 
 // post hands an event to the actor. What is posted is bounded by credit and by the metadata's pace; after the actor was
@@ -143,6 +150,9 @@ func ask[T any](ctx context.Context, c *queueCopy, f func() (T, error)) (T, erro
 func (c *queueCopy) HandleEvent(ev any) {
 	if c.failed {
 		return
+	}
+	if c.process == nil {
+		c.prepare()
 	}
 	c.syncing.release()
 	c.tellTime()

@@ -1,6 +1,7 @@
 package queuehost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -43,6 +44,7 @@ type Host struct {
 	ended  bool // no copy is made any more
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node
+	up     []protocol.NodeID // of nodes; replaced, never changed
 }
 
 // New makes a host without copies. It works until ctx ends.
@@ -97,16 +99,17 @@ func (h *Host) NodeChanged(n *state.Node) {
 	h.mu.Lock()
 	old := h.nodes[n.Name]
 	h.nodes[n.Name] = n
-	up := h.up()
+	up, copies := h.nodesUp(), len(h.copies)
+	h.up = up
 	h.mu.Unlock()
-	if old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
+	if copies == 0 || old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
 		return
 	}
 	ev := evNodes{up: up}
 	if old != nil && old.Status.Up() && (!n.Status.Up() || n.Incarnation != old.Incarnation) {
 		ev.gone = protocol.NodeID{Name: old.Name, Incarnation: old.Incarnation}
 	}
-	h.postAll(ev)
+	h.cfg.Rings.Announce(ev)
 }
 
 // NodeForgotten says that a node is no member of the cluster any more.
@@ -115,16 +118,18 @@ func (h *Host) NodeForgotten(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.nodes, name)
+	h.up = h.nodesUp()
 }
 
-// up is called with mu held.
-func (h *Host) up() []protocol.NodeID {
+// nodesUp is called with mu held.
+func (h *Host) nodesUp() []protocol.NodeID {
 	var up []protocol.NodeID
 	for _, n := range h.nodes {
 		if n.Status.Up() {
 			up = append(up, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
 		}
 	}
+	slices.SortFunc(up, func(a, b protocol.NodeID) int { return cmp.Compare(a.Name, b.Name) }) // so that all processes share it
 	return up
 }
 
@@ -171,7 +176,7 @@ func (h *Host) copyFor(q *state.Queue) *queueCopy {
 	}
 	c := newCopy(h, q)
 	h.copies[id] = c
-	c.post(evNodes{up: h.up()})
+	c.post(evNodes{up: h.up})
 	return c
 }
 
@@ -227,10 +232,10 @@ func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.Origin
 }
 
 // LinkUp and LinkDown are told of each link to another node, in order.
-func (h *Host) LinkUp(node protocol.NodeID) { h.postAll(evLinkUp{node}) }
+func (h *Host) LinkUp(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkUp{node}) }
 
 // LinkDown says that what was under way to and from the node is lost.
-func (h *Host) LinkDown(node protocol.NodeID) { h.postAll(evLinkDown{node}) }
+func (h *Host) LinkDown(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkDown{node}) }
 
 // LinkRoom says that the way of a queue's messages to the clients' side on a node, which was full, takes so many bytes.
 func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
@@ -263,12 +268,6 @@ func (h *Host) all() []*queueCopy {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return slices.Collect(maps.Values(h.copies))
-}
-
-func (h *Host) postAll(ev any) {
-	for _, c := range h.all() {
-		c.post(ev)
-	}
 }
 
 // propose has a command about a queue executed. A refusal is an error, too.

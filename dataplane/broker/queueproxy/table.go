@@ -38,8 +38,9 @@ type Config struct {
 	Limits origin.Limits
 }
 
-// maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet.
-const maxPendingReady = 65536
+// maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as
+// a cluster holds.
+const maxPendingReady = 1 << 20
 
 // Table holds the proxies of one node. QueueChanged and QueueDeleted come in the order of the metadata's log, LinkUp, LinkDown and
 // Receive in the order of each link; the other methods may be called from any goroutine.

@@ -64,12 +64,14 @@ type Actor struct {
 
 	busyUntil atomic.Int64 // by Host.age
 	waiting   atomic.Bool  // in the workers' line
+	listed    atomic.Bool  // among the audience's busy ones
 
 	closed  atomic.Bool // set under mu
 	mu      sync.Mutex
 	queue   []event
 	bytes   int // of ring frames in queue
 	running bool
+	noticed *notice       // the last one that is in queue, or was
 	shut    []link.PeerID // links whose ring frames are dropped until the peer has answered a reset
 }
 
@@ -95,11 +97,16 @@ type event struct {
 	member *Member // ring events: dropped if it is not the actor's member any more
 	from   link.PeerID
 	frame  []byte
-	room   int // evRoom: as the link said; 0: as the group knows
+	room   int    // evRoom: as the link said; 0: as the group knows
+	notice uint64 // its number, if it is one
 }
 
 // NewActor makes an actor that runs on the host's goroutines. It costs nothing while it has nothing to do.
-func (h *Host) NewActor(handler Handler) *Actor { return &Actor{host: h, handler: handler} }
+func (h *Host) NewActor(handler Handler) *Actor {
+	a := &Actor{host: h, handler: handler}
+	h.audience.enter(a)
+	return a
+}
 
 // Post puts ev into the mailbox and returns at once. Events of one poster keep their order. Errors: ErrMailboxFull once
 // Config.MailboxEvents wait (the caller must slow down its source: promise 6), ErrClosed. An event that was taken is
@@ -116,7 +123,9 @@ const busyFor = 10 * time.Second
 // Busy says that clients use the actor: for the next ten seconds its events do not wait for those of idle actors. Call it from any
 // goroutine, before posting. Bulk messages of the actor's ring make it busy, too.
 func (a *Actor) Busy() {
-	a.busyUntil.Store(a.host.age() + int64(busyFor))
+	if a.busyUntil.Store(a.host.age() + int64(busyFor)); !a.listed.Load() {
+		a.host.audience.list(a)
+	}
 	a.host.workers.hurry(a)
 }
 
@@ -151,6 +160,7 @@ type closure struct {
 // Close ends the actor: events that wait are dropped, the one being handled is finished, and its member leaves. It does
 // not wait (Host.Close does); from inside the handler the batch ends with the present event, without EndBatch.
 func (a *Actor) Close() {
+	a.host.audience.leave(a)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.closed.Swap(true) {
@@ -196,11 +206,16 @@ func (a *Actor) push(e event) error {
 	if err := a.start(); err != nil {
 		return err
 	}
+	a.takeNotices()
+	a.append(e)
+	return nil
+}
+
+func (a *Actor) append(e event) {
 	if a.queue == nil {
 		a.queue = *a.host.queues.Get().(*[]event)
 	}
 	a.queue = append(a.queue, e)
-	return nil
 }
 
 func (a *Actor) start() error {
@@ -221,6 +236,9 @@ func (a *Actor) ended() bool { return a.closed.Load() || a.host.closing.Load() }
 func (a *Actor) run() {
 	for {
 		a.mu.Lock()
+		if !a.ended() {
+			a.takeNotices()
+		}
 		batch := a.queue
 		a.queue, a.bytes = nil, 0
 		// Asked once: after running is false another goroutine may handle the member, unless the actor had ended by then.
@@ -290,7 +308,7 @@ func (a *Actor) batch(events []event) {
 			}
 			continue
 		}
-		if m := a.member; m != nil && m == e.member {
+		if m := a.member; m != nil && (m == e.member || m.concerned(e)) {
 			m.ring(a, e)
 			if m.group.Waiting() >= readyLimit {
 				a.drainReady()

@@ -2,7 +2,8 @@
 //
 // A [Host] owns the groups of a node and connects them to its link.Transport. Each replicated thing (a queue) is an
 // [Actor]: a mailbox and a [Handler]. Posting to an idle actor gives it a worker, which empties the mailbox in batches:
-// an idle actor has no goroutine and no timer (I8). When many wake at once, the [Actor.Busy] ones go first.
+// an idle actor has no goroutine and no timer (I8). When many wake at once, the [Actor.Busy] ones go first, and
+// what concerns all of them ([Host.Announce], changes of links) is stored once.
 // All events of an actor are handled one at a time: those
 // that its user posts, and the ring's, once [Host.Join] has given it a [Member] of a group.
 //

@@ -41,19 +41,19 @@ type Config struct {
 	// MailboxBytes limits the ring frames that wait in one actor. Default 640 MiB, above what credit allows (R10): a group's
 	// window and the largest message.
 	MailboxBytes int
-	// AsideFrames and AsideBytes limit the frames kept for groups that are not hosted yet, all together. Default 65536
-	// frames and 16 MiB.
+	// AsideFrames and AsideBytes limit the frames kept for groups that are not hosted yet, all together. Default 262144
+	// frames and 32 MiB: a node may lag behind the others by one import of as many queues as a cluster holds.
 	AsideFrames, AsideBytes int
 	// Log, default slog.Default.
 	Log *slog.Logger
 }
 
 // maxLeft bounds the groups that are remembered after their member left.
-const maxLeft = 65536
+const maxLeft = 1 << 18
 
 func (c Config) withDefaults() Config {
 	for v, def := range map[*int]int{
-		&c.MailboxEvents: 65536, &c.MailboxBytes: 640 << 20, &c.AsideFrames: 65536, &c.AsideBytes: 16 << 20,
+		&c.MailboxEvents: 65536, &c.MailboxBytes: 640 << 20, &c.AsideFrames: 1 << 18, &c.AsideBytes: 32 << 20,
 	} {
 		if *v <= 0 {
 			*v = def
@@ -67,7 +67,7 @@ func (c Config) withDefaults() Config {
 
 // Host runs the groups of one node. All methods may be called from any goroutine, Join excepted.
 //
-// Lock order: Host.mu, then Actor.mu, then workers.mu.
+// Lock order: Host.mu, then Actor.mu, then audience.mu, then workers.mu.
 type Host struct {
 	cfg   Config
 	links Links
@@ -75,8 +75,9 @@ type Host struct {
 	log   *slog.Logger
 	made  time.Time
 
-	workers workers
-	late    lateMembers
+	workers  workers
+	audience audience
+	late     lateMembers
 
 	// Mailboxes that only an actor at work needs: 10,000 idle ones hold none.
 	queues  sync.Pool
@@ -95,12 +96,11 @@ type Host struct {
 	aside       asideFrames
 }
 
-// nodeLink is the link to one node and the members that want to know of it.
+// nodeLink is the link to one node.
 type nodeLink struct {
-	id       link.PeerID
-	up       bool
-	evicted  bool // frames of groups that were not hosted were dropped: a group that joins resets its end
-	watchers map[*Member]struct{}
+	id      link.PeerID
+	up      bool
+	evicted bool // frames of groups that were not hosted were dropped: a group that joins resets its end
 }
 
 // NewHost makes a Host and registers it with the links, which must not have been started yet.
@@ -109,6 +109,7 @@ func NewHost(links Links, cfg Config) *Host {
 		cfg: cfg.withDefaults(), links: links, node: links.Node(), made: time.Now(),
 		members: map[uint64]*Member{}, nodes: map[string]*nodeLink{},
 	}
+	h.audience.init()
 	h.log = h.cfg.Log.With("node", h.node)
 	h.queues.New = func() any { q := make([]event, 0, 4); return &q }
 	h.buffers.New = func() any { return new(gm.Buffers) }
@@ -124,6 +125,7 @@ func NewHost(links Links, cfg Config) *Host {
 func (h *Host) Close() {
 	h.closing.Store(true)
 	h.late.stop()
+	h.audience.stop()
 	h.workers.stop()
 }
 
@@ -160,9 +162,6 @@ func (h *Host) unregister(m *Member) {
 		delete(h.members, m.id)
 		h.noteLeft(m.id)
 	}
-	for _, n := range h.nodes {
-		delete(n.watchers, m)
-	}
 }
 
 // noteLeft remembers that a member of the group left. What was on its way to it, a neighbour's Resume among it, may be meant
@@ -188,21 +187,21 @@ func (h *Host) rejoins(group uint64) bool {
 func (h *Host) at(node string) *nodeLink {
 	n := h.nodes[node]
 	if n == nil {
-		n = &nodeLink{watchers: map[*Member]struct{}{}}
+		n = &nodeLink{}
 		h.nodes[node] = n
 	}
 	return n
 }
 
-// watch returns the present link to node; the member is told of all later changes.
-func (h *Host) watch(m *Member, node string) (link.PeerID, bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	n := h.at(node)
-	if !m.left {
-		n.watchers[m] = struct{}{}
+// linkTo returns the present link to node. Notices tell of all later changes.
+func (h *Host) linkTo(node string) *memberLink {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	l := &memberLink{node: node, since: h.audience.last.Load().notice}
+	if n := h.nodes[node]; n != nil {
+		l.id, l.up = n.id, n.up
 	}
-	return n.id, n.up
+	return l
 }
 
 // LinkUp is called by the links.
@@ -215,23 +214,14 @@ func (h *Host) change(id link.PeerID, up bool) {
 	h.mu.Lock()
 	n := h.at(id.Node)
 	n.id, n.up, n.evicted = id, up, false
+	kind := evLinkUp
 	if !up {
+		kind = evLinkDown
 		h.aside.drop(id)
 	}
-	// Members that begin to watch after this see the new state; those that watch are told, in a list of their own, since
-	// 10,000 posts under the lock would hold up every reader.
-	told := make([]*Member, 0, len(n.watchers))
-	for m := range n.watchers {
-		told = append(told, m)
-	}
+	h.audience.add(event{kind: kind, from: id})
 	h.mu.Unlock()
-	kind := evLinkDown
-	if up {
-		kind = evLinkUp
-	}
-	for _, m := range told {
-		_ = m.actor.post(event{kind: kind, member: m, from: id}, false)
-	}
+	h.wake()
 }
 
 // LinkRoom is called by the links.

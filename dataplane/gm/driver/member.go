@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
@@ -29,6 +30,7 @@ type Member struct {
 // memberLink is what the group was told of the link to one node, and the frames that are to go there.
 type memberLink struct {
 	node  string
+	since uint64 // the last notice that id and up were read after
 	id    link.PeerID
 	up    bool
 	reset bool // the peer was asked to start afresh and has not answered: down, for the group
@@ -150,13 +152,16 @@ func (m *Member) link(node string) *memberLink {
 			return l
 		}
 	}
-	id, up := m.host.watch(m, node)
-	l := &memberLink{node: node, id: id, up: up}
-	m.links = append(m.links, l)
-	if up {
+	l := m.host.linkTo(node)
+	if m.links = append(m.links, l); l.up {
 		m.linkUp(l)
 	}
 	return l
+}
+
+// concerned says whether an event is news of a link that the member watches.
+func (m *Member) concerned(e *event) bool {
+	return e.notice != 0 && slices.ContainsFunc(m.links, func(l *memberLink) bool { return l.node == e.from.Node && l.since < e.notice })
 }
 
 // firstRoom is how many bytes a group sends before the link has said how many it takes.

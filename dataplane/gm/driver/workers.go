@@ -9,6 +9,10 @@ import (
 const (
 	// crowd is how many actors that are not busy work at the same time, as long as they get on.
 	crowd = 4
+	// slowCrowd is how many do when they get on slowly, stuckCrowd when none gets on. Workers that wait for a lock look like those that
+	// wait for a disk, and each further one makes that worse.
+	slowCrowd  = 64
+	stuckCrowd = 2048
 	// patience is how long the line may stand before more workers serve it: those at work may wait for a disk.
 	patience = 10 * time.Millisecond
 	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
@@ -28,9 +32,11 @@ type workers struct {
 	stopped bool
 	line    []*Actor // those that are not waiting any more have been hurried
 	serving int      // workers that take from the line
-	served  int      // actors that left the line since watch was set
+	extra   int      // how many of them may be beyond crowd
+	served  int      // actors of the line that have run since watch was set
 	watch   *time.Timer
 	set     time.Time // when watch was
+	paused  time.Time // until when the line stands
 	resting []chan job
 	dismiss *time.Timer
 }
@@ -48,7 +54,7 @@ func (w *workers) add(a *Actor, busy bool) bool {
 	switch {
 	case w.stopped:
 		return false
-	case busy || w.serving < crowd:
+	case busy || w.serving < crowd && w.paused.IsZero():
 		w.give(job{a, !busy})
 	default:
 		a.waiting.Store(true)
@@ -57,6 +63,26 @@ func (w *workers) add(a *Actor, busy bool) bool {
 		}
 	}
 	return true
+}
+
+// pause leaves the processors to busy actors for a while.
+func (w *workers) pause(d time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		return
+	}
+	if w.paused = time.Now().Add(d); w.watch == nil {
+		w.watch = time.AfterFunc(patience, w.look)
+	}
+}
+
+// resume is called with mu held.
+func (w *workers) resume() {
+	w.paused = time.Time{}
+	for range min(crowd-w.serving, len(w.line)) {
+		w.give(job{serves: true})
+	}
 }
 
 // hurry has an actor run now if it waits in the line.
@@ -100,7 +126,7 @@ func (w *workers) work(jobs chan job) {
 
 // serve runs the actors of the line until it is empty.
 func (w *workers) serve() {
-	for n, a := 1, w.next(); a != nil; n, a = n+1, w.next() {
+	for n, a := 1, w.next(false); a != nil; n, a = n+1, w.next(true) {
 		if a.run(); n%yieldEvery == 0 {
 			runtime.Gosched()
 		}
@@ -108,14 +134,20 @@ func (w *workers) serve() {
 }
 
 // next takes the first actor of the line. After nil the caller serves no more.
-func (w *workers) next() *Actor {
+func (w *workers) next(servedOne bool) *Actor {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if servedOne {
+		w.served++
+	}
+	if w.serving > crowd+w.extra || !w.paused.IsZero() && !w.stopped {
+		w.serving--
+		return nil
+	}
 	for len(w.line) > 0 {
 		a := w.line[0]
 		w.line[0], w.line = nil, w.line[1:]
 		if a.waiting.Swap(false) {
-			w.served++
 			return a
 		}
 	}
@@ -124,19 +156,31 @@ func (w *workers) next() *Actor {
 	return nil
 }
 
-// look doubles the workers of a line that hardly moves. If it is late itself the processors are overloaded, and more workers would only
-// delay heartbeats.
+// look doubles the workers of a line that hardly moves, and halves them when it moves again. If it is late itself the processors are
+// overloaded, and more workers would only delay heartbeats.
 func (w *workers) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped || len(w.line) == 0 {
-		w.watch = nil
+	if w.stopped || len(w.line) == 0 && w.paused.IsZero() {
+		w.watch, w.extra = nil, 0
 		return
 	}
-	if w.served <= w.serving && time.Since(w.set) < 2*patience {
-		for range min(w.serving, len(w.line)) {
+	most := slowCrowd
+	if w.served == 0 {
+		most = stuckCrowd
+	}
+	switch {
+	case !w.paused.IsZero():
+		if !time.Now().Before(w.paused) {
+			w.resume()
+		}
+	case w.served > 4*w.serving || w.serving > most:
+		w.extra /= 2
+	case w.served <= w.serving && time.Since(w.set) < 2*patience:
+		for range min(w.serving, len(w.line), most-w.serving) {
 			w.give(job{serves: true})
 		}
+		w.extra = max(w.serving-crowd, 0)
 	}
 	w.served, w.set = 0, time.Now()
 	w.watch.Reset(patience)
@@ -171,6 +215,7 @@ func (w *workers) endResting() {
 func (w *workers) stop() {
 	w.mu.Lock()
 	w.stopped = true
+	w.resume()
 	w.mu.Unlock()
 	w.endResting()
 	w.all.Wait()

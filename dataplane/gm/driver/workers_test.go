@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -65,6 +66,68 @@ func TestActorsThatHangDoNotStopTheLine(t *testing.T) {
 		wake(t, h, 1000, func() { <-disk })
 		if d := turn(t, h.NewActor(calls{})); d > 10*patience {
 			t.Errorf("an actor waited for %v behind others that hang", d)
+		}
+	})
+}
+
+// Actors that wait for each other's lock get on slowly, however many workers they have.
+func TestWorkersDoNotMultiplyBehindALock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := fakeHost(t, Config{})
+		lock := make(chan struct{}, 1)
+		var waiting, most atomic.Int32
+		wake(t, h, 10_000, func() {
+			most.Store(max(most.Load(), waiting.Add(1)))
+			lock <- struct{}{}
+			time.Sleep(3 * time.Millisecond)
+			waiting.Add(-1)
+			<-lock
+		})
+		if turn(t, h.NewActor(calls{})); most.Load() > slowCrowd {
+			t.Errorf("%d workers waited for the lock, want at most %d", most.Load(), slowCrowd)
+		}
+		time.Sleep(time.Second) // for the last of them
+	})
+}
+
+// heard notes the events that are posted.
+type heard struct {
+	calls
+	events chan any
+}
+
+func (h heard) HandleEvent(ev any) { h.events <- ev }
+
+func TestAnnouncementsReachBusyActorsFirstAndKeepTheirOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := fakeHost(t, Config{})
+		listen := func() (*Actor, chan any) {
+			events := make(chan any, 10)
+			return h.NewActor(heard{events: events}), events
+		}
+		for range manyActors {
+			listen()
+		}
+		busy, atBusy := listen()
+		posted, atPosted := listen()
+		_, atIdle := listen()
+		busy.Busy()
+		h.Announce("first")
+		_ = posted.Post("second")
+		h.Announce("third")
+		_, atLater := listen()
+		if synctest.Wait(); len(atBusy) != 2 || len(atPosted)+len(atIdle) != 0 {
+			t.Errorf("at once: the busy actor has %d events and two idle ones %d, want 2 and 0", len(atBusy), len(atPosted)+len(atIdle))
+		}
+		time.Sleep(headStart + 2*patience)
+		for events, want := range map[chan any][]any{atPosted: {"first", "second", "third"}, atIdle: {"first", "third"}, atLater: nil} {
+			var got []any
+			for len(events) > 0 {
+				got = append(got, <-events)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got %v, want %v", got, want)
+			}
 		}
 	})
 }

@@ -57,8 +57,6 @@ type Replica struct {
 	term    term
 	starved bool  // a publish found no room on the disk
 	err     error // why this copy has failed
-
-	decoded op // of one deliver
 }
 
 // stream is where the operations on the ring stand: who is the sender, of which epoch, and whether it has ended it.

@@ -2,15 +2,20 @@ package mirror
 
 import (
 	"fmt"
+	"sync"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 )
 
+// scratchOps spares each message an allocation, and each idle copy the size of an op.
+var scratchOps = sync.Pool{New: func() any { return new(op) }}
+
 // deliver applies a ring message of another member.
 func (r *Replica) deliver(o gm.Output) error {
 	need := needNothing
-	err := decodeOps(o.Payload, &r.decoded, func(p *op) error {
+	decoded := scratchOps.Get().(*op)
+	err := decodeOps(o.Payload, decoded, func(p *op) error {
 		if p.code == opMasterEnds {
 			r.ring.Awaited(o.Sender, o.Number) // a planned move waits for no disk
 		}
@@ -18,7 +23,8 @@ func (r *Replica) deliver(o gm.Output) error {
 		need = max(need, n)
 		return err
 	})
-	r.decoded = op{} // an idle copy holds no frame
+	*decoded = op{} // the pool holds no frame
+	scratchOps.Put(decoded)
 	if err != nil {
 		if r.role == Expelled {
 			return err

@@ -98,7 +98,7 @@ func (p *Process) consumed(n *node, id, call uint64, code protocol.Code) {
 	}
 }
 
-// dropConsumer ends a consumer; what it has outstanding stays with its node.
+// dropConsumer ends a consumer; what it has outstanding stays with its node, and still names the consumer, which has no room any more.
 func (p *Process) dropConsumer(c *consumer) {
 	c.gone = true
 	delete(c.node.consumers, c.args.ID)
@@ -116,21 +116,6 @@ func (p *Process) dropConsumer(c *consumer) {
 	if p.consumers.count == 0 {
 		p.used()
 	}
-	if c.unacked == 0 {
-		return
-	}
-	for seq, u := range p.unacked {
-		if u.consumer == c {
-			u.consumer = nil
-			p.unacked[seq] = u
-		}
-	}
-	for _, m := range p.missing {
-		if m.consumer == c {
-			m.consumer = nil
-		}
-	}
-	c.unacked = 0
 }
 
 // nextSole makes active whom the queue's single active consumer leaves behind: of the highest priority, who has waited

@@ -55,7 +55,7 @@ func (p *Process) closeOrphans() {
 	for _, line := range p.table.Origins() {
 		id := protocol.NodeID{Name: line.ID.Node, Incarnation: line.ID.Incarnation}
 		n := p.nodes[id]
-		if line.ID.Node == "" || p.origins[line.ID] != nil || (p.up[id] && (n == nil || !n.attached)) || !p.mayClose(line.ID) {
+		if line.ID.Node == "" || p.origins[line.ID] != nil || (p.isUp(id) && (n == nil || !n.attached)) || !p.mayClose(line.ID) {
 			continue
 		}
 		p.fail("close an origin", p.b.CloseOrigin(line.ID))

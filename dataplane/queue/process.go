@@ -1,8 +1,10 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 
 	"warren/dataplane/backingqueue"
@@ -102,7 +104,7 @@ type Process struct {
 
 	doubtful bool // see Doubt
 
-	up      map[protocol.NodeID]bool
+	up      []protocol.NodeID         // sorted
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
 	passed  []*consumer               // that wait because of it
 	nodes   map[protocol.NodeID]*node
@@ -221,7 +223,7 @@ func New(opt Options) *Process {
 	if opt.Letters <= 0 {
 		opt.Letters = letterCount
 	}
-	p := &Process{opt: opt, up: map[protocol.NodeID]bool{}}
+	p := &Process{opt: opt}
 	p.reset()
 	return p
 }
@@ -253,11 +255,10 @@ func (p *Process) reset() {
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are ignored.
-// What a node that went down had outstanding becomes ready again.
+// What a node that went down had outstanding becomes ready again. The process may keep the list, and does not change it.
 func (p *Process) SetNodes(up []protocol.NodeID) error {
-	p.up = make(map[protocol.NodeID]bool, len(up))
-	for _, id := range sortedNodes(up) {
-		p.up[id] = true
+	p.up = sortedNodes(up)
+	for _, id := range p.up {
 		if p.active() && p.nodes[id] == nil {
 			p.toNode(p.node(id), &protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
 		}
@@ -266,7 +267,7 @@ func (p *Process) SetNodes(up []protocol.NodeID) error {
 		return p.err
 	}
 	for _, n := range append([]*node(nil), p.order...) {
-		if !p.up[n.id] {
+		if !p.isUp(n.id) {
 			p.nodeDown(n)
 		}
 	}
@@ -287,11 +288,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.tried, p.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.beginLog()
-	ids := make([]protocol.NodeID, 0, len(p.up))
-	for id := range p.up {
-		ids = append(ids, id)
-	}
-	for _, id := range sortedNodes(ids) {
+	for _, id := range p.up {
 		n := p.node(id)
 		n.awaited = !fresh
 		p.toNode(n, &protocol.Ready{Header: protocol.Header{Epoch: epoch}, Wait: !fresh})
@@ -338,7 +335,7 @@ func (p *Process) Resign() { p.reset() }
 // Handle takes a message from a node. Stale epochs and sessions are ignored; messages of a node belong to their receiver.
 // An error comes from the Backing and is final for this term.
 func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
-	if !p.active() || !p.up[from] || m.Head().Epoch != p.epoch {
+	if !p.active() || !p.isUp(from) || m.Head().Epoch != p.epoch {
 		return p.err
 	}
 	n := p.node(from)
@@ -379,7 +376,7 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 
 // LinkUp says that messages can be sent to a node: if it has not attached, it is asked to (what said so before may be lost).
 func (p *Process) LinkUp(id protocol.NodeID) {
-	if !p.active() || !p.up[id] {
+	if !p.active() || !p.isUp(id) {
 		return
 	}
 	if n := p.node(id); !n.attached {
@@ -547,10 +544,16 @@ func less(a, b protocol.NodeID) bool {
 }
 
 func sortedNodes(ids []protocol.NodeID) []protocol.NodeID {
-	ids = append([]protocol.NodeID(nil), ids...)
-	sort.Slice(ids, func(i, j int) bool { return less(ids[i], ids[j]) })
-	return ids
+	order := func(a, b protocol.NodeID) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Incarnation, b.Incarnation))
+	}
+	if slices.IsSortedFunc(ids, order) {
+		return ids
+	}
+	return slices.SortedFunc(slices.Values(ids), order)
 }
+
+func (p *Process) isUp(id protocol.NodeID) bool { return slices.Contains(p.up, id) }
 
 func (p *Process) head(n *node) protocol.Header {
 	return protocol.Header{Epoch: p.epoch, Session: n.session}

@@ -1,6 +1,10 @@
 package traffic
 
-import "warren/dataplane/info"
+import (
+	"cmp"
+
+	"warren/dataplane/info"
+)
 
 // windowMillis is how long a rate is measured at least.
 const windowMillis = 5000
@@ -10,35 +14,47 @@ type Tally [info.Deeds]uint64
 
 // Window measures the rates of a Tally. It is not for several goroutines.
 type Window struct {
-	from  int64 // Unix milliseconds; 0: not begun
+	from  int64     // Unix milliseconds; 0: not begun
+	last  *measured // nil while all is zero, as in most of a hundred thousand queues
+	since int64     // see info.Messages
+}
+
+type measured struct {
 	base  Tally // at from
 	rates [info.Deeds]float64
-	since int64 // see info.Messages
 }
+
+var nothingMeasured measured
+
+func (w *Window) measured() *measured { return cmp.Or(w.last, &nothingMeasured) }
 
 // Roll is told the time, in Unix milliseconds, every now and then: before the tally grows after a pause, and before Messages.
 func (w *Window) Roll(now int64, t *Tally) {
-	switch {
-	case w.from == 0 || now < w.from:
-		w.from, w.base, w.since = now, *t, now
-	case now-w.from >= windowMillis:
-		if *t != w.base {
-			w.since = now
-		}
-		seconds := float64(now-w.from) / 1000
-		for i := range t {
-			w.rates[i] = float64(t[i]-w.base[i]) / seconds
-		}
-		w.from, w.base = now, *t
+	restart := w.from == 0 || now < w.from
+	if !restart && now-w.from < windowMillis {
+		return
 	}
+	if restart || *t != w.measured().base {
+		w.since = now
+	}
+	if w.last == nil && *t != (Tally{}) {
+		w.last = new(measured)
+	}
+	if m := w.last; m != nil {
+		for i := 0; i < len(t) && !restart; i++ {
+			m.rates[i] = float64(t[i]-m.base[i]) / (float64(now-w.from) / 1000)
+		}
+		m.base = *t
+	}
+	w.from = now
 }
 
 // Still says whether the rates are zero, and stay so unless the tally grows.
-func (w *Window) Still(t *Tally) bool { return *t == w.base && w.rates == [info.Deeds]float64{} }
+func (w *Window) Still(t *Tally) bool { return *w.measured() == measured{base: *t} }
 
 // Messages returns counts and rates.
 func (w *Window) Messages(t *Tally) info.Messages {
-	return info.Messages{Counts: used(t[:]), Rates: used(w.rates[:]), Since: w.since}
+	return info.Messages{Counts: used(t[:]), Rates: used(w.measured().rates[:]), Since: w.since}
 }
 
 // used returns a copy without the zeros at the end; nil if there is nothing else.

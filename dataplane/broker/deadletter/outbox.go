@@ -39,8 +39,8 @@ type Outbox struct {
 	targets  Targets
 	source   Source
 	log      *slog.Logger
-	scratch  exchange.Scratch
-	q        *state.Queue // as of the last Send or Retry, like to
+	scratch  *exchange.Scratch // made for the first letter
+	q        *state.Queue      // as of the last Send or Retry, like to
 	to       declare.DeadLetters
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
@@ -151,6 +151,9 @@ func (o *Outbox) address(q *state.Queue, to declare.DeadLetters, l *queue.Letter
 	if !to.On {
 		return m, nil
 	}
+	if o.scratch == nil {
+		o.scratch = new(exchange.Scratch)
+	}
 	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
 	if to.Due {
 		return o.addressDue(q, to, l)
@@ -168,7 +171,7 @@ func (o *Outbox) address(q *state.Queue, to declare.DeadLetters, l *queue.Letter
 	}
 	headers, _ := amqp.HeadersOf(m.Properties)
 	var cycling []string
-	err = o.targets.Route(q.Vhost, &m, &o.scratch, func(t *state.Queue) {
+	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
 		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
 			cycling = append(cycling, t.Name)
 			return
@@ -197,7 +200,7 @@ func (o *Outbox) addressDue(q *state.Queue, to declare.DeadLetters, l *queue.Let
 	}
 	through := m // it may have come from another exchange, whose name it keeps
 	through.Exchange = to.Exchange
-	err = o.targets.Route(q.Vhost, &through, &o.scratch, func(t *state.Queue) { targets = append(targets, backingqueue.ID(t.ID)) })
+	err = o.targets.Route(q.Vhost, &through, o.scratch, func(t *state.Queue) { targets = append(targets, backingqueue.ID(t.ID)) })
 	if err != nil {
 		o.log.Warn("delayed message dropped: its exchange cannot route it any more", "exchange", to.Exchange, "error", err)
 	}

@@ -66,6 +66,8 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodeFeature && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // somebody has changed what it was checked against
+		case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
+			return r, fmt.Errorf("the import may still be carried out, as a whole; repeating it does no harm: %w", err)
 		}
 		return r, fmt.Errorf("nothing was imported: %w", err)
 	}

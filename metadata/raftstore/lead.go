@@ -23,6 +23,8 @@ const (
 	enqueueTimeout = 5 * time.Second
 	// serveTimeout bounds a request at the leader; the asking node repeats it.
 	serveTimeout = 30 * time.Second
+	// timePerByte is added for a large request: to repeat one makes more work for a leader that is slow already.
+	timePerByte = 10 * time.Microsecond
 )
 
 // leading is what this node knows of leadership, its own and others'.
@@ -210,7 +212,7 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 
 // serve answers a request at the leader.
 func (s *Store) serve(ctx context.Context, req request) reply {
-	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout+time.Duration(len(req.Data))*timePerByte)
 	defer cancel()
 	switch { // what any node answers
 	case req.Kind == kindMarks:
@@ -318,7 +320,7 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	}
 	ready := cmd
 	if p != nil {
-		ctx, cancel := context.WithTimeout(ctx, matchTimeout)
+		ctx, cancel := context.WithTimeout(ctx, matchTimeout+state.Allowance(cmd)/10)
 		defer cancel()
 		var err error
 		if ready, err = p.Complete(ctx.Err); err != nil {

@@ -138,7 +138,7 @@ func (q *Queue) member(node string) *Member {
 
 // byAge are the members in one of the states, oldest first.
 func (q *Queue) byAge(state MemberState) []Member {
-	var out []Member
+	out := make([]Member, 0, len(q.Members))
 	for _, m := range q.Members {
 		if m.State == state {
 			out = append(out, m)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"time"
 
 	"warren/metadata/policy"
 )
@@ -27,6 +28,14 @@ type VhostPlan struct {
 }
 
 func (*Import) number() uint16 { return numImport }
+
+// Allowance is how much longer than others a command may take to be prepared, or to be applied, on a busy machine.
+func Allowance(cmd Command) time.Duration {
+	if c, ok := cmd.(*Import); ok {
+		return time.Duration(len(c.Commands)) * time.Millisecond
+	}
+	return 0
+}
 
 // NewImport makes an Import of commands in the order in which they are to be executed.
 func NewImport(cmds []Command) (*Import, error) {

@@ -102,8 +102,7 @@ func (s *State) chooseAgain(q *Queue, m *Member) {
 			return
 		}
 	}
-	var vouching []Place
-	s.succeed(q, ReasonFailure, vouching)
+	s.succeed(q, ReasonFailure, func() []Place { return nil })
 	if old := q.member(node); q.Status == QueueRunning && q.Master != node {
 		old.State = MemberJoining
 	}

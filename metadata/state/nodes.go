@@ -96,7 +96,6 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 		return
 	}
 	q := was.clone()
-	vouching := q.vouching()
 	var masterGone *DownNode
 	kept := q.Members[:0]
 	for _, m := range q.Members {
@@ -113,7 +112,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	}
 	q.Members = kept
 	if masterGone != nil {
-		s.succeed(q, masterGone.Reason, vouching)
+		s.succeed(q, masterGone.Reason, was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
 			return closed(down, v.Node, v.Incarnation) == nil
 		}) {
@@ -128,8 +127,8 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	s.publish(index, q)
 }
 
-// succeed names the next master by the promotion table, or takes the queue down. vouching are those who held everything before.
-func (s *State) succeed(q *Queue, reason Reason, vouching []Place) {
+// succeed names the next master by the promotion table, or takes the queue down. vouching returns those who held everything before.
+func (s *State) succeed(q *Queue, reason Reason, vouching func() []Place) {
 	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), q.always(reason))
 	if ok {
 		q.promote(node, loss)
@@ -137,7 +136,7 @@ func (s *State) succeed(q *Queue, reason Reason, vouching []Place) {
 		return
 	}
 	q.takeDown()
-	q.LastSynchronised = vouching
+	q.LastSynchronised = slices.Clone(vouching())
 }
 
 // vouching are those who hold everything that was confirmed: the synchronised members, or, while a revived master has

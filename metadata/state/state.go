@@ -43,8 +43,7 @@ func New() *State { return &State{replicas: map[string]int{}, masters: map[strin
 // putQueue publishes a new version of a queue. now must be complete and is not written to afterwards.
 func (s *State) putQueue(now *Queue) {
 	was, _ := s.queues.get(now.ID)
-	s.count(was, -1)
-	s.count(now, +1)
+	s.recount(was, now)
 	s.queues.put(now.ID, now)
 	if was == nil {
 		s.queueNames.put(key(now.Vhost, now.Name), now.ID)
@@ -85,6 +84,18 @@ func (s *State) touch(id uint64, c Change) {
 	}
 	s.touched[id] = len(s.changes)
 	s.changes = append(s.changes, c)
+}
+
+// recount is count for a changed queue. Most changes leave the copies where they are.
+func (s *State) recount(was, now *Queue) {
+	moved := func(m Member) bool { return now.member(m.Node) == nil }
+	if was == nil || len(was.Members) != len(now.Members) || slices.ContainsFunc(was.Members, moved) {
+		s.count(was, -1)
+		s.count(now, +1)
+	} else if was.Master != now.Master {
+		s.masters[was.Master]--
+		s.masters[now.Master]++
+	}
 }
 
 func (s *State) count(q *Queue, by int) {

@@ -77,12 +77,12 @@ func (p *Proposer) View(f func(*state.State)) { p.cfg.Metadata.View(f) }
 func (p *Proposer) Up() bool { return p.cfg.Up() != nil }
 
 // during bounds ctx by the present incarnation.
-func (p *Proposer) during(ctx context.Context) (context.Context, context.CancelFunc, error) {
+func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc, error) {
 	up := p.cfg.Up()
 	if up == nil {
 		return nil, nil, ErrNotUp
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	stop := context.AfterFunc(up, cancel)
 	return ctx, func() { stop(); cancel() }, nil
 }
@@ -90,7 +90,7 @@ func (p *Proposer) during(ctx context.Context) (context.Context, context.CancelF
 // CatchUp returns when this node has applied every change that was answered before, through whichever node. A request for a change needs
 // it before it is answered from what this node knows. Errors: ErrNotUp, or that no leader answers.
 func (p *Proposer) CatchUp(ctx context.Context) error {
-	ctx, cancel, err := p.during(ctx)
+	ctx, cancel, err := p.during(ctx, proposeTimeout)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result
 	if err := state.CheckSizes(cmd); err != nil {
 		return state.Result{}, err
 	}
-	ctx, cancel, err := p.during(ctx)
+	ctx, cancel, err := p.during(ctx, proposeTimeout+state.Allowance(cmd))
 	if err != nil {
 		return state.Result{}, err
 	}

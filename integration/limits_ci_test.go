@@ -22,8 +22,7 @@ import (
 
 const (
 	memoryCap = 512 << 20
-	// An input that costs a node more processor time than answerTime is logged. That time grows with the machine's load, so only five times
-	// as much fails: a cost that is out of proportion.
+	// answerTime is counted in the node's processor time, which depends less on the machine's load than the time of day does.
 	answerTime = 2 * time.Second
 )
 
@@ -148,9 +147,9 @@ func (tc limitCase) check(t *testing.T, c *cluster.Cluster) {
 		verb, path, body := tc.request(n)
 		before := c.ProcessorTime(1)
 		status, answer := httpAPI(t, c, 1, verb, path, body)
-		if spent := c.ProcessorTime(1) - before; spent > 5*answerTime {
-			t.Errorf("%s of %d: the node spent %v, want at most %v", tc.name, n, spent, 5*answerTime)
-		} else if spent > answerTime {
+		if spent := c.ProcessorTime(1) - before; spent > answerTime {
+			t.Errorf("%s of %d: the node spent %v, want at most %v", tc.name, n, spent, answerTime)
+		} else if spent > answerTime/4 {
 			t.Logf("%s of %d: the node spent %v", tc.name, n, spent)
 		}
 		refused := status/100 == 4 || strings.Contains(answer, `"outcome":"refused"`)

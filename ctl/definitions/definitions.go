@@ -4,10 +4,12 @@ package definitions
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -50,26 +52,36 @@ func Parse(text []byte) ([]admin.Definition, error) {
 	if err := textfile.CheckUTF8(text); err != nil {
 		return nil, fmt.Errorf("read the definitions: %w", err)
 	}
-	if err := checkSyntax(text); err != nil {
+	file, err := lists(text)
+	if err != nil {
 		return nil, err
-	}
-	var file map[string]json.RawMessage
-	if err := json.Unmarshal(text, &file); err != nil {
-		return nil, ErrNoObject
 	}
 	var all []admin.Definition
 	for _, section := range sections() {
-		var objects []json.RawMessage
-		if raw, ok := file[section]; ok {
-			if err := json.Unmarshal(raw, &objects); err != nil {
-				return nil, fmt.Errorf("section %q of the definitions is not a list", section)
-			}
-		}
-		for _, o := range objects {
+		all = slices.Grow(all, len(file[section]))
+		for _, o := range file[section] {
 			all = append(all, admin.Definition{Section: section, JSON: string(o)})
 		}
 	}
 	return all, nil
+}
+
+// lists returns the entries of each section. A good file is decoded once; the slower ways find the words for what is wrong with others.
+func lists(text []byte) (file map[string][]json.RawMessage, _ error) {
+	var notList *json.UnmarshalTypeError // such as rabbit_version; the decoder goes on after it
+	if err := json.Unmarshal(text, &file); err != nil && (file == nil || !errors.As(err, &notList)) {
+		return nil, cmp.Or(checkSyntax(text), ErrNoObject)
+	}
+	var raw map[string]json.RawMessage
+	for _, section := range sections() {
+		if entries, named := file[section]; !named || entries != nil {
+			continue
+		}
+		if raw == nil && json.Unmarshal(text, &raw) != nil || string(raw[section]) != "null" {
+			return nil, fmt.Errorf("section %q of the definitions is not a list", section)
+		}
+	}
+	return file, nil
 }
 
 func checkSyntax(text []byte) error {

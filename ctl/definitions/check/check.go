@@ -55,6 +55,9 @@ type Result struct {
 func File(all []admin.Definition, now *state.Image, o Options) Result {
 	c := &checker{o: o, trial: state.NewTrial(now), left: map[object]int{}}
 	c.s = c.trial.State()
+	if o.Memory > 0 && c.leastMemory(all) > o.Memory {
+		return noRoom(o.Memory)
+	}
 	for _, d := range all {
 		if o.Interrupted != nil && o.Interrupted() != nil {
 			return Result{Fault: o.Interrupted()}

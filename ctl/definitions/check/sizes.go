@@ -56,6 +56,20 @@ func (c *checker) memoryOf(cmd state.Command) uint64 {
 	return 0
 }
 
+// leastMemory is what a file needs even if it names all queues and virtual hosts that exist. It costs far less than trying the entries.
+func (c *checker) leastMemory(all []admin.Definition) uint64 {
+	queues, vhosts := -c.s.QueueCount(), -len(c.s.Vhosts())
+	for _, d := range all {
+		switch d.Section {
+		case admin.SectionQueues:
+			queues++
+		case admin.SectionVHosts:
+			vhosts++
+		}
+	}
+	return uint64(max(queues, 0))*c.memoryOf(&state.DeclareQueue{}) + uint64(max(vhosts, 0))*c.memoryOf(&state.AddVhost{})
+}
+
 // noRoom is the result of an import whose new objects would keep the nodes above their memory watermark even when empty. It is refused
 // whole, also with Options.Skip.
 func noRoom(memory uint64) Result {

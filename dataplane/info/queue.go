@@ -61,6 +61,10 @@ func (q *Queue) Online() []string {
 
 // Figures are what only a queue's master knows. Message bytes are those of bodies.
 type Figures struct {
+	// Most figures of most queues are zero, and a list may have a hundred thousand rows.
+	//lint:ignore U1000 the encoder reads the tag
+	_msgpack struct{} `msgpack:",omitempty"`
+
 	ID    uint64 `json:"-" msgpack:"id"`    // of the queue, in what a node answers to another
 	Known bool   `json:"-" msgpack:"known"` // the master answered; if not, all other figures are zero
 	Late  bool   `json:"-" msgpack:"late"`  // the master is up, but did not answer in time

@@ -15,6 +15,8 @@ const numImport = 81
 type Import struct {
 	Commands [][]byte    `msgpack:"c"` // each as Encode lays it out, with no Request
 	Vhosts   []VhostPlan `msgpack:"v"`
+
+	decoded []Command // Commands, once they were needed: the leader goes through them several times
 }
 
 // VhostPlan is what an Import needs to know of a virtual host in which it declares something or sets policies.
@@ -51,6 +53,9 @@ func NewImport(cmds []Command) (*Import, error) {
 }
 
 func (c *Import) decode() ([]Command, error) {
+	if c.decoded != nil {
+		return c.decoded, nil
+	}
 	out := make([]Command, len(c.Commands))
 	for i, data := range c.Commands {
 		cmd, _, skip, err := Decode(data)
@@ -59,6 +64,7 @@ func (c *Import) decode() ([]Command, error) {
 		}
 		out[i] = cmd
 	}
+	c.decoded = out
 	return out, nil
 }
 
@@ -221,7 +227,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	}
 	out, err := NewImport(cmds)
 	if err == nil {
-		out.Vhosts = plans
+		out.Vhosts, out.decoded = plans, cmds
 	}
 	return out, err
 }

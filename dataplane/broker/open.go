@@ -105,7 +105,7 @@ func (n *Node) openMetadata() (err error) {
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
-		Unfit: func() string { return n.storage.Unfit(group.Stalled()) },
+		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield,
 	})
 	n.peers.Serve(n.detector)
 	init, err := n.cfg.initCluster()

@@ -62,7 +62,9 @@ type Config struct {
 	Events  Events
 	// Unfit says why this node cannot do its part at present, as when its disk hangs; "" if it can. While it cannot, it is silent, so that
 	// the others go on without it, and paused. May be nil.
-	Unfit  func() string
+	Unfit func() string
+	// Yield asks that work which nobody waits for stands for a while, because heartbeats are late. May be nil.
+	Yield  func(time.Duration)
 	Timing Timing // zero: DefaultTiming
 	Logger *slog.Logger
 }
@@ -150,8 +152,11 @@ func (d *Detector) tick() {
 		d.time.lead()
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
-	why := d.core.minority(now, voters, term)
+	why, late := d.core.minority(now, voters, term), d.core.late(now)
 	d.mu.Unlock()
+	if late && d.cfg.Yield != nil {
+		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
+	}
 	d.beat()
 	d.declare(down)
 	if unfit := d.unfit(); unfit != "" {

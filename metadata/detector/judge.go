@@ -85,3 +85,19 @@ func (c *core) patience(now time.Duration, node string) time.Duration {
 	left := c.t.Unreachable - (now - c.peer(now, node).heard)
 	return max(left, 2*c.t.Interval)
 }
+
+// lateFor is for how many intervals a node counts as late. One that is quiet for longer is not held up by this node's work.
+const lateFor = 12
+
+// late says whether the heartbeats of a node that is up, or its answers to this node's, are overdue. They share a link with the frames of
+// all queues, so that is how either end learns that the other has a backlog of them.
+func (c *core) late(now time.Duration) bool {
+	for name, n := range c.nodes {
+		if p := c.peers[name]; p != nil && p.ever && n.Status.Up() {
+			if quiet := c.quiet(now, p); quiet > c.t.Interval*3/2 && quiet < lateFor*c.t.Interval {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -45,6 +45,15 @@ func (h *Host) Announce(ev any) {
 	h.wake()
 }
 
+// Yield has the actors that are not busy stand for a while, if they are many.
+func (h *Host) Yield(d time.Duration) {
+	h.audience.mu.Lock()
+	defer h.audience.mu.Unlock()
+	if len(h.audience.all) >= manyActors {
+		h.workers.pause(d)
+	}
+}
+
 // add is called with Host.mu held; Host.wake follows.
 func (s *audience) add(e event) {
 	last := s.last.Load()

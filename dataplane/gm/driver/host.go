@@ -24,11 +24,12 @@ type Links interface {
 	Node() string
 	HandleFrame(kind link.FrameKind, h func(from link.PeerID, body []byte))
 	Watch(w link.Watcher)
-	// Queue, Sending, Flush and Reset: see link.Transport.
+	// Queue, Sending, Flush, Reset and Recycle: see link.Transport.
 	Sending(to link.PeerID, f link.Flow) bool
 	Queue(to link.PeerID, f link.Flow, kind link.FrameKind, parts ...[]byte) (room int, err error)
 	Flush(to link.PeerID)
 	Reset(node string)
+	Recycle(body []byte)
 }
 
 // Lane is the one that a group's frames take on a link, in the flow whose queue is the group's id.

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// lateness bounds how long a lazy frame (gm.Output) waits for another one to leave with.
-const lateness = 10 * time.Millisecond
+// lateness bounds how long a lazy frame (gm.Output) waits for another one to leave with. A frame that leaves alone wakes every member
+// of its ring once more.
+const lateness = 20 * time.Millisecond
 
 // maxLazy bounds how many of them wait for one node.
 const maxLazy = 64
@@ -14,31 +15,56 @@ const maxLazy = 64
 // lateMembers are the members that keep lazy frames. There is a timer only while there are some.
 type lateMembers struct {
 	mu      sync.Mutex
-	members []*Member
+	due     map[*Member]time.Time
 	timer   *time.Timer
+	armed   bool
 	stopped bool
 }
 
+// add has evLate posted to a member, unless it is removed before.
 func (l *lateMembers) add(m *Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
 		return
 	}
-	l.members = append(l.members, m)
+	if l.due == nil {
+		l.due = map[*Member]time.Time{}
+	}
+	l.due[m] = time.Now().Add(lateness)
 	switch {
 	case l.timer == nil:
 		l.timer = time.AfterFunc(lateness, l.release)
-	case len(l.members) == 1:
+	case !l.armed:
 		l.timer.Reset(lateness)
 	}
+	l.armed = true
 }
 
-// release has the members send what they keep.
-func (l *lateMembers) release() {
+func (l *lateMembers) remove(m *Member) {
 	l.mu.Lock()
-	members := l.members
-	l.members = nil
+	defer l.mu.Unlock()
+	delete(l.due, m)
+}
+
+// release has the members send what they keep. Those that are nearly due go along, so that the timer fires seldom.
+func (l *lateMembers) release() {
+	var members []*Member
+	l.mu.Lock()
+	now, next := time.Now(), lateness
+	for m, due := range l.due {
+		if left := due.Sub(now); left > lateness/4 {
+			next = min(next, left)
+			continue
+		}
+		members = append(members, m)
+		delete(l.due, m)
+	}
+	if l.armed = len(l.due) > 0 && !l.stopped; l.armed {
+		l.timer.Reset(next)
+	} else {
+		l.due = nil // a map keeps the memory of its largest size
+	}
 	l.mu.Unlock()
 	for _, m := range members {
 		_ = m.actor.post(event{kind: evLate, member: m}, false)

@@ -243,6 +243,8 @@ func (m *Member) receive(l *memberLink, frame []byte) {
 		l.up, l.reset, l.queue = false, false, nil
 		m.group.LinkDown(l.node, l.id.Incarnation)
 		m.host.resetPeer(l.id)
+	} else if m.group.Copied() {
+		m.host.links.Recycle(frame)
 	}
 }
 
@@ -265,15 +267,13 @@ func (m *Member) send(o *gm.Output) {
 
 // flush gives the gathered frames to the links. What nobody waits for stays until something joins it, or until evLate.
 func (m *Member) flush() {
+	keeps := false
 	for _, l := range m.links {
 		if len(l.queue) == 0 {
 			continue
 		}
 		if l.lazy {
-			if !m.late {
-				m.late = true
-				m.host.late.add(m)
-			}
+			keeps = true
 			continue
 		}
 		m.submit(l)
@@ -283,6 +283,13 @@ func (m *Member) flush() {
 			l.queue = nil
 		}
 	}
+	switch {
+	case keeps && !m.late:
+		m.host.late.add(m)
+	case m.late && !keeps:
+		m.host.late.remove(m)
+	}
+	m.late = keeps
 }
 
 // submit queues the gathered frames and tells the group how much more the link takes.

@@ -21,6 +21,7 @@ func (f *fakeLinks) Node() string                                          { ret
 func (f *fakeLinks) HandleFrame(link.FrameKind, func(link.PeerID, []byte)) {}
 func (f *fakeLinks) Watch(link.Watcher)                                    {}
 func (f *fakeLinks) Flush(link.PeerID)                                     {}
+func (f *fakeLinks) Recycle([]byte)                                        {}
 func (f *fakeLinks) Reset(string)                                          {}
 func (f *fakeLinks) Sending(link.PeerID, link.Flow) bool                   { return f.taken > f.limit }
 

@@ -19,7 +19,7 @@ const (
 	yieldEvery = 32
 	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
 	// takes longer than most events.
-	maxResting = 8
+	maxResting = 256
 	restFor    = time.Second
 )
 

@@ -27,7 +27,7 @@ func fill(v reflect.Value, n *int64) {
 		fill(v.Elem(), n)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if !laterFields[v.Type().Name()+"."+v.Type().Field(i).Name] {
+			if f := v.Type().Field(i); f.IsExported() && !laterFields[v.Type().Name()+"."+f.Name] {
 				fill(v.Field(i), n)
 			}
 		}

@@ -178,7 +178,7 @@ compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and 
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration
 
 compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES (20 million) messages
-	$(GO) test -tags compare -timeout 60m -count=1 -v -run TestStreamFigures ./integration
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run StreamFigures ./integration
 
 compare-amqp091: build ## run the Go client's own tests against Warren (needs port 15672)
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration

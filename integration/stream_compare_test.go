@@ -25,12 +25,11 @@ const (
 	streamPrefetch = 1000
 )
 
-// TestStreamFigures measures, and asserts no speed: streams of three copies beside RabbitMQ's, and then Warren's alone with MESSAGES
-// (20 million) in it. RabbitMQ confirms without syncing; Warren syncs all three copies first.
+// TestStreamFigures measures, and asserts no speed: streams of three copies beside RabbitMQ's. RabbitMQ confirms without syncing;
+// Warren syncs all three copies first.
 func TestStreamFigures(t *testing.T) {
 	const compared = 200_000
 	c := cluster.Start(t, 3)
-	empty := c.ResidentMemory(1)
 	warren := []string{c.URI(1), c.URI(2), c.URI(3)}
 	var rates [2][2]float64
 	for i, uris := range [][]string{warren, rabbitURIs(t)} {
@@ -55,12 +54,23 @@ func TestStreamFigures(t *testing.T) {
 	for k, what := range []string{"published", "read by ten"} {
 		t.Logf("%s per second: Warren %.0f, RabbitMQ %.0f, ratio %.1f", what, rates[0][k], rates[1][k], rates[0][k]/rates[1][k])
 	}
+}
+
+// TestLongStreamFigures measures the memory of a stream with MESSAGES (20 million) in it, and how soon a reader starts anywhere.
+func TestLongStreamFigures(t *testing.T) {
+	c := cluster.Start(t, 3)
+	empty := c.ResidentMemory(1)
+	warren := []string{c.URI(1), c.URI(2), c.URI(3)}
+	ch := channelOf(t, dial(t, warren[0]))
+	if _, err := ch.QueueDeclare("log", true, false, false, false, amqp.Table{"x-queue-type": "stream"}); err != nil {
+		t.Fatal(err)
+	}
 	messages, err := strconv.Atoi(os.Getenv("MESSAGES"))
 	if err != nil {
 		messages = 20_000_000
 	}
-	t.Logf("long stream: %.0f published per second", perSecond(t, messages-compared, func() error {
-		return fillStream(t.Context(), warren[0], messages-compared)
+	t.Logf("long stream: %.0f published per second", perSecond(t, messages, func() error {
+		return fillStream(t.Context(), warren[0], messages)
 	}))
 	var slowest time.Duration
 	for k := range 30 {

@@ -19,6 +19,8 @@ const (
 	prepareAttempts = 10
 	// matchTimeout bounds the matching of one policy against all names of a vhost.
 	matchTimeout = 5 * time.Second
+	// timePerMatch is added for each object of an import.
+	timePerMatch = 100 * time.Microsecond
 	// enqueueTimeout bounds the wait for a place in Raft's queue.
 	enqueueTimeout = 5 * time.Second
 	// serveTimeout bounds a request at the leader; the asking node repeats it.
@@ -320,7 +322,7 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	}
 	ready := cmd
 	if p != nil {
-		ctx, cancel := context.WithTimeout(ctx, matchTimeout+state.Allowance(cmd)/10)
+		ctx, cancel := context.WithTimeout(ctx, matchTimeout+time.Duration(state.ImportedObjects(cmd))*timePerMatch)
 		defer cancel()
 		var err error
 		if ready, err = p.Complete(ctx.Err); err != nil {

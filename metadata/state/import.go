@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"time"
 
 	"warren/metadata/policy"
 )
@@ -31,10 +30,10 @@ type VhostPlan struct {
 
 func (*Import) number() uint16 { return numImport }
 
-// Allowance is how much longer than others a command may take to be prepared, or to be applied, on a busy machine.
-func Allowance(cmd Command) time.Duration {
+// ImportedObjects is how many commands an Import holds, and 0 for any other command. Time limits grow with it.
+func ImportedObjects(cmd Command) int {
 	if c, ok := cmd.(*Import); ok {
-		return time.Duration(len(c.Commands)) * time.Millisecond
+		return len(c.Commands)
 	}
 	return 0
 }

@@ -19,6 +19,8 @@ const (
 	callApplied    = "metadata.applied"
 	awaitTimeout   = 2 * time.Second
 	proposeTimeout = 30 * time.Second
+	// timePerObject is added for an import.
+	timePerObject = time.Millisecond
 	// atOnce is how many commands of ProposeAll are under way.
 	atOnce = 64
 )
@@ -112,7 +114,7 @@ func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result
 	if err := state.CheckSizes(cmd); err != nil {
 		return state.Result{}, err
 	}
-	ctx, cancel, err := p.during(ctx, proposeTimeout+state.Allowance(cmd))
+	ctx, cancel, err := p.during(ctx, proposeTimeout+time.Duration(state.ImportedObjects(cmd))*timePerObject)
 	if err != nil {
 		return state.Result{}, err
 	}

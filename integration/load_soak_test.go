@@ -59,9 +59,9 @@ func atMost(t *testing.T, what string, got, limit time.Duration) {
 	}
 }
 
-// awaitAllMirrors returns when every queue has two synchronised mirrors.
-func awaitAllMirrors(t *testing.T, c *cluster.Cluster, queues int) {
-	url := strings.Replace(c.HTTPAddress(1), "//", "//guest:guest@", 1) + "/api/copies?page_size=1"
+// awaitAllMirrors returns when a node says that every queue has two synchronised mirrors.
+func awaitAllMirrors(t *testing.T, c *cluster.Cluster, node, queues int) {
+	url := strings.Replace(c.HTTPAddress(node), "//", "//guest:guest@", 1) + "/api/copies?page_size=1"
 	for began := time.Now(); ; time.Sleep(time.Second + time.Duration(queues)*50*time.Microsecond) { // the question costs time, too
 		var page struct {
 			Total int `json:"total_count"`
@@ -88,7 +88,7 @@ func TestPauseOfSilentMirror(t *testing.T) {
 		node  int
 		limit time.Duration
 	}{{master%3 + 1, 250 * time.Millisecond}, {leader, 1500 * time.Millisecond}} {
-		awaitAllMirrors(t, c, 1)
+		awaitAllMirrors(t, c, master, 1) // a node that was suspended may not know yet that it is out
 		took := longestConfirm(t, ch, func() { c.Signal(silent.node, syscall.SIGSTOP) })
 		c.Signal(silent.node, syscall.SIGCONT)
 		atMost(t, fmt.Sprintf("a confirm while a mirror is suspended (leads the metadata: %t)", silent.node == leader), took, silent.limit)
@@ -132,7 +132,7 @@ func TestVeryManyQueues(t *testing.T) {
 	untilMirrored := func(what string, do func()) {
 		began := time.Now()
 		do()
-		awaitAllMirrors(t, c, queues)
+		awaitAllMirrors(t, c, 1, queues)
 		atMost(t, what, time.Since(began), time.Minute)
 	}
 	untilMirrored("the import", func() { c.Ctl(1, "import_definitions", file) })

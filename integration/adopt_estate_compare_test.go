@@ -113,8 +113,8 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 		}
 	}
 	missing := func() (n int) {
-		for queue, numbers := range v.missing() {
-			n += max(len(numbers)-v.atRisk[queue], 0)
+		for _, numbers := range v.missing() {
+			n += len(numbers)
 		}
 		return n
 	}

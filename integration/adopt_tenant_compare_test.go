@@ -30,7 +30,7 @@ type tenant struct {
 	queues   []string       // that are emptied in the end
 	halved   []string       // those of them that lose some messages in Warren
 	retried  []string       // those of them that have a retry loop
-	atRisk   map[string]int // by queue, how many messages RabbitMQ itself may lose
+	atRisk   map[string]int // by queue, the retries that RabbitMQ held when it was killed: logged, to help explain a loss
 	backlog  bool           // it has a long queue
 	busy     atomic.Bool    // it is moving, and its clients work faster
 	stopLoad func()

@@ -17,6 +17,9 @@ const (
 	inletPrefix = "warren.adopt."
 	// originalExchange is the header in which such a message has its own exchange.
 	originalExchange = "x-original-exchange"
+	// sharedStoreSize is RabbitMQ's default for queue_index_embed_msgs_below: from this size on, properties included, a classic queue keeps a
+	// message in the store of its virtual host instead of its own files.
+	sharedStoreSize = 4096
 )
 
 // addresser says how the messages of one queue are published in the other cluster (adoption.md, Moving messages).
@@ -69,6 +72,8 @@ func (a *addresser) address(d *amqp.Received) bridge.Letter {
 		a.backward(&l, p)
 	}
 	l.Properties, l.Err = p.Bytes()
+	mayBeClassic := a.queue.Type != quorum && !a.queue.isStream() || l.Via != ""
+	l.StoredApart = !a.to.URI.Local && mayBeClassic && len(l.Body)+len(l.Properties) >= sharedStoreSize
 	return l
 }
 

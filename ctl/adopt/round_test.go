@@ -251,6 +251,45 @@ func (c *clusters) shard(queues ...string) {
 	}
 }
 
+// A RabbitMQ that is killed may keep the small unconfirmed messages of a classic queue and lose the large ones between them, or the reverse.
+func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
+	for _, row := range []struct {
+		name, kind  string
+		toWarren    bool
+		sizes       []int // with the properties
+		unconfirmed int
+	}{
+		{"small after large", "classic", false, []int{4096, 4096, 4096, 4095, 4095}, 3},
+		{"only small ones", "classic", false, []int{4095, 100, 4095}, 3},
+		{"a quorum queue has one log", quorum, false, []int{5000, 100, 5000, 100}, 4},
+		{"so has Warren", "classic", true, []int{5000, 100, 5000, 100}, 4},
+	} {
+		withClusters(t, func(t *testing.T, c *clusters) {
+			c.declare("q", rabbit.Table{"x-queue-type": row.kind})
+			c.listed[0].Messages, c.listed[0].Bytes = 1, 5000
+			from, to := c.here, c.old
+			if row.toWarren {
+				from, to = to, from
+			}
+			for _, size := range row.sizes {
+				from.Send(amqp.Content{RoutingKey: "q", Properties: []byte{0x10, 0, 2}, Body: make([]byte, size-3)})
+			}
+			id, mover := to.ID("q"), c.carrier(row.toWarren)
+			to.Queues.Hold(id)
+			ended := make(chan error)
+			go func() { ended <- drain(t.Context(), mover, []string{"q"}) }()
+			bt.Settle()
+			if n := to.Queues.Len(id); n != row.unconfirmed {
+				t.Errorf("%s: %d messages are unconfirmed together, want %d", row.name, n, row.unconfirmed)
+			}
+			to.Queues.Release(id)
+			if bt.Check(t, <-ended); to.Queues.Len(id) != len(row.sizes) {
+				t.Errorf("%s: %d messages have arrived, want %d", row.name, to.Queues.Len(id), len(row.sizes))
+			}
+		})
+	}
+}
+
 // Attempts that keep failing stop after three, and only the first takes more than one message.
 func TestFailingAttemptsStop(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {

@@ -25,6 +25,9 @@ type Letter struct {
 	amqp.Content
 	Drop      bool // acknowledge it, and do not publish it
 	Mandatory bool // it must reach a queue, also through an exchange
+	// StoredApart: the destination stores it apart from the letters without this mark, and a crash may keep the one kind and lose the other.
+	// What is published again would then come behind newer messages, so the two kinds are never unconfirmed together.
+	StoredApart bool
 	// Via is for Flow.Prepare.
 	Via string
 	// Err is why the message cannot be published.
@@ -114,6 +117,7 @@ type run struct {
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
+	storedApart                    bool // the last letter
 }
 
 func (r *run) open() error {
@@ -274,7 +278,7 @@ func (r *run) endIfEmpty() error {
 func (r *run) publish() error {
 	for r.refusal == nil {
 		l, ok := r.transfer.Peek()
-		if !ok || r.novel(l) && r.transfer.Unanswered() > 0 {
+		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
 			return nil
 		}
 		if _, ok = r.transfer.Next(); !ok {
@@ -319,6 +323,7 @@ func (r *run) send(l *Letter) error {
 		return err
 	}
 	r.largestBody, r.largestProperties = max(r.largestBody, len(l.Body)), max(r.largestProperties, len(l.Properties))
+	r.storedApart = l.StoredApart
 	if len(r.kinds) < maxKinds {
 		r.kinds[kindOf(*l)] = true
 	}

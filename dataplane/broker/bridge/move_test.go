@@ -126,6 +126,23 @@ func TestSourceWaitsForConfirms(t *testing.T) {
 	})
 }
 
+// Capitals are stored apart here. Neither kind is published while the other waits for confirms.
+func TestLettersThatAreStoredApartTakeTurns(t *testing.T) {
+	for _, bodies := range []string{"abCd", "ABcD"} {
+		withMove(t, nil, func(t *testing.T, m *move) {
+			m.Address = func(d *amqp.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
+			m.to.Queues.Hold(m.to.ID("q"))
+			m.start(bodies)
+			if n := m.to.Queues.Len(m.to.ID("q")); n != 2 {
+				t.Errorf("%d of %s were published, want 2", n, bodies)
+			}
+			m.to.Queues.Release(m.to.ID("q"))
+			bt.Settle()
+			m.hold("", bodies)
+		})
+	}
+}
+
 // However long a queue is full, the source gets nothing back and the destination is not flooded. Then each message arrives once, in order.
 func TestFullDestination(t *testing.T) {
 	withMove(t, bt.Full(2), func(t *testing.T, m *move) {

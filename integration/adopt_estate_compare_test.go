@@ -55,7 +55,7 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 		for i := range 3 {
 			all = append(all, &tenant{
 				t: t, name: fmt.Sprintf("estate%d-%d", seed, i), random: rand.New(rand.NewPCG(uint64(seed), uint64(i+1))),
-				sent: map[string]*sentMessage{}, twice: map[string]int{}, atRisk: map[string]int{},
+				sent: map[string]*sentMessage{}, twice: map[string]int{},
 			})
 			p.ask(t, "PUT", "vhosts/"+all[len(all)-1].name, "{}")
 		}
@@ -86,7 +86,7 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 		if i == crash {
 			inRabbitMQ := slices.Concat(victims, [][]*tenant{after, before}[i])
 			interrupt(c, victims, verb, random, "RabbitMQ", func() {
-				together(t, inRabbitMQ, func(v *tenant) { v.with(c.Address(1), v.countRetries) })
+				together(t, inRabbitMQ, func(v *tenant) { v.with(c.Address(1), v.awaitRetries) })
 			}, func(int) { p.crash(t) })
 			together(t, victims, move)
 		} else {
@@ -119,8 +119,7 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 		return n
 	}
 	defer func() {
-		v.t.Logf("%s: %d queues, %d messages; twice: %v; at risk: %v; missing: %.300s", v.name, len(v.queues), len(v.sent), v.twice, v.atRisk,
-			fmt.Sprint(v.missing()))
+		v.t.Logf("%s: %d queues, %d messages; twice: %v; missing: %.300s", v.name, len(v.queues), len(v.sent), v.twice, fmt.Sprint(v.missing()))
 	}()
 	cluster.Eventually(v.t, 3*hang, "every message of "+v.name+" has arrived", func() bool {
 		if v.with(address, drain); v.t.Failed() || missing() == 0 {
@@ -133,13 +132,17 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 	v.with(address, drain)
 }
 
-// countRetries comes before RabbitMQ is killed. When it starts, it dead-letters what has expired meanwhile, and drops that if the queue
-// for it has not started yet.
-func (v *tenant) countRetries(ch *amqp.OutboundChannel) {
+// awaitRetries comes before RabbitMQ is killed, so that no retry is due while it is down. A classic queue dead-letters at most once: when
+// RabbitMQ starts, it sends what has expired to a quorum queue that has no leader yet, and those messages are lost without any move.
+func (v *tenant) awaitRetries(ch *amqp.OutboundChannel) {
 	for _, name := range v.retried {
-		q, err := ch.QueueDeclare(amqp.QueueDeclare{Name: name + ".retry", Passive: true})
-		if v.must(err); q.Messages > 0 {
-			v.atRisk[name] = max(v.atRisk[name], int(q.Messages))
+		cluster.Eventually(v.t, hang, v.name+": the retries of "+name+" have come due", func() bool {
+			q, err := ch.QueueDeclare(amqp.QueueDeclare{Name: name + ".retry", Passive: true})
+			v.must(err)
+			return q.Messages == 0
+		})
+		if !v.publish(ch, v.message("", name, name, "", 0, nil)) { // nobody confirms a dead letter: this confirm shows that the queue has synced
+			v.t.Fatalf("%s: %v", v.name, ch.Err())
 		}
 	}
 }

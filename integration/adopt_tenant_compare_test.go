@@ -27,12 +27,11 @@ type tenant struct {
 	t        *testing.T
 	name     string
 	random   *rand.Rand
-	queues   []string       // that are emptied in the end
-	halved   []string       // those of them that lose some messages in Warren
-	retried  []string       // those of them that have a retry loop
-	atRisk   map[string]int // by queue, the retries that RabbitMQ held when it was killed: logged, to help explain a loss
-	backlog  bool           // it has a long queue
-	busy     atomic.Bool    // it is moving, and its clients work faster
+	queues   []string    // that are emptied in the end
+	halved   []string    // those of them that lose some messages in Warren
+	retried  []string    // those of them whose retries come due during the test
+	backlog  bool        // it has a long queue
+	busy     atomic.Bool // it is moving, and its clients work faster
 	stopLoad func()
 
 	mu    sync.Mutex
@@ -189,11 +188,12 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 		case 4:
 			count = int(limit)
 			v.declare(ch, name, amqp.Table{"x-max-length": limit}, false)
-		case 5: // a retry loop, whose messages come due before, during and after the moves
-			v.declare(ch, name, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
-			target, line = name+".retry", ""
-			v.declare(ch, target, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name, "x-message-ttl": int32(r.IntN(20_000))}, true)
-			v.queues, v.retried = v.queues[:len(v.queues)-1], append(v.retried, name)
+		case 5:
+			if target = name + ".retry"; v.retryLoop(ch, name) {
+				line = ""
+			} else {
+				name = target
+			}
 		}
 		v.must(ch.QueueBind(amqp.Binding{Source: "amq.topic", Destination: target, RoutingKey: target + ".#"}, false))
 		fill(count, func() *sentMessage {
@@ -207,6 +207,21 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 			return v.message("amq.topic", target+".k", name, fmt.Sprint(line, "/", priority), priority, nil)
 		})
 	}
+}
+
+// retryLoop declares a queue and its retry queue, and reports whether retries come due before, during and after the moves. Otherwise they
+// wait through all moves and kills, and are taken from the retry queue.
+func (v *tenant) retryLoop(ch *amqp.OutboundChannel, name string) (due bool) {
+	v.declare(ch, name, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
+	ttl := int32(v.random.IntN(20_000))
+	if due = ttl%3 > 0; !due {
+		ttl = int32(24 * time.Hour / time.Millisecond)
+	}
+	v.declare(ch, name+".retry", amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name, "x-message-ttl": ttl}, true)
+	if due {
+		v.queues, v.retried = v.queues[:len(v.queues)-1], append(v.retried, name)
+	}
+	return due
 }
 
 func (v *tenant) hashed() *sentMessage {
@@ -343,7 +358,7 @@ func (v *tenant) arrived(queue string, d amqp.Received) {
 		v.t.Errorf("%s: %s has messages in two queues", v.name, m.line)
 	}
 	if m.line != "" && m.number < v.last[m.line] {
-		v.t.Errorf("%s: message %s of %s comes after %d", v.name, id, m.line, v.last[m.line])
+		v.t.Errorf("%s: message %s of %s (%d bytes) comes after %d", v.name, id, m.line, len(m.Body)+len(m.Properties), v.last[m.line])
 	}
 	v.last[m.line], v.last[m.line+" in"] = m.number, slices.Index(v.queues, queue)+1
 }

@@ -43,7 +43,7 @@ type devtoolsMessage struct {
 }
 
 // startBrowser starts Chromium, which ends with the test.
-func startBrowser(t *testing.T, home string) *browser {
+func startBrowser(t testing.TB, home string) *browser {
 	t.Helper()
 	fromTest, toChromium, err := os.Pipe()
 	if err != nil {

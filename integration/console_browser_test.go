@@ -89,7 +89,7 @@ func fillShop(t *testing.T, c *cluster.Cluster) {
 }
 
 // clientChannel opens a channel on a connection with a name, which is closed when the test ends.
-func clientChannel(t *testing.T, c *cluster.Cluster, node int, name string) *amqp.Channel {
+func clientChannel(t testing.TB, c *cluster.Cluster, node int, name string) *amqp.Channel {
 	t.Helper()
 	properties := amqp.NewConnectionProperties()
 	properties.SetClientConnectionName(name)
@@ -105,7 +105,7 @@ func clientChannel(t *testing.T, c *cluster.Cluster, node int, name string) *amq
 	return ch
 }
 
-func publishMany(t *testing.T, c *cluster.Cluster, queue string, n int) {
+func publishMany(t testing.TB, c *cluster.Cluster, queue string, n int) {
 	t.Helper()
 	ch := clientChannel(t, c, 1, "importer")
 	if err := ch.Confirm(false); err != nil {
@@ -270,7 +270,7 @@ func takePictures(t *testing.T, c *cluster.Cluster, b *browser, dir string) {
 }
 
 // becomes waits until an answer of node 2's HTTP API has a text in it, or with not, has it no longer.
-func becomes(t *testing.T, c *cluster.Cluster, path, want string, not bool) {
+func becomes(t testing.TB, c *cluster.Cluster, path, want string, not bool) {
 	t.Helper()
 	cluster.Eventually(t, browserPatience, fmt.Sprintf("%s has %s: %t", path, want, !not), func() bool {
 		_, text := httpAPI(t, c, 2, "GET", path, "")

@@ -35,8 +35,13 @@ func TestConsoleOfNewCluster(t *testing.T) {
 	b.wait("the user is signed out", `!!document.querySelector('.sign-in') && sessionStorage.length === 0`)
 }
 
-// TestConsoleWithManyQueues: with 10,000 mirrored queues and a node down, the list shows its rows within a second. Nothing else should run.
-func TestConsoleWithManyQueues(t *testing.T) {
+// manyQueueScreens are lists of the queues of consoleWithManyQueues, each with its first row.
+var manyQueueScreens = map[string]string{
+	"queues": "q00000", "queues?page=70": "q06900", "queues?name=4321": "q04321", "queues?sort=messages_ready&down=true": "q07000",
+}
+
+// consoleWithManyQueues is signed in to a cluster with 10,000 mirrored queues and a node down.
+func consoleWithManyQueues(t testing.TB) *browser {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "all", "^", `{"ha-mode":"all"}`)
 	declareManyQueues(t, c)
@@ -47,24 +52,40 @@ func TestConsoleWithManyQueues(t *testing.T) {
 	b.look("light", 1280)
 	b.signIn("guest", "guest")
 	b.ready()
-	for screen, first := range map[string]string{
-		"queues": "q00000", "queues?page=70": "q06900", "queues?name=4321": "q04321", "queues?sort=messages_ready&down=true": "q07000",
-	} {
+	return b
+}
+
+// loadList loads the page anew, and returns how long it took to show a list's first row.
+func (b *browser) loadList(screen, first string) time.Duration {
+	b.call("Page.navigate", map[string]any{"url": "about:blank"}, nil)
+	b.wait("the page is gone", `!document.querySelector('main')`)
+	began := time.Now()
+	b.call("Page.navigate", map[string]any{"url": b.home + "#/" + screen}, nil)
+	b.wait("the first row is "+first, `document.querySelector('main tbody a')?.innerText === `+quoted(first))
+	return time.Since(began).Round(time.Millisecond)
+}
+
+func TestConsoleWithManyQueues(t *testing.T) {
+	b := consoleWithManyQueues(t)
+	for screen, first := range manyQueueScreens {
+		b.loadList(screen, first)
+	}
+	b.showsWell("many", []string{"", "queues", "copies"})
+}
+
+// BenchmarkConsoleWithManyQueues fails unless each list shows its rows within a second. Nothing else should run.
+func BenchmarkConsoleWithManyQueues(t *testing.B) {
+	b := consoleWithManyQueues(t)
+	for screen, first := range manyQueueScreens {
 		took := make([]time.Duration, 5)
 		for i := range took {
-			b.call("Page.navigate", map[string]any{"url": "about:blank"}, nil)
-			b.wait("the page is gone", `!document.querySelector('main')`)
-			began := time.Now()
-			b.call("Page.navigate", map[string]any{"url": b.home + "#/" + screen}, nil)
-			b.wait("the first row is "+first, `document.querySelector('main tbody a')?.innerText === `+quoted(first))
-			took[i] = time.Since(began).Round(time.Millisecond)
+			took[i] = b.loadList(screen, first)
 		}
 		slices.Sort(took)
 		if t.Logf("%s: %v", screen, took); took[len(took)/2] > time.Second {
 			t.Errorf("%s takes longer than a second", screen)
 		}
 	}
-	b.showsWell("many", []string{"", "queues", "copies"})
 }
 
 // consoleChangesTopology declares and deletes an exchange, and has it back by a download and an import of the definitions.

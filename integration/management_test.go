@@ -14,7 +14,7 @@ import (
 )
 
 // httpAPI sends a request to node i's HTTP API as guest and returns the status and the body.
-func httpAPI(t *testing.T, c *cluster.Cluster, i int, verb, path, body string) (int, string) {
+func httpAPI(t testing.TB, c *cluster.Cluster, i int, verb, path, body string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), verb, c.HTTPAddress(i)+"/api/"+path, strings.NewReader(body))
 	if err != nil {

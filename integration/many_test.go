@@ -12,7 +12,7 @@ import (
 const manyQueues = 10_000
 
 // declareManyQueues declares the durable queues q00000, q00001, … through all nodes in turn.
-func declareManyQueues(t *testing.T, c *cluster.Cluster) {
+func declareManyQueues(t testing.TB, c *cluster.Cluster) {
 	t.Helper()
 	channels := 8 * c.Nodes
 	done := make(chan error, channels)

@@ -49,7 +49,7 @@ func inSync(mirrors int) func(copies) bool {
 }
 
 // dialChannel opens a connection to node i with one channel.
-func dialChannel(t *testing.T, c *cluster.Cluster, i int) (*amqp.Connection, *amqp.Channel) {
+func dialChannel(t testing.TB, c *cluster.Cluster, i int) (*amqp.Connection, *amqp.Channel) {
 	t.Helper()
 	conn, err := amqp.Dial(c.URI(i))
 	if err != nil {

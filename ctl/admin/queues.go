@@ -7,6 +7,8 @@ const (
 	// ListQueues lists the queues that the query selects, from all nodes. A virtual host that does not exist has no queues. Queues whose
 	// master did not answer are listed without figures (Known is false); if it is up, the list ends with CodeTimeout.
 	ListQueues List[QueueQuery, info.Queue] = "list_queues"
+	// ListQueueNames names the queues of virtual hosts, in their order and then by name. The metadata answer it alone.
+	ListQueueNames List[[]string, QueueName] = "list_queue_names"
 	// DescribeQueues lists the queues named, with their figures; those that do not exist are left out. It ends as ListQueues.
 	DescribeQueues List[[]QueueName, info.Queue] = "describe_queues"
 	// DeleteQueue deletes a queue and returns how many ready messages it had. Errors: CodeNotEmpty (IfEmpty), CodeInUse (IfUnused).

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,6 +29,14 @@ func queueHandlers(queues ...info.Queue) []admin.Handler {
 				}
 			}
 			return nil
+		}),
+		admin.ListQueueNames.From(func(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
+			for _, one := range queues {
+				if slices.Contains(vhosts, one.VHost) {
+					names = append(names, admin.QueueName{VHost: one.VHost, Name: one.Name})
+				}
+			}
+			return names, nil
 		}),
 		admin.DescribeQueues.By(func(_ context.Context, names []admin.QueueName, row func(info.Queue) error) error {
 			for _, name := range names {
@@ -72,6 +81,37 @@ func TestPagesAndColumns(t *testing.T) {
 	} {
 		if w := ask(a, "GET", "/api/queues?"+query, "management", ""); w.Code != 400 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d %s", query, w.Code, w.Body)
+		}
+	}
+}
+
+// What the console's list of queues asks for must not grow with the figures of queues that it does not show.
+func TestPageAsksOnlyItsQueues(t *testing.T) {
+	var all []info.Queue
+	for i := range 300 {
+		all = append(all, named(fmt.Sprintf("q%03d", i), uint64(i)))
+	}
+	real := admin.NewHandlers(nil, queueHandlers(all...))
+	asked := 0
+	a := newAPI(t, nil,
+		admin.ListQueueNames.From(func(ctx context.Context, vhosts []string) ([]admin.QueueName, error) {
+			return admin.ListQueueNames.All(ctx, real, vhosts)
+		}),
+		admin.DescribeQueues.From(func(ctx context.Context, names []admin.QueueName) ([]info.Queue, error) {
+			asked += len(names)
+			return admin.DescribeQueues.All(ctx, real, names)
+		}),
+		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
+		admin.ListConnections.From(func(context.Context, admin.None) ([]info.Connection, error) { return nil, nil }))
+	for path, want := range map[string]string{ // the node does not know ListQueues
+		"queues?page=2&page_size=2&columns=messages":                             `"items":[{"messages":2},{"messages":3}]`,
+		"queues?page=1&page_size=2&columns=messages&sort=name&sort_reverse=true": `"items":[{"messages":299},{"messages":298}]`,
+		"queues?page=1&page_size=2&columns=messages&name=Q12":                    `"items":[{"messages":120},{"messages":121}]`,
+		"overview?columns=object_totals.queues":                                  `{"object_totals":{"queues":300}}`,
+	} {
+		asked = 0
+		if w := ask(a, "GET", "/api/"+path, "management", ""); !strings.Contains(w.Body.String(), want) || asked > 2 {
+			t.Errorf("%s asks %d queues and answers %s, want %s", path, asked, w.Body, want)
 		}
 	}
 }

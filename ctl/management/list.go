@@ -53,29 +53,9 @@ type answerable interface {
 // answer implements answerable.
 func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	columns := splitColumns(q.Get("columns"))
-	paged := l.name != nil && q.Get("page") != ""
-	total := len(l.all)
-	var number, size int
-	if paged {
-		var err error
-		if number, size, err = pageNumbers(q); err != nil {
-			return nil, err
-		}
-		if err := l.filter(ctx, q.Get("name"), q.Get("use_regex") == "true"); err != nil {
-			return nil, err
-		}
-	}
-	if err := l.sort(q); err != nil {
+	rows, paged, err := l.choose(ctx, q)
+	if err != nil {
 		return nil, err
-	}
-	rows := l.all
-	if paged {
-		first := min(number-1, len(rows)) * size // a huge page number must not overflow
-		if first >= len(rows) && number > 1 {
-			return nil, &fault{status: http.StatusBadRequest, kind: "page_out_of_range",
-				reason: fmt.Sprintf("Page out of range, page: %d page size: %d, len: %d", number, size, len(rows))}
-		}
-		rows = rows[first:min(first+size, len(rows))]
 	}
 	if l.complete != nil && l.showsCostly(columns) {
 		if err := l.complete(rows); err != nil {
@@ -83,15 +63,38 @@ func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 		}
 	}
 	items, err := l.items(rows, columns)
+	if err != nil || paged == nil {
+		return items, err
+	}
+	paged.Items = items
+	return *paged, nil
+}
+
+// choose returns the rows that a request asks for, in its order. If it asks for a page, that is returned too, without its items.
+func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) {
+	if l.name == nil || q.Get("page") == "" {
+		err := l.sort(q)
+		return l.all, nil, err
+	}
+	total := len(l.all)
+	number, size, err := pageNumbers(q)
+	if err == nil {
+		err = l.filter(ctx, q.Get("name"), q.Get("use_regex") == "true")
+	}
+	if err == nil {
+		err = l.sort(q)
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if !paged {
-		return items, nil
+	first := min(number-1, len(l.all)) * size // a huge page number must not overflow
+	if first >= len(l.all) && number > 1 {
+		return nil, nil, &fault{status: http.StatusBadRequest, kind: "page_out_of_range",
+			reason: fmt.Sprintf("Page out of range, page: %d page size: %d, len: %d", number, size, len(l.all))}
 	}
-	return page{
-		FilteredCount: len(l.all), ItemCount: len(rows), Items: items, Page: number, PageCount: (len(l.all) + size - 1) / size,
-		PageSize: size, TotalCount: total,
+	rows := l.all[first:min(first+size, len(l.all))]
+	return rows, &page{
+		FilteredCount: len(l.all), ItemCount: len(rows), Page: number, PageCount: (len(l.all) + size - 1) / size, PageSize: size, TotalCount: total,
 	}, nil
 }
 

@@ -129,16 +129,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	}
 	o.Refusing = slices.DeleteFunc(r.refusedVHosts(), func(vhost string) bool { return !r.sees(vhost) })
 	all := has(r.user.Tags, monitoring)
-	err := r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error {
-		o.ObjectTotals.Queues++
-		o.ObjectTotals.Consumers += int(q.Consumers)
-		o.QueueTotals.count(q)
-		if q.MessagesReady > 0 && q.Consumers == 0 {
-			o.Unconsumed++
-		}
-		return nil
-	})
-	if err != nil {
+	if err := r.countQueues(ctx, o); err != nil {
 		return err
 	}
 	for vhost := range r.visible {
@@ -155,6 +146,33 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		}
 		return nil
 	}))
+}
+
+// countQueues asks the queues' masters only if the answer shows something that they know.
+func (r *request) countQueues(ctx context.Context, o *overview) error {
+	columns := splitColumns(r.URL.Query().Get("columns"))
+	if len(columns) > 0 && !slices.ContainsFunc(columns, sumsQueues) {
+		names, err := admin.ListQueueNames.All(ctx, r.node(), r.vhosts())
+		o.ObjectTotals.Queues = len(names)
+		return err
+	}
+	return r.eachQueue(ctx, r.vhosts(), true, func(q info.Queue) error {
+		o.ObjectTotals.Queues++
+		o.ObjectTotals.Consumers += int(q.Consumers)
+		o.QueueTotals.count(q)
+		if q.MessagesReady > 0 && q.Consumers == 0 {
+			o.Unconsumed++
+		}
+		return nil
+	})
+}
+
+// sumsQueues says whether a column of the overview is a sum of the queues' figures.
+func sumsQueues(path []string) bool {
+	if path[0] == "object_totals" {
+		return len(path) == 1 || path[1] == "consumers"
+	}
+	return path[0] == "queue_totals" || path[0] == "warren_unconsumed_queues"
 }
 
 // partial passes over the error that ends a list of which some rows are missing: the API answers with what there is.

@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -112,7 +113,11 @@ func (r *request) listQueues() (any, error) {
 		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
 	}
-	figures := l.completesAll(r.URL.Query())
+	query := r.URL.Query()
+	if query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name" && l.showsCostly(splitColumns(query.Get("columns"))) {
+		return queuePage{r, l}, nil
+	}
+	figures := l.completesAll(query)
 	err := r.eachQueue(r.Context(), r.vhosts(), figures, func(q info.Queue) error {
 		l.all = append(l.all, new(describeQueue(q)))
 		return nil
@@ -125,6 +130,40 @@ func (r *request) listQueues() (any, error) {
 		l.complete = r.measure
 	}
 	return l, err
+}
+
+// queuePage is a page of queues in the order of their names. It is chosen among the names, so that only its own rows are described.
+type queuePage struct {
+	r    *request
+	rows list[*queue]
+}
+
+// answer implements answerable.
+func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
+	type named struct {
+		VHost string `json:"vhost"`
+		Name  string `json:"name"`
+	}
+	names := list[named]{name: func(n *named) string { return n.Name }}
+	if err := admin.ListQueueNames.Each(ctx, p.r.node(), p.r.vhosts(), func(n admin.QueueName) error {
+		names.all = append(names.all, named(n))
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	chosen, out, err := names.choose(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]*queue, len(chosen))
+	for i, n := range chosen {
+		rows[i] = new(describeQueue(info.Queue{VHost: n.VHost, Name: n.Name})) // stands if the queue is deleted meanwhile
+	}
+	if err := p.r.measure(rows); err != nil {
+		return nil, err
+	}
+	out.Items, err = p.rows.items(rows, splitColumns(q.Get("columns")))
+	return *out, err
 }
 
 // eachQueue lists the queues of virtual hosts: by name, or with figures as their masters answer. One whose master does not has zeros.

@@ -14,6 +14,7 @@ import (
 func (a *adapter) queueHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListQueues.By(a.listQueues), admin.DescribeQueues.By(a.describeQueues), admin.DeleteQueue.By(a.deleteQueue), admin.Peek.From(a.peek), admin.PurgeQueue.By(a.purgeQueue),
+		admin.ListQueueNames.From(a.listQueueNames),
 	}
 }
 
@@ -74,6 +75,17 @@ func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row fu
 		return nil
 	}
 	return a.measure(ctx, queues, row)
+}
+
+func (a *adapter) listQueueNames(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
+	a.n.View(func(s *state.State) {
+		for _, vhost := range vhosts {
+			for _, q := range s.VhostQueues(vhost) {
+				names = append(names, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+			}
+		}
+	})
+	return names, nil
 }
 
 func (a *adapter) describeQueues(ctx context.Context, names []admin.QueueName, row func(info.Queue) error) error {

@@ -7,8 +7,9 @@ import { answerTo, follow, leave, renew } from './live.js';
 import { empty, head, link, notice, panel, waiting } from './parts.js';
 
 // What the page's frame asks for. A screen that needs some of it asks for the same path, which costs nothing.
-export const summary = 'overview?columns=object_totals,cluster_name,node,warren_version,rabbitmq_version';
-export const summarySeconds = 30; // the node counts all queues for it
+const totals = ['queues', 'exchanges', 'connections', 'channels'].map((name) => `object_totals.${name}`); // for consumers, every queue is asked
+export const summary = `overview?columns=${totals},cluster_name,node,warren_version,rabbitmq_version`;
+export const summarySeconds = 30;
 
 const usualSeconds = 5; // between two looks at what the screen shows
 

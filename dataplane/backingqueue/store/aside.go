@@ -181,7 +181,7 @@ func (q *queue) copyJournal(g *moving) error {
 		if err != nil {
 			return err
 		}
-		g.items = append(g.items, moved{seq: seq, from: it.slot, to: slot{file: id, off: off, size: size, body: it.body}})
+		g.add(moved{seq: seq, from: it.slot, to: slot{file: id, off: off, size: size, body: it.body}})
 	}
 	if err := g.control(record.TypeRemove, q.stillSo(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}})); err != nil {
 		return err

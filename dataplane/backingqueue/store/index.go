@@ -216,7 +216,7 @@ func (x *index) move(seq uint64, to slot) {
 	c, bit, _ := x.at(seq)
 	x.bytes -= c.mem()
 	c.unpack()
-	if c.slots[c.present.rank(bit)] = to; bit == chunkSpan-1 {
+	if c.slots[c.present.rank(bit)] = to; bit == chunkSpan-1 { // messages move in order
 		c.pack()
 	}
 	x.bytes += c.mem()

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
@@ -24,7 +23,7 @@ type mover struct {
 // moving is one queue's part of a move.
 type moving struct {
 	q       *queue
-	items   []moved
+	items   [][]moved            // in steps of at most settleStep: a file may have half a million, too many to be copied while the list grows
 	removed []backingqueue.Range // gathered from consecutive removals
 }
 
@@ -33,8 +32,13 @@ type moved struct {
 	payload  []byte // of an entry; aliases the file's content
 	seq      uint64
 	from, to slot
-	control  record.Type // of a record without an entry, 0: an entry
-	ranges   []backingqueue.Range
+	control  *control // nil: an entry
+}
+
+// control is a record without an entry.
+type control struct {
+	kind   record.Type
+	ranges []backingqueue.Range
 }
 
 func newMover(s *Store) *mover {
@@ -57,7 +61,27 @@ func (m *mover) add(q *queue, it moved) {
 		m.byID[q] = g
 		m.queues = append(m.queues, g)
 	}
-	g.items = append(g.items, it)
+	g.add(it)
+}
+
+func (g *moving) add(it moved) {
+	if len(g.items) == 0 {
+		g.items = append(g.items, nil)
+	} else if len(g.items[len(g.items)-1]) == settleStep {
+		g.items = append(g.items, make([]moved, 0, settleStep))
+	}
+	last := &g.items[len(g.items)-1]
+	*last = append(*last, it)
+}
+
+func (g *moving) all(yield func(*moved) bool) {
+	for _, step := range g.items {
+		for i := range step {
+			if !yield(&step[i]) {
+				return
+			}
+		}
+	}
 }
 
 // pickJournal picks from a journal file, and returns what of it is damaged.
@@ -77,9 +101,9 @@ func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 				m.add(q, moved{payload: p, seq: rec.Entry.Seq, from: from})
 			}
 		case record.TypeRemove, record.TypeDelivered:
-			m.add(q, moved{control: rec.Type, ranges: rec.Ranges})
+			m.add(q, moved{control: &control{rec.Type, rec.Ranges}})
 		case record.TypeTruncate:
-			m.add(q, moved{control: record.TypeRemove, ranges: []backingqueue.Range{{First: rec.At, Last: ^uint64(0)}}})
+			m.add(q, moved{control: &control{record.TypeRemove, []backingqueue.Range{{First: rec.At, Last: ^uint64(0)}}}})
 		}
 		return nil
 	})
@@ -122,7 +146,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 			rs := q.stillSo(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
 			q.mu.Unlock()
 			if len(rs) > 0 {
-				m.add(q, moved{control: rec.Type, ranges: rs})
+				m.add(q, moved{control: &control{rec.Type, rs}})
 			}
 		}
 		return nil
@@ -138,7 +162,7 @@ func (m *mover) restate(q *queue) {
 	q.mu.Lock()
 	rs := q.stillSo(record.TypeRemove, joined(q.segs.Spans(0)))
 	q.mu.Unlock()
-	m.add(q, moved{control: record.TypeRemove, ranges: rs})
+	m.add(q, moved{control: &control{record.TypeRemove, rs}})
 }
 
 // marked is the payload of an entry, with the delivered mark set.
@@ -224,7 +248,7 @@ func (m *mover) write(gains bool) error {
 // size is how many bytes of messages were picked.
 func (m *mover) size() (n int64) {
 	for _, g := range m.queues {
-		for _, it := range g.items {
+		for it := range g.all {
 			n += int64(len(it.payload))
 		}
 	}
@@ -233,17 +257,16 @@ func (m *mover) size() (n int64) {
 
 // write tells appended of the size of each entry, when those before it are written but for segment.Buffered bytes.
 func (g *moving) write(appended func(bytes int)) error {
-	for i := range g.items {
-		it := &g.items[i]
-		if it.control == record.TypeRemove {
-			g.removed = merge(g.removed, it.ranges)
+	for it := range g.all {
+		if it.control != nil && it.control.kind == record.TypeRemove {
+			g.removed = merge(g.removed, it.control.ranges)
 			continue
 		}
 		if err := g.flushRemoved(); err != nil {
 			return err
 		}
-		if it.control != 0 {
-			if err := g.control(it.control, it.ranges); err != nil {
+		if it.control != nil {
+			if err := g.control(it.control.kind, it.control.ranges); err != nil {
 				return err
 			}
 			continue
@@ -275,6 +298,9 @@ func merge(rs, more []backingqueue.Range) []backingqueue.Range {
 
 func (g *moving) flushRemoved() error {
 	rs := g.removed
+	if len(rs) == 0 {
+		return nil
+	}
 	g.removed = nil
 	return g.control(record.TypeRemove, rs)
 }
@@ -311,7 +337,7 @@ const settleStep = 1024
 
 // relocate tells the queue where its entries are now, but for those that are gone meanwhile.
 func (g *moving) relocate() {
-	for items := range slices.Chunk(g.items, settleStep) {
+	for _, items := range g.items {
 		g.settleSome(items)
 	}
 }
@@ -321,7 +347,7 @@ func (g *moving) settleSome(items []moved) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, it := range items {
-		if it.control != 0 {
+		if it.control != nil {
 			continue
 		}
 		now, ok := q.idx.get(it.seq)

@@ -4,11 +4,9 @@ import (
 	"math"
 	"slices"
 	"unsafe"
-
-	"warren/dataplane/backingqueue/segment"
 )
 
-// packed has the slots and origins of a full chunk whose messages are in segments and not in memory. Messages that follow each other in a file
+// packed has the slots and origins of a full chunk whose messages are on disk and not in memory. Messages that follow each other in a file
 // differ little, so a stream or a long backlog takes one to five bytes of memory for each. It is never changed: the chunk is unpacked first.
 type packed struct {
 	columns [columnCount]column
@@ -89,10 +87,10 @@ func (p *packed) mem() int64 {
 	return int64(unsafe.Sizeof(*p)) + int64(cap(p.data))
 }
 
-// pack packs the chunk once its last message has reached a segment: they get there in order.
+// pack packs the chunk if it is full and none of its messages is in memory.
 func (c *chunk) pack() {
 	s := c.slots
-	if len(s) < chunkSpan || c.inRAM > 0 || s[chunkSpan-1].file&segment.Bit == 0 {
+	if len(s) < chunkSpan || c.inRAM > 0 {
 		return
 	}
 	offset := func(row int) uint32 {

@@ -26,6 +26,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 	if cfg.Machine == nil { // the node has the process to itself
 		machine.PaceCollector()
+		defer returnMemoryAtRest(ctx)()
 	}
 	cfg.Machine = machine.Or(cfg.Machine)
 	settings := broker.Config{
@@ -169,4 +170,15 @@ func recoverCommand(cfg launch.Config) string {
 		line += " --config " + cfg.ConfigFile
 	}
 	return line
+}
+
+// returnMemoryAtRest has free memory given back to the system until stop is called.
+func returnMemoryAtRest(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { machine.ReturnAtRest(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }

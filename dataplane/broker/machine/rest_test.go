@@ -1,0 +1,26 @@
+package machine
+
+import "testing"
+
+func TestMemoryIsReturnedOnceAfterWork(t *testing.T) {
+	var r rest
+	allocated := uint64(0)
+	for i, step := range []struct {
+		allocates, live uint64
+		due             bool
+	}{
+		{1 << 20, 1 << 20, false},
+		{100 << 20, 50 << 20, false}, // at work
+		{100 << 20, 50 << 20, false},
+		{1 << 20, 50 << 20, true},
+		{1 << 20, 50 << 20, false},
+		{50 << 20, 1 << 30, false},
+		{0, 1 << 30, false}, // too little for a collection of so large a heap
+		{60 << 20, 1 << 30, false},
+		{0, 1 << 30, true},
+	} {
+		if allocated += step.allocates; r.due(allocated, step.live) != step.due {
+			t.Errorf("interval %d: want %t", i, step.due)
+		}
+	}
+}

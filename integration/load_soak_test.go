@@ -119,7 +119,7 @@ func TestOverloadKeepsMirrors(t *testing.T) {
 // TestVeryManyQueues takes QUEUES= mirrored queues through an import, a rest, a node's death and return, and a restart of all nodes.
 func TestVeryManyQueues(t *testing.T) {
 	c, queues := cluster.Start(t, 3), int(number(t, "QUEUES", 100_000))
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, "set_policy", "all", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`) // the busy queue gets messages while a node is away
 	declareQueue(t, c, 3, "q00000")
 	var all []string
 	for i := 1; i < queues; i++ {

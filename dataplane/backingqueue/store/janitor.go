@@ -164,6 +164,9 @@ func (s *Store) stop() {
 	s.kick(s.tendC)
 	s.kick(s.pageC)
 	s.helpers.Wait()
+	if s.burst.over != nil {
+		s.burst.over.Stop()
+	}
 }
 
 // tend does what has to be done now. What was deleted goes first: its directory must be gone before the journal forgets
@@ -201,7 +204,7 @@ func (s *Store) tend() error {
 // wasteful, the current one included.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 	complete, tight := len(s.j.Complete()), s.space.tight.Load()
-	if complete <= s.o.JournalFiles && !(tight && s.wasteful()) {
+	if complete <= s.o.JournalFiles && !(tight && s.wasteful()) || !tight && s.waitsForBurst() {
 		return f, false, nil
 	}
 	if complete == 0 {

@@ -101,6 +101,7 @@ func (s *Store) noteBoot() {
 // committed is the journal's OnCommit.
 func (s *Store) committed(rotated bool) {
 	if rotated {
+		s.burst.turn()
 		s.kick(s.tendC)
 	}
 	if s.ram.Load() > s.budget.Load() || s.cached.Load() > s.o.Cache {

@@ -39,6 +39,8 @@ type Options struct {
 	Format int
 	// JournalFiles is how many journal files are kept besides the one that is written; 0: 4.
 	JournalFiles int
+	// Burst is to how many bytes the journal may grow beyond that while a backlog grows fast (burst.go); 0: not at all.
+	Burst int64
 	// ScrubEvery is how often every file is read to find out whether it is still whole; 0: a day.
 	ScrubEvery time.Duration
 	Log        *slog.Logger
@@ -80,6 +82,7 @@ type Store struct {
 	work     vfs.DiskLock // one mover of records at a time: the janitor, SetAside, recovery
 	paging   vfs.DiskLock // one writer of transient messages at a time; inside work
 	chores   chores
+	burst    burst
 	stuck    journal.FileInfo              // the journal file that found no room when it was to go; inside work
 	undone   atomic.Bool                   // the janitor found no room
 	tendC    chan struct{}                 // wakes the janitor

@@ -71,7 +71,7 @@ func New(cfg Config) *Storage { return &Storage{cfg: cfg} }
 func (s *Storage) Open(budget int64) error {
 	opening, fatal := time.Now(), make(chan error, 1)
 	opened, err := store.Open(store.Options{
-		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Log: s.cfg.Log,
+		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err },
 		OnFlood: s.cfg.Low, OnLow: s.cfg.Low,
 		Format: record.Version1, // until the cluster has enabled state.FeatureStorage

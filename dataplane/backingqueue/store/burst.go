@@ -1,0 +1,48 @@
+package store
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// While a backlog grows fast, moving it to the segments would take half of the disk from those who publish it, restore it or
+// synchronise it, and would free nothing. So the janitor waits until the burst is over. What is consumed by then is never moved.
+
+const (
+	// DefaultBurst is a node's Options.Burst. A start during a burst reads that much twice.
+	DefaultBurst = 8 << 30
+	// burstPause is for how long no journal file is begun when a burst is over.
+	burstPause = 2 * time.Second
+	// burstRoom is how many times the journal's size must be free. A full disk could not give back what lies behind old messages.
+	burstRoom = 4
+)
+
+// burst is when the journal last began a file.
+type burst struct {
+	turned atomic.Pointer[time.Time]
+	over   *time.Timer // wakes the janitor; inside Store.work
+}
+
+func (b *burst) turn() { b.turned.Store(new(time.Now())) }
+
+// waitsForBurst says whether the oldest journal file stays for now. If so, the janitor is woken when the burst may be over.
+func (s *Store) waitsForBurst() bool {
+	turned := s.burst.turned.Load()
+	if turned == nil {
+		return false
+	}
+	var size int64
+	for _, f := range s.j.Files() {
+		size += f.Size
+	}
+	left := burstPause - time.Since(*turned)
+	if left <= 0 || size > s.o.Burst || s.space.free.Load()-s.space.alarm() < burstRoom*size || s.wasteful() {
+		return false
+	}
+	if s.burst.over == nil {
+		s.burst.over = time.AfterFunc(left, func() { s.kick(s.tendC) })
+	} else {
+		s.burst.over.Reset(left)
+	}
+	return true
+}

@@ -4,7 +4,6 @@ package integration
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -52,6 +51,7 @@ func BenchmarkBackup(b *testing.B) {
 	if q, err := r.channel().QueueDeclarePassive("backlog", true, false, false, false, nil); err != nil || q.Messages != messages {
 		b.Fatalf("%d of %d messages are restored: %v", q.Messages, messages, err)
 	}
+	b.ReportMetric(r.settle().Seconds(), "restore-settle-s")
 	b.ReportMetric(0, "ns/op")
 }
 
@@ -78,16 +78,23 @@ func (r backupBench) channel() *amqp.Channel {
 }
 
 func (r backupBench) fill(messages int) {
-	ch, body := r.channel(), make([]byte, 1024)
-	_, err := ch.QueueDeclare("backlog", true, false, false, false, nil)
+	_, err := r.channel().QueueDeclare("backlog", true, false, false, false, nil)
 	r.must(err)
-	_, _ = rand.Read(body) // never fails
-	for i := 1; i <= messages; i++ {
-		d, err := ch.PublishWithDeferredConfirm("", "backlog", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
-		if r.must(err); (i%10_000 == 0 || i == messages) && !d.Wait() {
-			r.b.Fatalf("message %d was nacked", i)
-		}
+	r.must(fillFast(r.b.Context(), r.c.URI(1), "backlog", 1024, messages))
+	r.settle()
+}
+
+// settle waits until the nodes have moved the backlog from their journals to segments, and returns how long that took.
+func (r backupBench) settle() time.Duration {
+	began := time.Now()
+	for node := 1; node <= r.c.Nodes; node++ {
+		cluster.Eventually(r.b, time.Hour, "the journal is short", func() bool {
+			files, err := filepath.Glob(filepath.Join(r.c.DataDir(node), "queues", "journal", "*"))
+			r.must(err)
+			return len(files) > 0 && len(files) <= 6
+		})
 	}
+	return time.Since(began)
 }
 
 // backup runs warren backup, and returns how long it took and its peak of memory in bytes.

@@ -20,8 +20,7 @@ import (
 )
 
 const (
-	streamBody     = 100  // bytes
-	streamWindow   = 5000 // unconfirmed publishes
+	streamBody     = 100 // bytes
 	streamPrefetch = 1000
 )
 
@@ -37,7 +36,7 @@ func TestStreamFigures(t *testing.T) {
 		if _, err := ch.QueueDeclare("log", true, false, false, false, amqp.Table{"x-queue-type": "stream"}); err != nil {
 			t.Fatal(err)
 		}
-		rates[i][0] = perSecond(t, compared, func() error { return fillStream(t.Context(), uris[0], compared) })
+		rates[i][0] = perSecond(t, compared, func() error { return fillFast(t.Context(), uris[0], "log", streamBody, compared) })
 		rates[i][1] = perSecond(t, 10*compared, func() error {
 			errs := make([]error, 10)
 			var readers sync.WaitGroup
@@ -70,7 +69,7 @@ func TestLongStreamFigures(t *testing.T) {
 		messages = 20_000_000
 	}
 	t.Logf("long stream: %.0f published per second", perSecond(t, messages, func() error {
-		return fillStream(t.Context(), warren[0], messages)
+		return fillFast(t.Context(), warren[0], "log", streamBody, messages)
 	}))
 	var slowest time.Duration
 	for k := range 30 {
@@ -95,30 +94,6 @@ func perSecond(t *testing.T, messages int, do func() error) float64 {
 		t.Fatal(err)
 	}
 	return float64(messages) / time.Since(began).Seconds()
-}
-
-func fillStream(ctx context.Context, uri string, messages int) error {
-	conn, err := wire.Dial(ctx, uri)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	err = conn.Confirm()
-	template := conn.Template("log", streamBody, true)
-	for sent, confirmed := 0, 0; err == nil && confirmed < messages; {
-		if sent-confirmed <= streamWindow/2 {
-			for ; sent < min(messages, confirmed+streamWindow); sent++ {
-				conn.Publish(template, nil)
-			}
-			err = conn.Flush()
-		}
-		e, readErr := conn.Next()
-		if err = errors.Join(err, readErr); err == nil && e.Kind != wire.Ack {
-			err = fmt.Errorf("publish %d was not confirmed", e.Tag)
-		}
-		confirmed = max(confirmed, int(e.Tag)) // one stream confirms in order
-	}
-	return err
 }
 
 func readStream(ctx context.Context, uri string, offset int64, messages int) error {

@@ -13,10 +13,10 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 	for name, tc := range map[string]struct {
 		burst    int64
 		consumed bool
-		most     int // journal files during the burst; 0: all stay
+		most     int64 // messages that the journal has room for during the burst; 0: all stay
 	}{
 		"within the limit": {burst: 2 * size * files},
-		"beyond the limit": {burst: 10 * size, most: 12},
+		"beyond the limit": {burst: 10 * size, most: 11},
 		"consumed":         {burst: 2 * size * files, consumed: true, most: 14}, // a journal below a MiB is never wasteful
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -34,8 +34,12 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 					if err := r.s.tend(); err != nil {
 						t.Fatal(err)
 					}
-					if n := len(r.s.j.Files()); tc.most == 0 && n < int(seq) || tc.most > 0 && n > tc.most {
-						t.Fatalf("%d journal files after %d messages", n, seq)
+					var bytes int64
+					for _, f := range r.s.j.Files() {
+						bytes += f.Size
+					}
+					if tc.most == 0 && bytes < int64(seq)*size || tc.most > 0 && bytes > tc.most*size {
+						t.Fatalf("the journal has %d bytes after %d messages", bytes, seq)
 					}
 				}
 				<-time.After(3 * burstPause) // what the janitor logs may begin another file

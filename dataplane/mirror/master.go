@@ -322,13 +322,26 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		if err := r.open(ref, number, id); err != nil {
 			return err
 		}
-		if err := r.tell(encodeOriginOpened(ref, number, id)); err != nil {
+		if err := r.tellOpened(ref, number, id); err != nil {
 			return err
 		}
 		s = r.origin.byRef[ref]
 	}
 	s.attached, s.confirmed = true, number
 	return nil
+}
+
+func (r *Replica) tellOpened(ref, number uint64, id backingqueue.OriginID) error {
+	if n := openedNeed(id, number); n != needNothing && r.ring != nil {
+		return r.cast(gm.Barrier, encodeOriginOpened(ref, number, id), n)
+	}
+	return r.tell(encodeOriginOpened(ref, number, id))
+}
+
+// openedNeed is what must be durable of an OriginOpened. A channel repeats its numbers to each master. A dead letter that counts as taken
+// was acknowledged before it came, and nothing else remembers that.
+func openedNeed(id backingqueue.OriginID, number uint64) need {
+	return needFor(queue.IsLetter(id) && number > 0, needSoon)
 }
 
 // unsettled tells whether something is remembered of publishes of ref up to number, which never come again.

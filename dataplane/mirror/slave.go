@@ -83,7 +83,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		}
 		return needNothing, nil
 	case opOriginOpened:
-		return needNothing, r.open(p.ref, p.number, p.id)
+		return openedNeed(p.id, p.number), r.open(p.ref, p.number, p.id)
 	case opSafe:
 		r.setSafe(p.seq)
 		return needNothing, nil

@@ -1,7 +1,9 @@
 package queue
 
 import (
-	"sort"
+	"cmp"
+	"maps"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
@@ -65,6 +67,9 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		n.unstable += items
 		n.throttled = n.throttled || n.unstable >= p.opt.UnstableAcks
 		p.releaseAcks(n)
+		if n.throttled && p.state == serving {
+			p.recordMissingLetters()
+		}
 	}
 }
 
@@ -126,6 +131,9 @@ func (p *Process) mayCome(nm *protocol.Named) bool {
 	if o := p.origins[nm.Origin]; o != nil {
 		return !o.closing && o.taken < nm.Number
 	}
+	if IsLetter(nm.Origin) && p.b.EpochOf(nm.Seq) == nm.Epoch {
+		return false // this master had it, and it was removed
+	}
 	return p.state == gathering || p.missing[missingKey{nm.Origin, nm.Number}] != nil
 }
 
@@ -135,9 +143,6 @@ func (p *Process) note(m missing, nm *protocol.Named) {
 	if old := p.missing[k]; old != nil {
 		p.unnote(k, old)
 	}
-	if p.state != gathering && p.origins[k.origin] == nil {
-		m.ack = 0 // see voidUnattached
-	}
 	p.missing[k] = &m
 	if m.ack != 0 {
 		m.node.acks.At(int(m.ack-m.node.firstAck)).missing++
@@ -145,6 +150,7 @@ func (p *Process) note(m missing, nm *protocol.Named) {
 	if m.consumer != nil {
 		m.consumer.unacked++
 	}
+	p.recordMissingLetter(k)
 }
 
 // unnote ends what note began; the Ack that waited for it may become stable with everything removed so far.
@@ -206,7 +212,7 @@ func (p *Process) voidMissing(which func(missingKey) bool) {
 			ks = append(ks, k)
 		}
 	}
-	sort.Slice(ks, func(i, j int) bool { return lessMissing(ks[i], ks[j]) })
+	slices.SortFunc(ks, compareMissing)
 	for _, k := range ks {
 		p.unnote(k, p.missing[k])
 	}
@@ -224,35 +230,48 @@ func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
 	}
 }
 
-// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered for the rest of the term, since the
-// next master of their source may send them at any time, or never; so no Ack waits for them. None is added later.
+// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered, since the next master of their
+// source may send them at any time, or never.
 func (p *Process) voidUnattached() {
-	settled := map[missingKey]*missing{}
-	for k, m := range p.missing {
-		if p.origins[k.origin] == nil && IsLetter(k.origin) && m.ack != 0 {
-			settled[k] = m
-		}
-	}
-	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) || settled[k] != nil })
-	for k, m := range settled {
-		m.ack, p.missing[k] = 0, m
+	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) })
+	p.recordMissingLetters()
+}
+
+func (p *Process) recordMissingLetters() {
+	for _, k := range slices.SortedFunc(maps.Keys(p.missing), compareMissing) {
+		p.recordMissingLetter(k)
 	}
 }
 
-func lessMissing(a, b missingKey) bool {
-	if a.number != b.number {
-		return a.number < b.number
+// recordMissingLetter makes sure that later masters know what became of a dead letter which this one lacks, and which no node is sending.
+//
+// An acknowledged letter counts as taken in the table of origins, so its repeat is not stored. A rejected one is still needed for this
+// queue's own dead letter exchange. Its Ack stays unstable, so the node tells each new master, until the letter comes or its source has
+// forgotten it (ForgetSources). Only when that would stop the node's deliveries is it left to this master's memory.
+func (p *Process) recordMissingLetter(k missingKey) {
+	m := p.missing[k]
+	if m == nil || p.state != serving || !IsLetter(k.origin) || p.origins[k.origin] != nil {
+		return
 	}
-	x, y := a.origin, b.origin
 	switch {
-	case x.Node != y.Node:
-		return x.Node < y.Node
-	case x.Incarnation != y.Incarnation:
-		return x.Incarnation < y.Incarnation
-	case x.Connection != y.Connection:
-		return x.Connection < y.Connection
+	case m.outcome == protocol.Acked, m.outcome == protocol.Rejected && !p.set.DeadLetter:
+		p.sources = true
+		p.fail("record a dead letter as taken", p.b.AttachOrigin(k.origin, k.number+1))
+		p.remove(emptyRemoval(), ReasonAcked)
+		p.unnote(k, m)
+	case m.ack != 0 && m.node.throttled:
+		p.unnote(k, m)
+		m.ack, p.missing[k] = 0, m
+	case m.ack != 0:
+		p.sources = true
+		p.fail("record a dead letter as awaited", p.b.AttachOrigin(k.origin, k.number))
 	}
-	return x.Channel < y.Channel
+}
+
+func compareMissing(a, b missingKey) int {
+	x, y := a.origin, b.origin
+	return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(x.Node, y.Node), cmp.Compare(x.Incarnation, y.Incarnation),
+		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
 func (p *Process) remove(rs []backingqueue.Range, reason Reason) {

@@ -296,6 +296,7 @@ func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
 		if o := p.origins[id]; o != nil {
 			p.detachOrigin(o)
 		} else if p.mayClose(id) {
+			p.voidUpTo(id, 1)
 			p.fail("close an origin", p.b.CloseOrigin(id))
 		}
 	}

@@ -71,7 +71,7 @@ func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 		}
 	}
 	sort.Slice(os, func(i, j int) bool {
-		return lessMissing(missingKey{origin: os[i].id}, missingKey{origin: os[j].id})
+		return compareMissing(missingKey{origin: os[i].id}, missingKey{origin: os[j].id}) < 0
 	})
 	return os
 }

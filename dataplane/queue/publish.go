@@ -255,6 +255,7 @@ func (p *Process) loseOrigin(o *originState) {
 	}
 	if !o.closing {
 		delete(p.origins, o.id)
+		p.recordMissingLetter(missingKey{o.id, 1})
 	}
 }
 

@@ -33,15 +33,7 @@ func letterIsSentAgain(t *testing.T, c *Cluster, acked string) {
 	time.Sleep(time.Second) // the master has its mirror's lease
 	publish(t, ch, "alone", 0, 1)
 	mend := c.cut(func(from, to string) bool { return master.touches(from, to) && mirror.touches(from, to) })
-	next := func() (d rabbit.Delivery) {
-		select {
-		case d = <-in:
-		case <-time.After(time.Minute):
-			t.Fatal("nothing is delivered")
-		}
-		return d
-	}
-	letter := next()
+	letter := nextDelivery(t, in)
 	reach := func(moment string) {
 		if moment == acked {
 			must(t, letter.Ack(false))
@@ -58,7 +50,76 @@ func letterIsSentAgain(t *testing.T, c *Cluster, acked string) {
 	time.Sleep(5 * time.Second)
 	reach("after the repeat")
 	publish(t, consumer, "q", 1, 2)
-	if d := next(); string(d.Body) != "1" {
+	if d := nextDelivery(t, in); string(d.Body) != "1" {
 		t.Errorf("message %s comes again", d.Body)
 	}
+}
+
+// A consumer settles a letter that only its queue's master had, and that master dies. The master changes once more before the letter's
+// source is back and sends it again. The letter does not come to the consumer twice, and goes on if it was rejected.
+func TestStagedLetterOutlivesTwoMasters(t *testing.T) {
+	for _, outcome := range []string{"acknowledged", "rejected"} {
+		for _, when := range []string{"before", "after"} {
+			t.Run(outcome+" "+when+" the first failover", func(t *testing.T) {
+				stageOn(t, 3, func(t *testing.T, c *Cluster) {
+					letterOutlivesTwoMasters(t, c, outcome == "rejected", when == "before")
+				})
+			})
+		}
+	}
+}
+
+func letterOutlivesTwoMasters(t *testing.T, c *Cluster, rejected, early bool) {
+	leader, master, mirror := c.roles()
+	must(t, setPolicy(leader, placed(master, mirror)))
+	ch, consumer := master.channel(), leader.channel()
+	c.fill(leader, "alone rejected", 0)
+	_, err := ch.QueueDeclare("q", true, false, false, false,
+		rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone rejected"})
+	must(t, err)
+	_, err = ch.QueueDeclare("alone", true, false, false, false,
+		rabbit.Table{"x-message-ttl": 100, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q"})
+	must(t, err)
+	in, err := consumer.Consume("q", "", false, false, false, false, nil)
+	must(t, err)
+	time.Sleep(time.Second) // the master has its mirror's lease
+	publish(t, ch, "alone", 0, 1)
+	mend := c.cut(func(from, to string) bool { return master.touches(from, to) && mirror.touches(from, to) })
+	letter := nextDelivery(t, in)
+	settle := func(now bool) {
+		if now && rejected {
+			must(t, letter.Reject(false))
+		} else if now {
+			must(t, letter.Ack(false))
+		}
+	}
+	settle(early)
+	master.Kill()
+	mend()
+	_, err = consumer.QueueDeclarePassive("q", true, false, false, false, nil) // the next master answers
+	must(t, err)
+	settle(!early)
+	time.Sleep(time.Second)
+	must(t, setPolicy(leader, placed(leader))) // the master moves there
+	leader.sees("q", "has its master there alone", func(q info.Queue) bool { return q.Node == leader.Name() && len(q.Mirrors) == 0 })
+	time.Sleep(time.Minute) // the queue asks in vain whether it may forget the letter
+	master.Start()
+	leader.sees("alone", "runs", func(q info.Queue) bool { return q.State != "down" })
+	time.Sleep(5 * time.Second)
+	publish(t, consumer, "q", 1, 2)
+	if d := nextDelivery(t, in); string(d.Body) != "1" {
+		t.Errorf("message %s comes again", d.Body)
+	}
+	if _, onward, err := consumer.Get("alone rejected", true); err != nil || onward != rejected {
+		t.Errorf("the letter went on: %t, error %v", onward, err)
+	}
+}
+
+func nextDelivery(t *testing.T, in <-chan rabbit.Delivery) (d rabbit.Delivery) {
+	select {
+	case d = <-in:
+	case <-time.After(time.Minute):
+		t.Fatal("nothing is delivered")
+	}
+	return d
 }

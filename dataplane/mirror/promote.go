@@ -126,7 +126,7 @@ func (r *Replica) act() error {
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
-	r.persist.want(r.q.Last(), r.durable(needNow)) // a queue that is not found on the disk counts as lost, even if it never had a message
+	r.persist.want(r.q.Last(), r.durable(needNow)) // after damage to the disk, a queue that is not found there counts as lost
 	r.stream = stream{epoch: r.a.Epoch, master: r.self}
 	if r.ring != nil {
 		if err := r.cast(gm.Barrier, encodeNewMaster(r.a.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {

@@ -98,7 +98,6 @@ func declareMoves(t *testing.T, c *Cluster, policy string, quorum bool) {
 	must(t, order(c.Nodes[0], admin.SetParameter, admin.ParameterChange{
 		VHost: "/", Component: "shovel", Name: "loop", Value: `{"src-uri":"amqp://","src-queue":"left","dest-uri":"amqp://","dest-queue":"right"}`,
 	}))
-	time.Sleep(firstWrite)
 }
 
 // keepWorking runs a client on one connection after the other until ctx ends.

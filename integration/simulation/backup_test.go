@@ -287,7 +287,6 @@ func TestBackupNamesWhatItLacks(t *testing.T) {
 		c.fill(other, "alone", 1)
 		c.fill(leader, "q", 0)
 		publishSized(t, leader.channel(), "q", 0, 3*block, blockMessage)
-		time.Sleep(firstWrite)
 		other.Kill()
 		b := tool{node: leader, dir: t.TempDir()}
 		began := time.Now()

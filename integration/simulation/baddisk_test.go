@@ -136,3 +136,37 @@ func TestStagedStopOnAHungDisk(t *testing.T) {
 		}
 	})
 }
+
+// Another program fills the disk while the node writes a message that is larger than its reserve. Removals are still stored.
+func TestStagedDiskFillsDuringALargeWrite(t *testing.T) {
+	for name, size := range map[string]int{"in a batch": 6 << 20, "in a lane": 17 << 20} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 1, func(t *testing.T, c *Cluster) {
+				n := c.Nodes[0]
+				c.fill(n, "q", 1)
+				consumer := n.channel()
+				d, _, err := consumer.Get("q", false)
+				must(t, err)
+				ch := n.channel()
+				n.disk.setSpeed(Speed{Sync: 400 * time.Millisecond})
+				send(t, ch, 1) // the large one waits for this commit
+				time.Sleep(10 * time.Millisecond)
+				confirmed := send(t, ch, size)
+				time.Sleep(300 * time.Millisecond)
+				free := n.disk.occupy(0)
+				n.disk.setSpeed(c.o.Disk)
+				must(t, d.Ack(false))
+				if !confirmed() {
+					t.Error("the accepted message is not confirmed")
+				}
+				time.Sleep(time.Second)
+				n.PowerOff()
+				free()
+				n.PowerOn()
+				if d, _, err := n.channel().Get("q", true); err != nil || len(d.Body) != 1 || d.Body[0] != 0 {
+					t.Errorf("the first message is %.10q, error %v: the removal was not stored", d.Body, err)
+				}
+			})
+		})
+	}
+}

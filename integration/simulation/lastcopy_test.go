@@ -125,7 +125,6 @@ func TestStagedEmptyQueueIsStored(t *testing.T) {
 	stageOn(t, 1, func(t *testing.T, c *Cluster) {
 		n := c.Nodes[0]
 		c.fill(n, "q", 0)
-		time.Sleep(firstWrite)
 		n.PowerOff()
 		n.PowerOn()
 		n.seesInSync(0)

@@ -23,9 +23,6 @@ type plot struct {
 // pauses of TCP after a cut.
 const recovery = time.Minute
 
-// firstWrite is how soon a new queue is on its nodes' disks. Before that, a node that fails cannot tell it from one that its disk has lost.
-const firstWrite = 100 * time.Millisecond
-
 // stage is a history while it is played.
 type stage struct {
 	*clients
@@ -72,7 +69,6 @@ func newStage(t *testing.T, p plot) *stage {
 		n.Start()
 	}
 	c.Eventually(10*time.Second, "the topology is declared", func() bool { return s.t.declare(c) == nil })
-	time.Sleep(firstWrite)
 	return s
 }
 

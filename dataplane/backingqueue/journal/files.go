@@ -81,6 +81,9 @@ func (j *Journal) Free(id uint32, n int) {
 	}
 }
 
+// Started says whether the journal has a file on disk.
+func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }
+
 // Written says whether the record at the place is on disk.
 func (j *Journal) Written(id, off uint32) bool {
 	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)

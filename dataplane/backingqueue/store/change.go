@@ -25,14 +25,39 @@ func (h *handle) do(what string, f func(q *queue) error) (backingqueue.LSN, erro
 
 // Admit implements backingqueue.Queue.
 func (h *handle) Admit(e backingqueue.Entry) error {
-	q := h.q
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if !q.durable || !e.Message.Persistent || h.closed {
+	if !h.q.durable || !e.Message.Persistent {
 		return nil
 	}
-	q.st.published.Store(true)
-	return h.admit(cost(&e), 0)
+	h.q.st.published.Store(true)
+	return h.secure(cost(&e), 0)
+}
+
+// secure is admit for a caller without the queue's lock. Now and then, and for every large message, it also extends the cover.
+func (h *handle) secure(n, fromFloor int64) error {
+	h.q.mu.Lock()
+	more := n - h.admitted
+	if h.closed || more <= 0 {
+		h.q.mu.Unlock()
+		return nil
+	}
+	err := h.admit(n, fromFloor)
+	h.uncovered += more
+	look := err == nil && h.uncovered >= coverEvery
+	if look {
+		h.uncovered = 0
+	}
+	h.q.mu.Unlock()
+	if !look {
+		return err
+	}
+	return h.claim(n)
+}
+
+// giveBackRoom gives up what was admitted and not used; the queue's lock is held.
+func (h *handle) giveBackRoom() {
+	h.q.st.space.left.Add(h.admitted)
+	h.admitted = 0
+	h.unclaim()
 }
 
 // admit takes what is missing of room for n bytes, of which so many may come from the floor; the queue's lock is held.
@@ -50,6 +75,9 @@ func (h *handle) admit(n, fromFloor int64) error {
 // Append implements backingqueue.Queue.
 func (h *handle) Append(e backingqueue.Entry) (backingqueue.LSN, error) {
 	q := h.q
+	if err := h.prepare(&e, q.st.space.floor/4*3); err != nil {
+		return 0, fmt.Errorf("append to queue %d at %d: %w", q.id, e.Seq, err)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := h.check("append to"); err != nil {
@@ -69,6 +97,9 @@ func (h *handle) Append(e backingqueue.Entry) (backingqueue.LSN, error) {
 // Insert implements backingqueue.Queue.
 func (h *handle) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 	q := h.q
+	if err := h.prepare(&e, 0); err != nil {
+		return 0, fmt.Errorf("insert into queue %d at %d: %w", q.id, e.Seq, err)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := h.check("insert into"); err != nil {
@@ -87,24 +118,26 @@ func (h *handle) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 	return backingqueue.LSN(q.lsn), nil
 }
 
-// store logs and holds an entry. Of a transient one only the number is logged.
-func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
+// prepare takes room on the disk for an entry that is to be stored, unless Admit has. So many bytes may come from the floor.
+func (h *handle) prepare(e *backingqueue.Entry, fromFloor int64) error {
 	if len(e.Message.Body) > backingqueue.MaxMessage {
 		return fmt.Errorf("body of %d bytes: %w", len(e.Message.Body), backingqueue.ErrTooLarge)
 	}
+	if !h.q.durable || !e.Message.Persistent {
+		return nil
+	}
+	return h.secure(cost(e), fromFloor)
+}
+
+// store logs and holds an entry. Of a transient one only the number is logged.
+func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 	var s slot
 	var err error
 	switch {
 	case q.durable && e.Message.Persistent:
-		fromFloor := int64(0)
-		if t == record.TypeAppend {
-			fromFloor = q.st.space.floor / 4 * 3
-		}
-		if err = q.h.admit(cost(e), fromFloor); err != nil {
-			return err
-		}
 		if s, err = q.put(record.AppendEntry(q.begin(t), e), e.Message.Body, true); err == nil {
 			q.h.admitted -= cost(e)
+			q.h.unclaim()
 		}
 	case t == record.TypeAppend:
 		b := binary.AppendUvarint(q.begin(record.TypePassed), e.Seq)

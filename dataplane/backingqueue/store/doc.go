@@ -16,7 +16,7 @@
 //
 // # On disk
 //
-//	LOCK FORMAT BOOT
+//	LOCK FORMAT BOOT COMPLETE
 //	journal/0000000001.journal     all queues, oldest first
 //	digests/0000000001.digest      what the journal file of that number holds, without the messages (package journal); .digest2: a copy
 //	queues/7/0000000001.segment    queue 7, what outlived the journal
@@ -25,7 +25,8 @@
 //	aside/TIME-queue-7/            what a copy of queue 7 had to give up: segments, a NOTE of what it is, STATE if it was the whole
 //	                               copy, PROGRESS if publishing it again has begun (salvage.go)
 //
-// FORMAT says the version of all this, and whose store it is (format.go); BOOT, whether there may have been a power failure.
+// FORMAT says the version of all this, and whose store it is (format.go); BOOT, whether there may have been a power failure;
+// COMPLETE, since when no queue can have vanished (complete.go).
 //
 // Of a queue the journal always holds at least one State record: all of it but its entries, and at which positions those are. Whoever
 // drops a journal file first logs the State of those whose newest is in it again.

@@ -127,6 +127,7 @@ func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 func (s *Store) startHelpers() {
 	s.helpers.Go(s.scrub)
 	s.help(s.tendC, func() error {
+		s.noteJournal()
 		err := s.tend()
 		s.undone.Store(noRoom(err))
 		return err

@@ -40,6 +40,7 @@ func (r *rig) tended() uint64 {
 
 // leave shrinks or enlarges the disk so that so many bytes are free.
 func (r *rig) leave(bytes int64) {
+	r.s.dropCover() // the store counts it as free
 	sp, _ := r.fs.Space("")
 	r.fs.Limit(int64(sp.Total-sp.Free) + bytes)
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -61,6 +62,9 @@ type handle struct {
 	closed   bool // guarded by q.mu
 	stream   *journal.Stream
 	admitted int64 // room on the disk that Admit took and nobody has used yet
+	// uncovered is how many bytes were admitted since the last look at the cover, and claimed how many of admitted it includes.
+	uncovered int64
+	claimed   atomic.Int64
 	reading
 }
 
@@ -265,7 +269,7 @@ func (q *queue) shut() {
 	defer q.mu.Unlock()
 	if q.h != nil {
 		q.h.closed = true
-		q.st.space.left.Add(q.h.admitted)
+		q.h.giveBackRoom()
 		q.h, q.onDamage = nil, nil
 	}
 }

@@ -22,6 +22,7 @@ type recovery struct {
 	deleted map[backingqueue.ID]int // how many lives of a queue end in the journal
 	newest  uint32                  // journal file at start
 	damages []journal.Damage
+	unknown bool   // the journal lacks something, and does not know what
 	gap     string // what nobody knows the content of: the last such place that the journal's reader has passed
 
 	mu      sync.Mutex
@@ -57,6 +58,9 @@ func (s *Store) start() error {
 	s.format.Store(int32(j.Version()))
 	for _, f := range j.Files() {
 		r.newest = f.ID
+	}
+	if err := r.checkComplete(); err != nil {
+		return errors.Join(err, r.close())
 	}
 	if err := r.run(); err != nil {
 		return errors.Join(err, r.close())
@@ -107,6 +111,7 @@ func (s *Store) committed(rotated bool) {
 	if s.ram.Load() > s.budget.Load() || s.cached.Load() > s.o.Cache {
 		s.kick(s.pageC)
 	}
+	s.trimCoverIfShort()
 }
 
 // run reads the segments, which the journal's first reading (survey) said there must be, and then the journal again for
@@ -234,7 +239,7 @@ func (v survey) Record(_ journal.Pos, payload []byte) error {
 func (v survey) Lost(uint32, record.Op) error { return nil }
 
 // Unknown implements journal.Visitor.
-func (v survey) Unknown(uint32) {}
+func (v survey) Unknown(uint32) { v.r.unknown = true }
 
 // dead says whether a queue was deleted and not begun anew. Where it was, its directory has nothing of the old one: Open
 // saw to that first.

@@ -63,7 +63,7 @@ func Release(files vfs.FS, dir string) error {
 	if int64(sp.Free) >= reserveOf(sp.Total) {
 		return nil
 	}
-	if err := files.Remove(dir + "/" + reserveFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := errors.Join(vfs.Forget(files, dir+"/"+coverFile), vfs.Forget(files, dir+"/"+reserveFile)); err != nil {
 		return fmt.Errorf("release reserved space: %w", err)
 	}
 	return nil
@@ -94,13 +94,16 @@ func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if !s.cover.used.Swap(false) {
+		s.shrinkCover(s.coverNeeded())
+	}
 	pending, moving := s.unwritten(), d.moving.Load()
 	sp, err := s.fs.Space(s.o.Dir)
 	if err != nil {
 		return fmt.Errorf("measure free disk space: %w", err)
 	}
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
-	free := int64(sp.Free)
+	free := int64(sp.Free) + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
 	if !d.reserved && free > 4*d.floor {
 		d.reserved, free = s.reserve(), free-d.floor
@@ -158,7 +161,7 @@ func (s *Store) releaseReserve() bool {
 func (s *Store) MakeRoom() bool {
 	s.space.left.Store(-s.space.floor) // until the disk is measured again
 	s.kick(s.tendC)
-	return s.releaseReserve()
+	return s.releaseCover() || s.releaseReserve()
 }
 
 // admit takes room on the disk for n bytes of a message, or refuses it. Up to fromFloor bytes of the floor may be used.

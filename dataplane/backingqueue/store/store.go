@@ -78,6 +78,8 @@ type Store struct {
 	owner    journal.Ownership // tells this store's files from those of others
 	format   atomic.Int32      // version of the format of new files
 	space    space
+	cover    cover
+	complete completeness
 	budget   atomic.Int64 // what message bodies in memory are kept to
 	work     vfs.DiskLock // one mover of records at a time: the janitor, SetAside, recovery
 	paging   vfs.DiskLock // one writer of transient messages at a time; inside work
@@ -254,5 +256,6 @@ func (s *Store) Close() error {
 	for _, q := range qs {
 		err = errors.Join(err, q.segs.Close(), q.spill.Close())
 	}
+	s.dropCover()
 	return errors.Join(err, s.lock.Close())
 }

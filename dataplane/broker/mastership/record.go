@@ -1,6 +1,8 @@
 package mastership
 
 import (
+	"slices"
+
 	"warren/dataplane/gm"
 	"warren/dataplane/mirror"
 	"warren/metadata/state"
@@ -8,6 +10,16 @@ import (
 
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
+
+// VouchesSince says whether the record counts on a node's disk to hold all that q has confirmed, and in which incarnation the node had that.
+func VouchesSince(q *state.Queue, node string) (incarnation uint64, ok bool) {
+	for _, p := range slices.Concat(q.LastSynchronised, q.Reserve) {
+		if p.Node == node {
+			return p.Incarnation, true
+		}
+	}
+	return 0, false
+}
 
 // RingMember is a member as the ring knows it.
 func RingMember(m state.Member) gm.Member {

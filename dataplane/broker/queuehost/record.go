@@ -175,9 +175,16 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
+	if since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name); vouches && !recovery.Damaged && blank(opened) {
+		// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
+		recovery.Found = c.host.cfg.Store.CompleteSince(since)
+	}
 	c.store, c.found = c.tapped(opened), recovery.Found
 	return recovery, nil
 }
+
+// blank says whether a copy has stored nothing, not even its first epoch.
+func blank(q backingqueue.Queue) bool { return len(q.Meta()) == 0 && q.Stats().NextSeq <= 1 }
 
 // closeStore ends the replica; its content stays on disk.
 func (c *queueCopy) closeStore() error {

@@ -1,0 +1,107 @@
+package simulation
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// stallMessages keeps the nodes from storing anything of their queues. Their metadata still work.
+func (c *Cluster) stallMessages() (mend func()) {
+	var mends []func()
+	for _, n := range c.Nodes {
+		n.disk.mu.Lock()
+		n.disk.raftLive = true
+		n.disk.mu.Unlock()
+		mends = append(mends, n.disk.hang())
+	}
+	return func() {
+		for _, mend := range mends {
+			mend()
+		}
+	}
+}
+
+// running waits until so many queues run, and returns them with their figures.
+func (n *Node) running(count int) (queues []info.Queue) {
+	n.c.t.Helper()
+	n.c.await(recovery, "all queues run", func() error {
+		return n.Ask(func(ctx context.Context, a admin.Node) (err error) {
+			queues, err = admin.ListQueues.All(ctx, a, admin.QueueQuery{VHost: "/", Figures: true})
+			for _, q := range queues {
+				if q.State != "running" && q.State != "idle" {
+					return lacking(&q)
+				}
+			}
+			if err == nil && len(queues) != count {
+				n.c.t.Fatalf("there are %d queues, want %d", len(queues), count)
+			}
+			return err
+		})
+	})
+	return queues
+}
+
+// The power fails after a declaration and an import were answered, and before any copy is stored. The queues run again and report no loss.
+func TestStagedPowerFailsBeforeNewQueuesAreStored(t *testing.T) {
+	for name, policy := range map[string]string{"when-synced": mirrored, "always": `{"ha-mode":"all","ha-sync-mode":"automatic"}`} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, other, _ := c.roles()
+				must(t, setPolicy(leader, policy))
+				mend := c.stallMessages()
+				c.fill(other, "alone", 0)
+				c.fill(other, "q", 0)
+				must(t, leader.importQueues(5))
+				for _, n := range c.Nodes {
+					n.PowerOff()
+				}
+				mend()
+				for _, n := range c.Nodes {
+					n.PowerOn()
+				}
+				for _, q := range leader.running(7) {
+					if q.Lost > 0 || q.LostMore {
+						t.Errorf("%s reports %d lost messages, perhaps more: %t", q.Name, q.Lost, q.LostMore)
+					}
+				}
+				leader.store("first")
+				leader.seesInSync(2)
+				leader.delivers("first")
+			})
+		})
+	}
+}
+
+// A queue that its node has lost with its files is not taken for one that was never stored, however often the node starts.
+func TestStagedLostQueueIsNotTakenForNew(t *testing.T) {
+	for name, gone := range map[string]func(path string) bool{
+		"all files":           func(string) bool { return true },
+		"journal and digests": func(p string) bool { return holdsMessages(p) || strings.Contains(p, ".digest") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, n, _ := c.roles()
+				c.fill(n, "q", 1)
+				time.Sleep(time.Second)
+				n.Kill()
+				for _, p := range below(n.disk.mem, dataDir+"/queues") {
+					if gone(p) {
+						must(t, n.disk.mem.Remove(p))
+					}
+				}
+				n.Start()
+				c.logs("message store opened")
+				n.Kill()
+				n.Start()
+				if q := leader.running(1)[0]; !q.LostMore {
+					t.Error("the queue reports no loss")
+				}
+			})
+		})
+	}
+}

@@ -157,3 +157,22 @@ func cutOffAndDies(t *testing.T, cut, heals bool) {
 		}
 	}
 }
+
+// A copy that lost its place while its node was away does not stay on the disk.
+func TestStagedPlaceIsLostInAbsence(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 3)
+		must(t, mirror.Stop())
+		must(t, setPolicy(leader, placed(master, leader)))
+		leader.seesInSync(1)
+		mirror.Start()
+		must(t, mirror.Connect().Close())
+		time.Sleep(time.Second)
+		must(t, mirror.Stop())
+		if stored, err := mirror.stored(); err != nil || len(stored) > 0 {
+			t.Errorf("the node still has %v, error %v", stored, err)
+		}
+	})
+}

@@ -68,6 +68,7 @@ func New(ctx context.Context, cfg Config) *Host {
 // Start begins what takes time: once the node is up in the cluster.
 func (h *Host) Start() {
 	h.tasks.Go(h.watchRings)
+	h.tasks.Go(h.dropStaleCopies)
 	h.tasks.Go(func() { replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, h.cfg.Log) })
 	h.tasks.Go(func() { deadletter.NewSweeper(letterQueues{h}, h.cfg.Log).Run(h.ctx) })
 }

@@ -132,8 +132,11 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		if err != nil {
 			return err
 		}
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+			return o.dialer.Network.Dial(ctx, address, connectTimeout)
+		}
 		web := http.Client{Timeout: requestTimeout, Transport: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSClientConfig: secure, DisableKeepAlives: true,
+			DialContext: dial, TLSClientConfig: secure, DisableKeepAlives: true,
 		}}
 		response, err := web.Do(r)
 		if err != nil {

@@ -77,6 +77,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.gate = gate.New(inc.adoption)
+	inc.gate.Network = n.machine.Dial
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
 	inc.relay = relay.Local{Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay}

@@ -124,12 +124,13 @@ func (n *Node) Obeys(vhost string, version uint64) bool {
 
 // Dialer connects to other brokers, and to this node.
 func (n *Node) Dialer() bridge.Dialer {
-	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: func(ctx context.Context, user, password string) (net.Conn, error) {
+	local := func(ctx context.Context, user, password string) (net.Conn, error) {
 		if inc := n.current.Load(); inc != nil {
 			return inc.dialLocal(ctx, user, password)
 		}
 		return nil, ErrNotUp
-	}}
+	}
+	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial}
 }
 
 // dialerAfter connects to this node once all nodes know the metadata up to index. A master that has not heard of the death of a job's last

@@ -8,13 +8,27 @@ import (
 	"net"
 	"os"
 	"slices"
+	"time"
 
 	"warren/dataplane/broker/clienttls"
 	"warren/metadata/parameter"
 )
 
+// Network opens connections to other machines; nil is the real network.
+type Network func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Dial opens a connection, and gives up after a time.
+func (n Network) Dial(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
+	if n == nil {
+		n = new(net.Dialer).DialContext
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return n(ctx, "tcp", address)
+}
+
 // Connect opens the transport to the broker of a URI, with TLS for amqps, and says nothing on it.
-func Connect(ctx context.Context, uri string) (net.Conn, error) {
+func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	u, err := parameter.ParseURI(uri)
 	if err != nil || u.Local { // its text may hold the password
 		return nil, fmt.Errorf("%s is not a valid AMQP URI", parameter.Redact(uri))
@@ -22,7 +36,7 @@ func Connect(ctx context.Context, uri string) (net.Conn, error) {
 	o := u.Options()
 	ctx, cancel := context.WithTimeout(ctx, o.ConnectTimeout)
 	defer cancel()
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(u.Host, u.Port))
+	nc, err := n.Dial(ctx, net.JoinHostPort(u.Host, u.Port), o.ConnectTimeout)
 	if err != nil || !u.Secure {
 		return nc, err
 	}

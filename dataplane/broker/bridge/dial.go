@@ -20,6 +20,8 @@ import (
 type Dialer struct {
 	// Local opens a connection to this node for a user, or without one for the broker itself.
 	Local func(ctx context.Context, user, password string) (net.Conn, error)
+	// Network leads to other brokers.
+	Network Network
 	// Product and Version are what the other broker is told.
 	Product, Version string
 	// Properties are further client properties.
@@ -100,7 +102,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	if c.URI.Local {
 		login.Local, login.Mechanisms = true, []string{"EXTERNAL"}
 		nc, err = d.Local(ctx, c.URI.User, c.URI.Password())
-	} else if nc, err = Connect(ctx, c.URI.Secret()); err == nil {
+	} else if nc, err = d.Network.Connect(ctx, c.URI.Secret()); err == nil {
 		login.User, login.Password = c.URI.Credentials()
 		if d.Opened != nil {
 			nc = d.Opened(nc)

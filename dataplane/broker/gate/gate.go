@@ -17,6 +17,9 @@ import (
 
 // Gate is one node's. Its methods may be called from any goroutine that does not hold the metadata's lock.
 type Gate struct {
+	// Network leads to the old clusters. It is set before the gate is used.
+	Network bridge.Network
+
 	record func(vhost string) *state.Parameter
 
 	mu       sync.Mutex
@@ -137,7 +140,7 @@ func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
 func (g *Gate) dialers(uris []string) (all []func(context.Context) (net.Conn, error)) {
 	for _, i := range rand.Perm(len(uris)) {
 		all = append(all, func(ctx context.Context) (net.Conn, error) {
-			nc, err := bridge.Connect(ctx, uris[i])
+			nc, err := g.Network.Connect(ctx, uris[i])
 			if err != nil {
 				return nil, err
 			}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 )
 
@@ -57,7 +56,7 @@ func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) 
 		return true
 	}
 	if time.Since(last.at) > probeMemory {
-		last.answered = anyAnswers(ctx, a.URIs)
+		last.answered = g.anyAnswers(ctx, a.URIs)
 		last.at = time.Now()
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -70,14 +69,14 @@ func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) 
 	return !last.answered
 }
 
-func anyAnswers(ctx context.Context, uris []string) bool {
+func (g *Gate) anyAnswers(ctx context.Context, uris []string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	var answered atomic.Bool
 	for _, uri := range uris {
 		all.Go(func() {
-			if nc, err := bridge.Connect(ctx, uri); err == nil {
+			if nc, err := g.Network.Connect(ctx, uri); err == nil {
 				answered.Store(true)
 				cancel()
 				_ = nc.Close() // nothing was said on it

@@ -51,7 +51,7 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 			}
 		}
 	}
-	return missing
+	return append(missing, unpaid(events)...)
 }
 
 // noticed is how long a client may take to notice that it has lost its connection: a node that is cut off closes its clients when it knows.
@@ -71,6 +71,7 @@ type judge struct {
 	acked     map[place]int    // by which session
 	held      map[place]int    // by which session
 	seen      map[place]bool
+	marked    map[place]bool // delivered as a repeat, at any time
 	newest    map[lineage]int
 	ranked    map[int][]Event // deliveries from queues with priorities, by session
 }
@@ -88,10 +89,14 @@ func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
+		marked: map[place]bool{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
 			j.lost[e.Session] = e.At
+		}
+		if e.Kind == Delivered && e.Redelivered {
+			j.marked[place{e.Queue, e.Message}] = true
 		}
 	}
 	for _, e := range events {
@@ -141,18 +146,14 @@ func (j *judge) delivered(e *Event, at place) {
 		j.complain(e, "nobody published it")
 	case j.undone[e.Message]:
 		j.complain(e, "its transaction was rolled back")
-	case !direct && !j.letter(e):
+	case !direct && !j.letter(e) && j.t.route(e.Message.Publisher).Latecomer != e.Queue:
 		j.complain(e, "it was not published to this queue")
 	}
-	if by, ok := j.acked[at]; ok && j.connected(by, e) {
-		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
-	}
-	if by, ok := j.held[at]; ok && j.connected(by, e) {
-		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has it and is still connected", by))
-	}
-	j.held[at] = e.Session
-	if j.seen[at] && !e.Redelivered {
-		j.complain(e, "delivered again without the mark of a repeated delivery")
+	first := !e.Redelivered
+	if q := j.t.queue(e.Queue); q.Repeats {
+		first = q.InOrder && !j.seen[at] && !j.marked[at] // a marked one may be the first copy, which a lost consumer held
+	} else {
+		j.once(e, at)
 	}
 	j.seen[at] = true
 	if e.Count > e.Limit {
@@ -163,11 +164,25 @@ func (j *judge) delivered(e *Event, at place) {
 	if e.At < published+delay-skew {
 		j.complain(e, fmt.Sprintf("it came before its time: it was published at %s", published))
 	}
-	if direct && !e.Redelivered && delay == 0 { // delayed messages that wait for a target have no order
+	if direct && first && delay == 0 { // delayed messages that wait for a target have no order
 		j.order(e)
 	}
 	if j.t.queue(e.Queue).Ranked {
 		j.rank(e)
+	}
+}
+
+// once checks that a repeated delivery has a cause and its mark.
+func (j *judge) once(e *Event, at place) {
+	if by, ok := j.acked[at]; ok && j.connected(by, e) {
+		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
+	}
+	if by, ok := j.held[at]; ok && j.connected(by, e) {
+		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has it and is still connected", by))
+	}
+	j.held[at] = e.Session
+	if j.seen[at] && !e.Redelivered {
+		j.complain(e, "delivered again without the mark of a repeated delivery")
 	}
 }
 

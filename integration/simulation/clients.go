@@ -24,16 +24,21 @@ type clients struct {
 	all     sync.WaitGroup
 }
 
-// start starts every client; each has randomness of its own.
+// start starts the publishers and consumers; each has randomness of its own.
 func (s *clients) start(seeds *rand.Rand) {
 	for i, r := range s.t.Routes {
 		rng := fork(seeds)
 		s.senders.Go(func() { s.publish(fmt.Sprint("p", i), r, rng) })
+		if r.Latecomer != "" {
+			rng := fork(seeds)
+			s.senders.Go(func() { s.comeLate(&r, rng) })
+		}
 	}
 	for _, q := range s.t.Queues {
 		rng := fork(seeds)
 		s.all.Go(func() {
 			switch {
+			case q.Bridged:
 			case q.Stream:
 				s.readStream(&q, rng)
 			case q.polled():
@@ -43,6 +48,10 @@ func (s *clients) start(seeds *rand.Rand) {
 			}
 		})
 	}
+}
+
+// startBystanders starts the clients that use no route.
+func (s *clients) startBystanders(seeds *rand.Rand) {
 	for _, client := range []func(*rand.Rand){s.private, s.contend, s.contend} {
 		rng := fork(seeds)
 		s.senders.Go(func() { client(rng) })
@@ -50,9 +59,9 @@ func (s *clients) start(seeds *rand.Rand) {
 }
 
 // retry runs one connection after the other, each to another node, until ctx ends.
-func (s *clients) retry(ctx context.Context, rng *rand.Rand, use func(context.Context, *rabbit.Connection)) {
+func (s *clients) retry(ctx context.Context, c *Cluster, rng *rand.Rand, use func(context.Context, *rabbit.Connection)) {
 	for ctx.Err() == nil {
-		conn, err := s.c.Nodes[rng.IntN(len(s.c.Nodes))].Dial()
+		conn, err := oneOf(rng, c.Nodes...).Dial()
 		if err == nil {
 			life, cancel := context.WithCancel(ctx)
 			closed := conn.NotifyClose(make(chan *rabbit.Error, 1))
@@ -77,7 +86,7 @@ func (s *clients) retry(ctx context.Context, rng *rand.Rand, use func(context.Co
 // publish sends numbered messages and notes what becomes of them.
 func (s *clients) publish(publisher string, r Route, rng *rand.Rand) {
 	number, connection := 0, 0
-	s.retry(s.ctx, rng, func(ctx context.Context, conn *rabbit.Connection) {
+	s.retry(s.ctx, s.c.side(r.Far), rng, func(ctx context.Context, conn *rabbit.Connection) {
 		connection++
 		ch, err := conn.Channel()
 		if err != nil {
@@ -190,7 +199,7 @@ func gather(ctx context.Context, in <-chan rabbit.Delivery, most int) (ds []rabb
 
 // consume takes what is in a queue; some messages are put back, and where letters are wanted some are rejected.
 func (s *clients) consume(q *Queue, rng *rand.Rand) {
-	s.retry(s.done, rng, func(ctx context.Context, conn *rabbit.Connection) {
+	s.retry(s.done, s.c.side(q.Far), rng, func(ctx context.Context, conn *rabbit.Connection) {
 		session, prefetch := s.h.session(), 1+rng.IntN(20)
 		defer func() { s.h.add(Event{Kind: Lost, Session: session}) }()
 		ch, err := conn.Channel()
@@ -252,7 +261,7 @@ func (s *clients) settle(q *Queue, session int, d *rabbit.Delivery, rng *rand.Ra
 
 // poll looks into a queue now and then, and leaves it alone for so long that messages expire or are dropped.
 func (s *clients) poll(q *Queue, rng *rand.Rand) {
-	s.retry(s.done, rng, func(ctx context.Context, conn *rabbit.Connection) {
+	s.retry(s.done, s.c.side(q.Far), rng, func(ctx context.Context, conn *rabbit.Connection) {
 		session := s.h.session()
 		defer func() { s.h.add(Event{Kind: Lost, Session: session}) }()
 		ch, err := conn.Channel()
@@ -283,7 +292,7 @@ func (s *clients) poll(q *Queue, rng *rand.Rand) {
 
 // private uses queues that must not outlive their connection, nor be used by others.
 func (s *clients) private(rng *rand.Rand) {
-	s.retry(s.ctx, rng, func(ctx context.Context, conn *rabbit.Connection) {
+	s.retry(s.ctx, s.c, rng, func(ctx context.Context, conn *rabbit.Connection) {
 		ch, err := conn.Channel()
 		if err != nil {
 			return

@@ -54,6 +54,7 @@ type Cluster struct {
 	client *process // the clients' and operators' machine
 	log    *journal
 	all    sync.WaitGroup // every process that was ever started
+	far    *Cluster       // another one on the same network; nil: there is none
 }
 
 // Node is a machine of the cluster and its present process.
@@ -79,9 +80,28 @@ func New(t testing.TB, o Options) *Cluster {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x77617272656e))
 	c := &Cluster{t: t, o: o, net: newNetwork(rng, o.Path), log: newJournal(t)}
 	c.client = c.net.machine("client", newDisk(rng, Speed{})).start()
+	c.build("n", rng)
+	t.Cleanup(c.close)
+	return c
+}
+
+// addFar starts another cluster on the same network, with the machines f1, f2 and so on.
+func (c *Cluster) addFar(nodes int) *Cluster {
+	c.far = &Cluster{t: c.t, o: c.o, net: c.net, log: c.log, client: c.client}
+	c.far.o.Nodes = nodes
+	c.far.build("f", rand.New(rand.NewPCG(c.o.Seed, 0x666172)))
+	for _, n := range c.far.Nodes {
+		n.Start()
+	}
+	return c.far
+}
+
+// build makes the machines, whose names have a prefix and a number.
+func (c *Cluster) build(prefix string, rng *rand.Rand) {
+	o := c.o
 	var peers []config.Peer
 	for i := range o.Nodes {
-		peers = append(peers, config.Peer{Node: fmt.Sprintf("rabbit@n%d", i+1), Address: fmt.Sprintf("n%d:25672", i+1)})
+		peers = append(peers, config.Peer{Node: fmt.Sprintf("rabbit@%s%d", prefix, i+1), Address: fmt.Sprintf("%s%d:25672", prefix, i+1)})
 	}
 	for i := range o.Nodes {
 		conf := config.Default()
@@ -89,25 +109,39 @@ func New(t testing.TB, o Options) *Cluster {
 		if o.Configure != nil {
 			o.Configure(conf)
 		}
-		c.Nodes = append(c.Nodes, &Node{Machine: c.net.machine(fmt.Sprintf("n%d", i+1), newDisk(fork(rng), o.Disk)), c: c, conf: conf})
+		c.Nodes = append(c.Nodes, &Node{Machine: c.net.machine(fmt.Sprint(prefix, i+1), newDisk(fork(rng), o.Disk)), c: c, conf: conf})
 		c.Nodes[i].disk.mem.Limit(o.DiskSize)
 	}
-	t.Cleanup(c.close)
-	return c
 }
 
 func (c *Cluster) close() {
-	for _, n := range c.Nodes {
-		if n.run != nil {
-			n.Kill()
+	clusters := []*Cluster{c}
+	if c.far != nil {
+		clusters = append(clusters, c.far)
+	}
+	for _, each := range clusters {
+		for _, n := range each.Nodes {
+			if n.run != nil {
+				n.Kill()
+			}
 		}
 	}
 	c.client.kill(true)
-	c.all.Wait()
+	for _, each := range clusters {
+		each.all.Wait()
+	}
 	regexp2.StopTimeoutClock() // its goroutine would wait until patterns could have timed out
 	if c.t.Failed() {
 		c.t.Logf("log of the nodes:\n%s", c.log.text())
 	}
+}
+
+// side is this cluster, or the far one.
+func (c *Cluster) side(far bool) *Cluster {
+	if far {
+		return c.far
+	}
+	return c
 }
 
 // Name is the node's full name.

@@ -13,7 +13,6 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/info"
-	"warren/metadata/state"
 )
 
 // view is what a node knows of the cluster, as operators see it.
@@ -67,8 +66,7 @@ func (c *Cluster) whole(t *Topology) {
 	look := func() error {
 		queues, err := c.agreed()
 		for _, q := range queues {
-			known := t.queue(q.Name).Name != "" || state.IsHoldingQueue(q.Name)
-			if known && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors), len(q.Replicas)-1) {
+			if t.expects(q.Name) && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors), len(q.Replicas)-1) {
 				return lacking(&q)
 			}
 		}
@@ -89,8 +87,7 @@ func (c *Cluster) settled(t *Topology) {
 	c.await(mending, "all nodes know the same, no other queue is left, and all mirrors are synchronised", func() error {
 		queues, err := c.agreed()
 		for _, q := range queues {
-			known := t.queue(q.Name).Name != "" || state.IsHoldingQueue(q.Name)
-			if !known || q.Name != "alone" && len(q.InSync) != t.queue(q.Name).mirrors(len(c.Nodes)) {
+			if !t.expects(q.Name) || q.Name != "alone" && len(q.InSync) != t.queue(q.Name).mirrors(len(c.Nodes)) {
 				return lacking(&q)
 			}
 		}
@@ -108,6 +105,9 @@ func (t *Topology) fill(c *Cluster) {
 	for i := range 5 {
 		for _, q := range t.Queues {
 			var d *rabbit.DeferredConfirmation
+			if q.Far {
+				continue
+			}
 			if err == nil {
 				d, err = ch.PublishWithDeferredConfirm("", q.Name, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Append(nil, q.Name, i)})
 			}

@@ -2,6 +2,7 @@
 // simulated network and simulated disks, in virtual time (testing/synctest).
 //
 //	history.go   clients that publish and consume, and what they saw; check.go judges it
+//	bridges.go   shovels and federation, with a far cluster; latecomer.go: history exchanges; imports.go: definitions
 //	pace.go      when clients are busy
 //	contend.go   operators who contend for policies, queues and members; changes.go: whether their changes have an order
 //	limits.go    memory and disk space

@@ -60,12 +60,14 @@ const (
 	Returned // to its queue
 	Counted  // a client asked how many messages are ready
 	Lost     // a consumer's connection ended
+	Owed     // to a queue that was bound to a history exchange
 )
 
 // String implements fmt.Stringer.
 func (k Kind) String() string {
 	return [...]string{
 		"?", "published", "confirmed", "refused", "rolled back", "delivered", "acknowledged", "rejected", "returned", "counted", "connection lost",
+		"owed",
 	}[k]
 }
 
@@ -79,7 +81,7 @@ type Event struct {
 	Redelivered bool
 	Count       int           // Counted: how many; Delivered: how many the consumer has that are not settled, this one among them
 	Limit       int           // Delivered: its prefetch
-	Waited      time.Duration // Delivered by basic.get: for the answer. The message left its queue within that time
+	Waited      time.Duration // Delivered by basic.get: for the answer. The message left its queue within that time. Owed: for the bind
 }
 
 // History is what all clients did and saw, in order.

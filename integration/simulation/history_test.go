@@ -48,7 +48,7 @@ func TestHistories(t *testing.T) {
 	var sum figures
 	first, minutes, began := number("SEED", 1), number("MINUTES", 0), proc.Self()
 	for seed := first; seed < first+number("SEEDS", 1); seed++ {
-		p := plot{uint64(seed), number("NODES", []int{5, 3, 3}[seed%3]), number("FAULTS", 3), time.Duration(minutes) * time.Minute}
+		p := plot{uint64(seed), number("NODES", []int{5, 3, 3}[seed%3]), number("FAULTS", 3), time.Duration(minutes) * time.Minute, ""}
 		if !t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { sum.add(play(t, p)) }) }) {
 			t.Logf("again: make simulate SEED=%d HISTORIES=1 NODES=%d FAULTS=%d MINUTES=%d", seed, p.nodes, p.faults, minutes)
 		}

@@ -22,17 +22,7 @@ func (n *Node) importQueues(count int) error {
 	for i := range count {
 		queues = append(queues, fmt.Sprintf(`{"name":"q%d","vhost":"/","durable":true,"auto_delete":false,"arguments":{}}`, i))
 	}
-	packed, err := admin.PackDefinitions([]byte(`{"queues":[` + strings.Join(queues, ",") + `]}`))
-	if err != nil {
-		return err
-	}
-	return n.Ask(func(ctx context.Context, n admin.Node) error {
-		report, err := admin.ApplyDefinitions.Ask(ctx, n, admin.DefinitionsFile{Packed: packed})
-		if err == nil && !report.Imported {
-			err = fmt.Errorf("refused: %+v", report.Lines[0])
-		}
-		return err
-	})
+	return n.importDefinitions(`{"queues":[` + strings.Join(queues, ",") + `]}`)
 }
 
 // allInSync waits until the node knows of so many queues, each with so many synchronised mirrors.

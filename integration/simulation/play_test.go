@@ -17,6 +17,7 @@ type plot struct {
 	seed          uint64
 	nodes, faults int
 	span          time.Duration // the history lasts at least as long, with calm times between its faults
+	only          string        // the name of its only route; "": the seed chooses several
 }
 
 // recovery is how soon every publisher must be served again. It includes 15 s in which a client notices that its node is gone, and the
@@ -33,12 +34,14 @@ type stage struct {
 	older     []*Node // those that are still to be upgraded
 	upgraded  bool    // the cluster began with the older version
 	operators sync.WaitGroup
+	imports   []*imported
+	importing bool          // definitions are imported just before some faults
 	struck    int           // faults so far
 	stall     time.Duration // the longest wait until all were served
 }
 
-// newStage starts a cluster and its clients. Each seed takes only some of the queues and faults, so that those meet often.
-func newStage(t *testing.T, p plot) *stage {
+// emptyStage makes a cluster, and chooses its faults. Each seed takes only some of the queues and faults, so that those meet often.
+func emptyStage(t *testing.T, p plot) *stage {
 	rng := rand.New(rand.NewPCG(p.seed, 1))
 	latency, snapshots := oneOf(rng, 100*time.Microsecond, 300*time.Microsecond, 2*time.Millisecond), oneOf[uint64](rng, 0, 0, 40)
 	c := New(t, Options{
@@ -47,7 +50,7 @@ func newStage(t *testing.T, p plot) *stage {
 		Configure: func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, snapshots },
 	})
 	s := &stage{
-		clients: &clients{c: c, t: topology.some(rng, 3), h: &History{began: time.Now()}},
+		clients: &clients{c: c, h: &History{began: time.Now()}},
 		rng:     rng, policies: []string{mirrored, blocking, fewer}, brittle: oneOf(rng, c.Nodes[1:]...),
 	}
 	s.faults = []Fault{oneOf(rng, Faults[:4]...)}
@@ -57,19 +60,49 @@ func newStage(t *testing.T, p plot) *stage {
 	if s.rots() {
 		s.policies = s.policies[:2] // fewer might remove the last copy that is whole
 	}
-	if p.seed%4 == 0 {
+	return s
+}
+
+// newStage starts a cluster with its queues.
+func newStage(t *testing.T, p plot) *stage {
+	s := emptyStage(t, p)
+	c := s.c
+	switch s.t = topology.some(s.rng, 3); {
+	case p.only != "":
+		s.t, s.importing = newer.with(&bridged).only(p.only), p.only == importsRoute
+	case p.seed%4 == 0:
 		for _, n := range c.Nodes {
 			n.features = olderFeatures
 		}
 		s.older, s.upgraded = c.Nodes, true
-	} else {
-		s.t = s.t.with(newer.some(rng, 1))
+	case p.seed%4 == 2:
+		s.t, s.importing = s.t.with(newer.some(s.rng, 1)), true
+	default:
+		s.t = s.t.part(s.t.Routes[:2]).with(newer.some(s.rng, 1)).with(bridged.some(s.rng, 1))
+	}
+	if s.t.needsFar() {
+		c.addFar(1)
+		s.faults = append(s.faults, farFault)
 	}
 	for _, n := range c.Nodes {
 		n.Start()
 	}
-	c.Eventually(10*time.Second, "the topology is declared", func() bool { return s.t.declare(c) == nil })
+	c.await(10*time.Second, "the topology is declared", func() error { return s.t.declare(c) })
 	return s
+}
+
+// open makes the contexts of the clients: stop ends the publishers, end the consumers, and closeAll whatever is left.
+func (s *stage) open() (stop, end, closeAll func()) {
+	s.ctx, stop = context.WithCancel(context.Background())
+	s.done, end = context.WithCancel(context.Background())
+	return stop, end, func() {
+		stop()
+		end()
+		s.c.client.kill(true)
+		s.operators.Wait()
+		s.senders.Wait()
+		s.all.Wait()
+	}
 }
 
 func (s *stage) rots() bool {
@@ -79,18 +112,10 @@ func (s *stage) rots() bool {
 // play runs one history: clients work, faults come and go, and afterwards everything must serve again within a bound.
 func play(t *testing.T, p plot) figures {
 	s := newStage(t, p)
-	publishing, stop := context.WithCancel(context.Background())
-	consuming, end := context.WithCancel(context.Background())
-	s.ctx, s.done = publishing, consuming
+	stop, end, closeAll := s.open()
+	defer closeAll()
 	s.start(s.rng)
-	defer func() {
-		stop()
-		end()
-		s.c.client.kill(true)
-		s.operators.Wait()
-		s.senders.Wait()
-		s.all.Wait()
-	}()
+	s.startBystanders(s.rng)
 	for s.struck < p.faults {
 		s.storm()
 		s.upgrade(1 + s.rng.IntN(3))
@@ -105,6 +130,16 @@ func play(t *testing.T, p plot) figures {
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
 	s.finish(&s.senders)
+	s.drainAndJudge(end)
+	played := figures{1, s.struck, s.h.Count(Confirmed), len(s.h.Changes()), time.Since(s.h.began), s.stall}
+	if !t.Failed() {
+		s.inspect()
+	}
+	return played
+}
+
+// drainAndJudge gives the consumers the time to get what is missing, ends them, and judges the history.
+func (s *stage) drainAndJudge(end func()) {
 	missing := s.t.Missing(s.h.Events())
 	for began := time.Now(); len(missing) > 0 && time.Since(began) < recovery; missing = s.t.Missing(s.h.Events()) {
 		time.Sleep(time.Second)
@@ -112,11 +147,6 @@ func play(t *testing.T, p plot) figures {
 	end()
 	s.finish(&s.all)
 	s.judge(missing)
-	played := figures{1, s.struck, s.h.Count(Confirmed), len(s.h.Changes()), time.Since(s.h.began), s.stall}
-	if !t.Failed() {
-		s.inspect()
-	}
-	return played
 }
 
 // finish waits for clients that were told to stop. One whose request is never answered would keep the history going for ever.
@@ -132,6 +162,9 @@ func (s *stage) finish(clients *sync.WaitGroup) {
 // inspect looks at what a history has left.
 func (s *stage) inspect() {
 	s.tidy()
+	for _, im := range s.imports {
+		im.inspect(s.c)
+	}
 	s.c.settled(s.t)
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
@@ -166,7 +199,8 @@ func (s *stage) blocked(n *Node) {
 	if !n.staysShort(time.Second) {
 		return
 	}
-	for _, wrong := range Unblocked(s.h.Events()[from:]) {
+	near := slices.DeleteFunc(slices.Clone(s.h.Events()[from:]), func(e Event) bool { return s.t.route(e.Message.Publisher).Far })
+	for _, wrong := range Unblocked(near) {
 		s.h.complain("%s", wrong)
 	}
 }
@@ -246,6 +280,11 @@ func (s *stage) prelude(whole bool) {
 	s.pace.rush(lead + 10*time.Millisecond)
 	if rng := fork(s.rng); !whole && rng.IntN(2) == 0 {
 		s.operators.Go(func() { s.c.operate(s.t, s.policies, rng) })
+	}
+	if rng := fork(s.rng); !whole && s.importing && len(s.imports) < mostImports && rng.IntN(2) == 0 {
+		im := &imported{name: fmt.Sprint(importPrefix, len(s.imports))}
+		s.imports = append(s.imports, im)
+		s.operators.Go(func() { im.run(s.c, rng) })
 	}
 	s.moment(lead + 1)
 }

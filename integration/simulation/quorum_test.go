@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 )
 
 // TestMajorities checks the promise of quorum queues where it is tightest: members go away one by one while publishers go on, and then a
@@ -107,4 +109,30 @@ func (s *stage) loseMinority(members int) {
 		s.c.Nodes[i].ensure()
 		s.moment(2 * time.Second)
 	}
+}
+
+// A stream is read from its master while the copy on the reader's node lacks messages.
+func TestStagedStreamCopyIsIncomplete(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, late, _ := c.roles()
+		ch := leader.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-queue-type": "stream"})
+		must(t, err)
+		must(t, late.Stop())
+		publish(t, ch, "q", 0, 3)
+		leader.ballast.Store(memoryLimit) // no mirror is filled during an alarm
+		time.Sleep(alarmDelay)
+		late.Start()
+		reader := late.channel()
+		time.Sleep(alarmDelay)
+		leader.seesInSync(1)
+		must(t, reader.Qos(10, 0, false))
+		in, err := reader.Consume("q", "", false, false, false, false, rabbit.Table{"x-stream-offset": 0})
+		must(t, err)
+		for i := range 3 {
+			if d := nextDelivery(t, in); string(d.Body) != fmt.Sprint(i) {
+				t.Fatalf("offset %d has message %s", i, d.Body)
+			}
+		}
+	})
 }

@@ -33,7 +33,7 @@ func (s *clients) readStream(q *Queue, rng *rand.Rand) {
 // follow reads a stream through one connection after the other. It goes on where it was, or goes back.
 func (s *clients) follow(q *Queue, seen *log, rng *rand.Rand) {
 	var next int64
-	s.retry(s.done, rng, func(ctx context.Context, conn *rabbit.Connection) {
+	s.retry(s.done, s.c, rng, func(ctx context.Context, conn *rabbit.Connection) {
 		prefetch := 1 + rng.IntN(200)
 		ch, err := conn.Channel()
 		if err != nil || ch.Qos(prefetch, 0, false) != nil {

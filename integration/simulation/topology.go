@@ -5,21 +5,31 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // Route says where a publisher's messages go.
 type Route struct {
+	Name          string // of a route that can be played alone
 	Exchange, Key string
 	Queues        []string
 	Transactions  bool          // instead of confirms
 	Transient     bool          // its messages; the queues must keep them all the same
 	Delay         time.Duration // for which the exchange holds messages back, if it is not 0
+	// Far routes begin in the far cluster.
+	Far bool
+	// Via are the queues from which a bridge moves the messages to Queues. Setup makes the bridge; it may be repeated.
+	Via   []string
+	Setup func(*Cluster) error
+	// Latecomer makes Exchange an x-recent-history exchange, to which the queue of that name is bound now and then.
+	Latecomer string
 }
 
 // Queue is a queue of a Topology.
@@ -38,6 +48,14 @@ type Queue struct {
 	Stream bool
 	// Room is how many messages it takes before it refuses more, if it is not 0. Only dead letters and delayed messages go there.
 	Room int
+	// Far queues are in the far cluster.
+	Far bool
+	// Bridged queues have a bridge as their only consumer.
+	Bridged bool
+	// Repeats: messages are published to it again after a failure, so they may come twice, unmarked, and out of order.
+	Repeats bool
+	// InOrder: with Repeats, the first copies of a publisher's messages keep their order.
+	InOrder bool
 }
 
 func (q *Queue) addArguments(args rabbit.Table) {
@@ -101,15 +119,16 @@ var topology = Topology{
 // newer are the routes and queues that need the feature flags of the present version.
 var newer = Topology{
 	Routes: []Route{
-		{Key: "voted", Queues: []string{"voted"}, Transient: true},
+		{Name: importsRoute, Key: "voted", Queues: []string{"voted"}, Transient: true},
 		{Key: "keeping", Queues: []string{"keeping"}, Transient: true},
 		{Key: "log", Queues: []string{"log"}, Transient: true},
-		{Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
+		{Name: "history", Exchange: "news", Queues: []string{"subscriber"}, Latecomer: "latecomer"},
+		{Name: "delays", Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
 	},
 	Queues: []Queue{
 		{Name: "voted", Members: 3}, {Name: "keeping", Members: 5, Letters: []string{"kept", "narrow kept"}},
-		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 50},
-		{Name: "log", Members: 3, Stream: true},
+		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 8},
+		{Name: "log", Members: 3, Stream: true}, {Name: "subscriber"}, {Name: "latecomer", Repeats: true},
 	},
 }
 
@@ -120,16 +139,42 @@ func (t *Topology) with(other *Topology) *Topology {
 
 // some is a topology with so many of the routes, and the queues that those lead to.
 func (t *Topology) some(rng *rand.Rand, routes int) *Topology {
-	part := &Topology{}
+	var chosen []Route
 	for _, i := range rng.Perm(len(t.Routes))[:routes] {
-		part.Routes = append(part.Routes, t.Routes[i])
-		for _, first := range t.Routes[i].Queues {
+		chosen = append(chosen, t.Routes[i])
+	}
+	return t.part(chosen)
+}
+
+// only is a topology with the route of that name alone.
+func (t *Topology) only(name string) *Topology {
+	return t.part(slices.DeleteFunc(slices.Clone(t.Routes), func(r Route) bool { return r.Name != name }))
+}
+
+func (t *Topology) part(routes []Route) *Topology {
+	part := &Topology{Routes: routes}
+	for _, r := range routes {
+		firsts := slices.Concat(r.Via, r.Queues)
+		if r.Latecomer != "" {
+			firsts = append(firsts, r.Latecomer)
+		}
+		for _, first := range firsts {
 			for _, name := range append([]string{first}, t.queue(first).Letters...) {
 				part.Queues = append(part.Queues, *t.queue(name))
 			}
 		}
 	}
 	return part
+}
+
+// needsFar says whether a route begins or ends in the far cluster.
+func (t *Topology) needsFar() bool {
+	return slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Far }) || slices.ContainsFunc(t.Queues, func(q Queue) bool { return q.Far })
+}
+
+// expects says whether a queue is part of the topology, belongs to one of its exchanges, or was imported.
+func (t *Topology) expects(name string) bool {
+	return t.queue(name).Name != "" || state.IsHoldingQueue(name) || strings.HasPrefix(name, importPrefix)
 }
 
 // publishers are the names of those who use the routes.
@@ -174,6 +219,23 @@ func setPolicy(n *Node, definition string) error {
 
 // declare makes the topology. Each queue is declared through another node, where its master begins.
 func (t *Topology) declare(c *Cluster) error {
+	if t.needsFar() {
+		far := &Topology{Queues: slices.DeleteFunc(slices.Clone(t.Queues), func(q Queue) bool { return !q.Far })}
+		if err := far.declareIn(c.far); err != nil {
+			return err
+		}
+	}
+	near := &Topology{Routes: t.Routes, Queues: slices.DeleteFunc(slices.Clone(t.Queues), func(q Queue) bool { return q.Far })}
+	err := near.declareIn(c)
+	for _, r := range t.Routes {
+		if err == nil && r.Setup != nil {
+			err = r.Setup(c)
+		}
+	}
+	return err
+}
+
+func (t *Topology) declareIn(c *Cluster) error {
 	if err := setPolicy(c.Nodes[0], mirrored); err != nil {
 		return err
 	}
@@ -192,8 +254,14 @@ func (t *Topology) declare(c *Cluster) error {
 	}
 	ch := channels[0]
 	err := ch.ExchangeDeclare("both", "fanout", true, false, false, false, nil)
-	if slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Delay > 0 }) {
-		err = errors.Join(err, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+	for _, r := range t.Routes {
+		kind, args := "x-delayed-message", rabbit.Table{"x-delayed-type": "fanout"}
+		if r.Latecomer != "" {
+			kind, args = "x-recent-history", rabbit.Table{"x-recent-history-length": historyLength}
+		}
+		if r.Delay > 0 || r.Latecomer != "" {
+			err = errors.Join(err, ch.ExchangeDeclare(r.Exchange, kind, true, false, false, false, args))
+		}
 	}
 	for i := range t.Queues {
 		q, args := &t.Queues[i], rabbit.Table{}

@@ -60,9 +60,11 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 			p.ask(t, "PUT", "vhosts/"+all[len(all)-1].name, "{}")
 		}
 	}
-	together(t, all, func(v *tenant) {
+	for _, v := range all { // one at a time: a busy RabbitMQ 3.8 gives up on a new quorum queue with cluster_not_formed
 		p.ask(t, "PUT", "permissions/"+v.name+"/guest", `{"configure":".*","write":".*","read":".*"}`)
 		v.with(p.address, v.build)
+	}
+	together(t, all, func(v *tenant) {
 		c.Ctl(1, "adopt", "start", "amqp://guest:guest@"+p.address, "--management", p.management, "--vhost", v.name)
 		c.Ctl(1, "set_policy", "-p", v.name, "--apply-to", "classic_queues", "ha", ".", everywhereInSync)
 	})
@@ -82,7 +84,8 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 				v.with(c.Address(1), v.inWarren)
 			}
 		}
-		together(t, before, move)
+		moveWithRetries := func(v *tenant) { v.with(c.Address(1), v.addRetries); move(v) }
+		together(t, before, moveWithRetries)
 		if i == crash {
 			inRabbitMQ := slices.Concat(victims, [][]*tenant{after, before}[i])
 			interrupt(c, victims, verb, random, "RabbitMQ", func() {
@@ -91,11 +94,12 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 			together(t, victims, move)
 		} else {
 			for _, v := range victims {
-				interrupt(c, []*tenant{v}, verb, random, "the mover", func() {}, func(mover int) { c.Kill(mover); c.StartNode(mover) })
+				retry := func() { v.with(c.Address(1), v.addRetries) }
+				interrupt(c, []*tenant{v}, verb, random, "the mover", retry, func(mover int) { c.Kill(mover); c.StartNode(mover) })
 				move(v)
 			}
 		}
-		together(t, after, move)
+		together(t, after, moveWithRetries)
 	}
 	together(t, all, func(v *tenant) {
 		v.stopLoad()

@@ -224,6 +224,19 @@ func (v *tenant) retryLoop(ch *amqp.OutboundChannel, name string) (due bool) {
 	return due
 }
 
+// addRetries comes before a move, by which time the first retries may all have come due.
+func (v *tenant) addRetries(ch *amqp.OutboundChannel) {
+	for _, name := range v.retried {
+		var all []*sentMessage
+		for range 20 {
+			all = append(all, v.message("", name+".retry", name, "", 0, nil))
+		}
+		if !v.publish(ch, all...) {
+			v.t.Fatalf("%s: %v", v.name, ch.Err())
+		}
+	}
+}
+
 func (v *tenant) hashed() *sentMessage {
 	key := fmt.Sprint("key", rand.IntN(30))
 	return v.message("hash", key, "", key, 0, nil)

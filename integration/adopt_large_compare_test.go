@@ -4,9 +4,11 @@ package integration
 
 import (
 	"fmt"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +21,34 @@ func (l *movingLoad) starved(queue string) (longest time.Duration) {
 	return longest
 }
 
+// fillLarge spreads a tenth of the messages over all queues, and puts the rest into ten. It returns the queues' lengths.
+func (v *tenant) fillLarge(address string, queues, messages int) []int {
+	const lanes = 10
+	lengths := slices.Repeat([]int{messages / 10 / queues}, queues)
+	var filling sync.WaitGroup
+	for lane := range min(lanes, queues) {
+		lengths[lane] += (messages - messages/10/queues*queues) / lanes
+		filling.Go(func() {
+			v.with(address, func(ch *amqp.OutboundChannel) {
+				for i := lane; i < queues; i += lanes {
+					_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: fmt.Sprint("many", i), Durable: true})
+					v.must(err)
+					m := amqp.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
+					for left := lengths[i]; left > 0; left -= 1000 {
+						if !v.publish(ch, slices.Repeat([]*sentMessage{{Content: m}}, min(left, 1000))...) {
+							v.t.Fatal(ch.Err())
+						}
+					}
+				}
+			})
+		})
+	}
+	if filling.Wait(); v.t.Failed() {
+		v.t.FailNow()
+	}
+	return lengths
+}
+
 // TestAdoptLargeEstate moves QUEUES queues and a backlog of MESSAGES messages to Warren and back, and logs the pauses and the nodes' memory.
 func TestAdoptLargeEstate(t *testing.T) {
 	queues, messages := numberFromEnv("QUEUES", 3000), numberFromEnv("MESSAGES", 1_000_000)
@@ -27,32 +57,20 @@ func TestAdoptLargeEstate(t *testing.T) {
 	o.standBeside()
 	o.c.Ctl(1, "set_policy", "ha", ".", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)
 	v := &tenant{t: t, name: "/"}
-	lengths := make([]int, queues) // a tenth of the backlog is spread over all queues, the rest is in ten
-	v.with(p.address, func(ch *amqp.OutboundChannel) {
-		for i := range lengths {
-			_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: fmt.Sprint("many", i), Durable: true})
-			if lengths[i] = messages / 10 / queues; i < 10 {
-				lengths[i] += (messages - lengths[i]*queues) / 10
-			}
-			v.must(err)
-			m := amqp.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
-			for left := lengths[i]; left > 0; left -= 1000 {
-				batch := slices.Repeat([]*sentMessage{{Content: m}}, min(left, 1000))
-				if !v.publish(ch, batch...) {
-					t.Fatal(ch.Err())
-				}
-			}
-		}
-	})
+	var lengths []int
+	o.locked(func() { lengths = v.fillLarge(p.address, queues, messages) }) // the clients wait, and leave RabbitMQ's time to this
 	for _, verb := range []string{"switch", "back"} {
 		o.flows("getting ready", "short", "long")
 		o.starved("short")
 		began, ended, peak := time.Now(), make(chan struct{}), 0
 		var out []byte
 		var err error
+		line := o.c.Shell("exec bin/warren adopt " + verb + " -n " + o.c.Name(1))
+		tool := exec.CommandContext(t.Context(), line.Path, line.Args[1:]...) // without Shell's time limit, which is for short commands
+		tool.Env = line.Env
 		go func() {
 			defer close(ended)
-			out, err = o.c.Shell("exec bin/warren adopt " + verb + " -n " + o.c.Name(1)).CombinedOutput()
+			out, err = tool.CombinedOutput()
 		}()
 		for running := true; running; {
 			select {

@@ -153,7 +153,7 @@ func TestTLS(t *testing.T) {
 		"cacertfile=" + keyFile: "holds no certificate",
 	} {
 		text := "amqps://guest:" + bt.Password + "@" + address + "?" + options
-		nc, err := Connect(t.Context(), text)
+		nc, err := Network(nil).Connect(t.Context(), text)
 		if bt.Says(t, err, want); err == nil {
 			_ = nc.Close()
 		}
@@ -169,9 +169,9 @@ func TestTLS(t *testing.T) {
 
 func TestConnect(t *testing.T) {
 	_, address := listening(t, nil)
-	nc, err := Connect(t.Context(), "amqp://"+address)
+	nc, err := Network(nil).Connect(t.Context(), "amqp://"+address)
 	bt.Check(t, err)
 	bt.Check(t, nc.Close())
-	_, err = Connect(t.Context(), "amqp://u:secret@h:port")
+	_, err = Network(nil).Connect(t.Context(), "amqp://u:secret@h:port")
 	bt.Says(t, err, "amqp://h:port is not a valid")
 }

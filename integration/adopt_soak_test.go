@@ -39,7 +39,10 @@ func TestAdoptionThatSticks(t *testing.T) {
 	if _, err := amqp.Dial(o.warren[0]); err == nil {
 		t.Error("Warren serves a virtual host whose home is the old cluster")
 	}
-	o.refuses("4. Switch", "--force", "as far as can be counted")
+	if out, err := o.try("4. Switch", "--force"); err == nil || !strings.Contains(out, "as far as can be counted") ||
+		!strings.Contains(out, "they cannot be copied") {
+		t.Fatalf("a forced switch without the old cluster: %v", err)
+	}
 	onChannel(t, o.warren[0], func(ch *amqp.Channel) error { publishNumbers(t, ch, "held", 1); return nil })
 	o.refuses("5. Finish", "", "connection refused")
 	o.c.Ctl(3, "adopt", "finish", "--force")

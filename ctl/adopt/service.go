@@ -184,6 +184,8 @@ func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admi
 	case there && r.Phase == parameter.Settled:
 		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true})
 		return report, err
+	case c.Force && !there:
+		report, r.Adoption = s.alignIfPossible(ctx, r), r.SettledAt(!c.Back)
 	case c.Force, there && r.Phase == parameter.Preparing:
 		r.Adoption = r.SettledAt(!c.Back)
 	case there && !s.upToDate():
@@ -198,6 +200,21 @@ func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admi
 	}
 	_, err = s.Propose(ctx, r.update())
 	return report, err
+}
+
+// alignIfPossible comes before a forced move, which has no phase that copies the topology. Without it, new queues would neither get what is
+// published after the move, nor their backlog. The old cluster may well be down, so a failure is only reported.
+func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.ImportReport) {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	home, other := s.sides(r)
+	if _, err := align(ctx, home, other); err != nil {
+		report.Ignored, report.Lines = 1, []admin.ImportLine{{
+			Outcome: admin.ImportIgnored, Subject: fmt.Sprintf("new exchanges, queues and bindings in vhost '%s'", r.vhost),
+			Reason: "they cannot be copied: " + err.Error(), Cure: "declare those that are missing; then their messages follow",
+		}}
+	}
+	return report
 }
 
 // begin starts a move unless clients are left, or it has a risk that is not accepted.

@@ -175,7 +175,8 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
-	if since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name); vouches && !recovery.Damaged && blank(opened) {
+	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
+	if vouches && c.q.Durable && !recovery.Damaged && blank(opened) {
 		// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
 		recovery.Found = c.host.cfg.Store.CompleteSince(since)
 	}

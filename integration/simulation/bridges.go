@@ -17,6 +17,9 @@ import (
 // farURI leads to the only node of the far cluster.
 const farURI = "amqp://guest:guest@f1"
 
+// shovelRoom is so little that shovels often hold messages which their destination has refused.
+const shovelRoom = 12
+
 // bridged are the routes on which a shovel or a federation link moves the messages.
 var bridged = Topology{
 	Routes: []Route{
@@ -30,9 +33,9 @@ var bridged = Topology{
 		{Name: "federated exchange", Far: true, Exchange: "amq.fanout", Queues: []string{"following"}, Setup: federateExchange},
 	},
 	Queues: []Queue{
-		{Name: "heap", Bridged: true}, {Name: "shovelled", Repeats: true, InOrder: true},
-		{Name: "outgoing", Bridged: true}, {Name: "pushed", Far: true, Repeats: true},
-		{Name: "incoming", Far: true, Bridged: true}, {Name: "pulled", Repeats: true},
+		{Name: "heap", Bridged: true}, {Name: "shovelled", Repeats: true, Room: shovelRoom},
+		{Name: "outgoing", Bridged: true}, {Name: "pushed", Far: true, Repeats: true, Room: shovelRoom},
+		{Name: "incoming", Far: true, Bridged: true}, {Name: "pulled", Repeats: true, Room: shovelRoom},
 		{Name: "upstream", Far: true, Bridged: true}, {Name: "downstream", Repeats: true},
 		{Name: "following", Repeats: true},
 	},

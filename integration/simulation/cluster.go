@@ -85,12 +85,19 @@ func New(t testing.TB, o Options) *Cluster {
 	return c
 }
 
+// farLatency keeps messages under way between two clusters for long enough that faults meet them.
+const farLatency = 15 * time.Millisecond
+
 // addFar starts another cluster on the same network, with the machines f1, f2 and so on.
 func (c *Cluster) addFar(nodes int) *Cluster {
 	c.far = &Cluster{t: c.t, o: c.o, net: c.net, log: c.log, client: c.client}
 	c.far.o.Nodes = nodes
 	c.far.build("f", rand.New(rand.NewPCG(c.o.Seed, 0x666172)))
 	for _, n := range c.far.Nodes {
+		for _, near := range c.Nodes {
+			c.net.set(near.Machine.Name, n.Machine.Name, func(p *Path) { p.Latency = farLatency })
+			c.net.set(n.Machine.Name, near.Machine.Name, func(p *Path) { p.Latency = farLatency })
+		}
 		n.Start()
 	}
 	return c.far
@@ -164,7 +171,7 @@ func (n *Node) Start() {
 	n.c.all.Go(func() {
 		defer close(r.done)
 		r.err = node.Run(ctx, cfg)
-		if r.err != nil && ctx.Err() == nil {
+		if r.err != nil && ctx.Err() == nil && r.p.alive() { // a kill comes before its context ends
 			n.c.Note(fmt.Sprintf("%s has ended by itself: %v", n.Name(), r.err))
 		}
 		r.p.kill(true) // its connections end with it

@@ -46,7 +46,7 @@ type Queue struct {
 	Members int
 	// Stream makes it a stream with so many Members.
 	Stream bool
-	// Room is how many messages it takes before it refuses more, if it is not 0. Only dead letters and delayed messages go there.
+	// Room is how many messages it takes before it refuses more, if it is not 0. No client publishes to it.
 	Room int
 	// Far queues are in the far cluster.
 	Far bool

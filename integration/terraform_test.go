@@ -116,6 +116,9 @@ func terraformWorks(t *testing.T, c *cluster.Cluster) {
 	if status, _, said := f.send("PUT", "vhost-limits/tf/max-queues", `{"value":50}`); status != http.StatusCreated && status != http.StatusNoContent {
 		t.Errorf("limit: status %d %v", status, said)
 	}
+	if status, _, said := f.send("PUT", "vhost-limits/tf/max-queues", `{"value":null}`); status != http.StatusBadRequest {
+		t.Errorf("limit without a number: status %d %v", status, said)
+	}
 	if _, _, limits := f.send("GET", "vhost-limits/tf", ""); !reflect.DeepEqual(limits, []any{map[string]any{"vhost": "tf", "value": map[string]any{"max-queues": 50.0}}}) {
 		t.Errorf("limits: %v", limits)
 	}

@@ -240,7 +240,7 @@ func (r *request) limitValue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n, err := b.number("value"); err == nil {
+	if n, err := b.number("value"); err == nil && b.has("value") { // null is not 0, which would allow nothing
 		return n, nil
 	}
 	return b["value"], nil

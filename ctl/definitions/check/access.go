@@ -18,7 +18,8 @@ import (
 func (c *checker) user(d admin.Definition) error {
 	u, err := read[struct {
 		info.User
-		Password *string `json:"password"` // in files that were written by hand
+		Password *string   `json:"password"` // in files that were written by hand
+		Limits   info.JSON `json:"limits"`
 	}](d)
 	if err != nil {
 		return err
@@ -47,11 +48,10 @@ func (c *checker) user(d admin.Definition) error {
 		}
 	}
 	limits := &state.SetUserLimits{User: u.Name}
-	for name, value := range u.Limits {
-		if name != state.LimitConnections && name != state.LimitChannels {
-			return admin.Errorf(admin.CodeValidation, "Unrecognised term %s in user-limits", name)
+	if text := strings.TrimSpace(string(u.Limits)); text != "" && text != "null" && text != "[]" { // Erlang exports an empty map as a list
+		if limits.Limits, err = Limits(text, "user-limits", state.LimitConnections, state.LimitChannels); err != nil {
+			return err
 		}
-		limits.Limits = append(limits.Limits, state.Limit{Name: name, Value: value})
 	}
 	var differs []string
 	if exists && string(was.PasswordHash) != string(now.PasswordHash) {

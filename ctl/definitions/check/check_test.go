@@ -89,6 +89,8 @@ func TestLines(t *testing.T) {
 				"received the value '5' of type 'long' but current is none (delete it first if it should be as in the file)"}},
 		{"a user that differs", `{"users":[{"name":"guest","password":"guest","tags":"administrator"},{"name":"guest","password":"other","tags":""}]}`, Options{}, []string{
 			"changed: user 'guest': it exists, and gets the file's password and tags"}},
+		{"a limit without a number", `{"users":[{"name":"u","limits":{"max-connections":null}},{"name":"v","limits":[]}]}`, Options{}, []string{
+			"refused: user 'u': max-connections should be a number, actually was null (correct it in the file)"}},
 		{"a file of one vhost", `{"queues":[{"name":"q"},{"name":"r"}]}`, Options{}, []string{
 			"refused: queue 'q': it names no vhost, nor do 1 other entry (the file was exported from a single vhost: name it with --vhost NAME, or in the path definitions/NAME)"}},
 		{"the same, and its vhost", `{"queues":[{"name":"q"},{"name":"r"}]}`, Options{VHost: "/"}, nil},

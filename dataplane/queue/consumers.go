@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"container/heap"
 	"sort"
 
 	"warren/dataplane/backingqueue"
@@ -21,6 +22,7 @@ type consumer struct {
 	stale   bool // not named in the node's newest session so far
 	idle    bool // of a queue with a single active consumer: it is another's turn
 	order   uint64
+	at      int // in consumers.waiting, while it is idle
 }
 
 // consumers are all consumers of the queue, those with room in line per priority.
@@ -29,6 +31,7 @@ type consumers struct {
 	exclusive *consumer
 	groups    []*group  // descending priority
 	sole      *consumer // the active one of a queue with a single active consumer
+	waiting   waiting   // its other ones
 	order     uint64
 	busy      float64 // the share of the recent time in which none had room
 }
@@ -67,7 +70,9 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, order: p.consumers.order}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
-		if c.idle = p.consumers.sole != nil; !c.idle {
+		if c.idle = p.consumers.sole != nil; c.idle {
+			heap.Push(&p.consumers.waiting, c)
+		} else {
 			p.consumers.sole = c
 		}
 	}
@@ -109,6 +114,9 @@ func (p *Process) dropConsumer(c *consumer) {
 	if c.group.members--; c.group.members == 0 {
 		p.consumers.drop(c.group)
 	}
+	if c.idle {
+		heap.Remove(&p.consumers.waiting, c.at)
+	}
 	if p.consumers.sole == c {
 		p.consumers.sole = nil
 		p.nextSole()
@@ -118,22 +126,45 @@ func (p *Process) dropConsumer(c *consumer) {
 	}
 }
 
-// nextSole makes active whom the queue's single active consumer leaves behind: of the highest priority, who has waited
-// longest.
+// nextSole makes active whom the queue's single active consumer leaves behind.
 func (p *Process) nextSole() {
-	var sole *consumer
-	for _, n := range p.order {
-		for _, c := range n.consumers {
-			if sole == nil || c.args.Priority > sole.args.Priority ||
-				c.args.Priority == sole.args.Priority && c.order < sole.order {
-				sole = c
-			}
-		}
-	}
-	if p.consumers.sole = sole; sole != nil {
-		sole.idle = false
+	if len(p.consumers.waiting) > 0 {
+		sole := heap.Pop(&p.consumers.waiting).(*consumer)
+		p.consumers.sole, sole.idle = sole, false
 		p.activate(sole)
 	}
+}
+
+// waiting is a heap of idle consumers. First is, of the highest priority, who has waited longest.
+type waiting []*consumer
+
+// Len implements heap.Interface.
+func (w waiting) Len() int { return len(w) }
+
+// Less implements heap.Interface.
+func (w waiting) Less(i, j int) bool {
+	a, b := w[i], w[j]
+	return a.args.Priority > b.args.Priority || a.args.Priority == b.args.Priority && a.order < b.order
+}
+
+// Swap implements heap.Interface.
+func (w waiting) Swap(i, j int) {
+	w[i], w[j] = w[j], w[i]
+	w[i].at, w[j].at = i, j
+}
+
+// Push implements heap.Interface.
+func (w *waiting) Push(x any) {
+	c := x.(*consumer)
+	c.at, *w = len(*w), append(*w, c)
+}
+
+// Pop implements heap.Interface.
+func (w *waiting) Pop() any {
+	last := len(*w) - 1
+	c := (*w)[last]
+	(*w)[last], *w = nil, (*w)[:last]
+	return c
 }
 
 // someRoom tells whether a consumer seems to have room.

@@ -26,6 +26,7 @@ type options struct {
 	idle       float64
 	runs       int
 	depths     ints
+	sizes      ints
 	batches    ints
 	bodies     ints
 	strategies words
@@ -125,6 +126,7 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 	fs.StringVar(&p.Failure, "failure", measure.FailKill,
 		"failover: kill, stop or partition (SIGSTOP) of the master's node, or silent-mirror (SIGSTOP of a mirror's node for -z seconds)")
 	fs.Var(&o.victims, "victim", "failover: the role of the failing node in Warren's Raft group, a list of leader and follower")
+	fs.Var(&o.sizes, "sizes", "growth: the sizes of each curve, an ascending list (default: the curve's own)")
 	fs.Var(&o.depths, "depth", "sync: messages in the queue, a list (default 100k)")
 	fs.Var(&o.bodies, "bodies", "sync: message sizes, a list (default -s)")
 	fs.Var(&o.batches, "batch-size", "sync: ha-sync-batch-size, a list; 0: the broker's default")

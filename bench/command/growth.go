@@ -28,8 +28,14 @@ func (s *session) growth(ctx context.Context) (err error) {
 	if slices.ContainsFunc(s.o.peers, func(name string) bool { return name != peer.Releases[0].Name }) {
 		return fmt.Errorf("%w: growth measures mirrored queues; use --peer rabbitmq", errUsage)
 	}
+	if !slices.IsSorted(s.o.sizes) {
+		return fmt.Errorf("%w: --sizes must ascend", errUsage)
+	}
 	var steps []measure.Step
 	for _, c := range curves {
+		if len(s.o.sizes) > 0 {
+			c.Sizes = s.o.sizes
+		}
 		if !s.o.noWarren {
 			some, failed := s.grow(ctx, c, &s.o.dir, s.startWarren, math.MaxInt64)
 			steps, err = append(steps, some...), errors.Join(err, failed)

@@ -129,10 +129,10 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		}
 		inc.log.Info(witnessText)
 	}
+	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
 	if err := n.data.SetUp(inc.self.Incarnation); err != nil {
 		return &storage.DiskError{Err: err}
 	}
-	n.storage.Store().Begin(inc.self.Incarnation)
 	for _, id := range inc.load() { // this waits for the disk, which the metadata must not
 		inc.setAside(id)
 	}

@@ -2,12 +2,15 @@ package simulation
 
 import (
 	"context"
+	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/vfs"
 )
 
 // stallMessages keeps the nodes from storing anything of their queues. Their metadata still work.
@@ -102,6 +105,35 @@ func TestStagedLostQueueIsNotTakenForNew(t *testing.T) {
 					t.Error("the queue reports no loss")
 				}
 			})
+		})
+	}
+}
+
+// A node returns on a snapshot from before a queue was declared. Its copy looks as if it was never written, and must not replace the others.
+func TestStagedOldSnapshotDoesNotEmptyANewerQueue(t *testing.T) {
+	for set := range 3 {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, _, _ := c.roles()
+			must(t, setPolicy(leader, mirrored))
+			old, files := c.Nodes[set], map[string][]byte{}
+			for _, p := range below(old.disk.mem, dataDir+"/queues") {
+				files[p], _ = vfs.ReadFile(old.disk.mem, p)
+			}
+			c.fill(c.Nodes[0], "q", 0)
+			leader.seesInSync(2)
+			leader.store("one", "two")
+			for _, n := range c.Nodes {
+				n.PowerOff()
+			}
+			must(t, old.disk.mem.RemoveAll(dataDir+"/queues"))
+			for p, content := range files {
+				must(t, errors.Join(old.disk.mem.MkdirAll(filepath.Dir(p)), vfs.ReplaceFile(old.disk.mem, p, content)))
+			}
+			for _, n := range c.Nodes {
+				n.PowerOn()
+			}
+			leader.seesInSync(2)
+			leader.delivers("one", "two")
 		})
 	}
 }

@@ -14,7 +14,7 @@ import (
 // of the node since which no queue can have vanished. Recovery removes it before it repairs a damaged journal.
 const (
 	completeFile = "COMPLETE"
-	completeLine = "version 1, since incarnation %d, journal written %t\n"
+	completeLine = "version 1, since incarnation %d, until %d, journal written %t\n"
 )
 
 // completeness is what COMPLETE says.
@@ -22,11 +22,12 @@ type completeness struct {
 	since atomic.Uint64 // 0: not known
 
 	mu      vfs.DiskLock
-	written bool // the journal has a file, so an empty one means that its files are gone
+	last    uint64 // the newest incarnation that has kept the file true
+	written bool   // the journal has a file, so an empty one means that its files are gone
 }
 
-func completeText(since uint64, written bool) []byte {
-	b := fmt.Appendf(nil, completeLine, since, written)
+func completeText(since, last uint64, written bool) []byte {
+	b := fmt.Appendf(nil, completeLine, since, last, written)
 	return fmt.Appendf(b, sumLine, record.Checksum(b, nil))
 }
 
@@ -37,32 +38,51 @@ func (r *recovery) checkComplete() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var since uint64
+	var since, last uint64
 	var written bool
-	_, _ = fmt.Sscanf(string(b), completeLine, &since, &written) // the comparison finds whatever is wrong with the file
-	if string(b) == string(completeText(since, written)) && len(r.damages) == 0 && !r.unknown && (r.newest > 0 || !written) {
+	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison finds whatever is wrong with the file
+	if string(b) == string(completeText(since, last, written)) && len(r.damages) == 0 && !r.unknown && (r.newest > 0 || !written) {
 		c.since.Store(since)
-		c.written = written
+		c.last, c.written = last, written
 		return nil
 	}
-	if err := errors.Join(s.fs.Remove(s.dir(completeFile)), s.fs.SyncDir(s.o.Dir)); err != nil {
+	return s.removeComplete()
+}
+
+// forgetComplete comes before a queue vanishes on purpose.
+func (s *Store) forgetComplete() error {
+	s.complete.mu.Lock()
+	defer s.complete.mu.Unlock()
+	s.complete.since.Store(0)
+	return s.removeComplete()
+}
+
+func (s *Store) removeComplete() error {
+	err := s.fs.Remove(s.dir(completeFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	if err = errors.Join(err, s.fs.SyncDir(s.o.Dir)); err != nil {
 		return fmt.Errorf("record that queues may be missing: %w", err)
 	}
 	return nil
 }
 
-// Begin tells the store the node's incarnation, before that is given any queue. Incarnations must grow.
-func (s *Store) Begin(incarnation uint64) {
+// Begin tells the store the node's incarnation, before that is given any queue, and the last one that was up before. If the store was not
+// told of that one, it ran an older version, which repairs a journal without removing the file. Incarnations must grow.
+func (s *Store) Begin(incarnation, before uint64) {
 	c := &s.complete
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.since.CompareAndSwap(0, incarnation) {
-		s.writeComplete(s.j.Started())
+	if c.since.Load() == 0 || c.last < before {
+		c.since.Store(incarnation)
 	}
+	c.last = incarnation
+	s.writeComplete(c.written || s.j.Started())
 }
 
 // CompleteSince says whether the store still has every queue that reached its disk in that incarnation of the node or later, unless the
-// queue was deleted or set aside.
+// queue was deleted.
 func (s *Store) CompleteSince(incarnation uint64) bool {
 	since := s.complete.since.Load()
 	return since != 0 && since <= incarnation
@@ -80,7 +100,7 @@ func (s *Store) noteJournal() {
 
 // writeComplete may fail: without the file, the next start takes every missing queue for lost.
 func (s *Store) writeComplete(written bool) {
-	if err := vfs.ReplaceFile(s.fs, s.dir(completeFile), completeText(s.complete.since.Load(), written)); err != nil {
+	if err := vfs.ReplaceFile(s.fs, s.dir(completeFile), completeText(s.complete.since.Load(), s.complete.last, written)); err != nil {
 		s.log.Debug("could not record that the store is complete", "error", err)
 		return
 	}

@@ -47,3 +47,13 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	}
 	return a
 }
+
+// UnwrittenTurn says what a copy that was never written does about its queue, which is down. Its disk may be an old snapshot, so it goes on
+// only as the last of those who vouch. Such copies withdraw, but for one that waits to be the last; never the master, for whom others wait.
+func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
+	if len(q.LastSynchronised) == 1 {
+		return q.LastSynchronised[0].Node == node, false
+	}
+	i := slices.IndexFunc(q.LastSynchronised, func(p state.Place) bool { return p.Node != q.Master })
+	return false, i >= 0 && q.LastSynchronised[i].Node == node
+}

@@ -73,6 +73,8 @@ type queueCopy struct {
 	replica    *mirror.Replica
 	store      backingqueue.Queue // the replica's
 	found      bool               // the store had something of this queue when it was opened
+	unwritten  bool               // it had nothing, and shows no sign of having lost it
+	salvage    bool               // its messages are set aside before it leaves
 	ring       *driver.Member     // of the replica, once it has joined
 	process    *queue.Process
 	timed      bool // the process has been told the time in this batch

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/broker/mastership"
 	"warren/metadata/state"
 )
 
@@ -63,7 +64,12 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
-	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, c.found && c.replica.Synchronised(), c.host.cfg.RecoveryWait)
+	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
+	if c.unwritten && waits {
+		return nil
+	}
+	whole := (c.found || c.unwritten && last) && c.replica.Synchronised()
+	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, whole, c.host.cfg.RecoveryWait)
 	if cmd == nil {
 		return nil
 	}

@@ -95,6 +95,12 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 
 // leave deletes this node's copy: the record has no place for it.
 func (c *queueCopy) leave() error {
+	if c.salvage {
+		if err := c.keepForSalvage(); err != nil {
+			return err // it is tried again
+		}
+		c.salvage = false
+	}
 	if err := c.open(); err != nil {
 		return err
 	}
@@ -175,12 +181,12 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
+	// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
-	if vouches && c.q.Durable && !recovery.Damaged && blank(opened) {
-		// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
-		recovery.Found = c.host.cfg.Store.CompleteSince(since)
-	}
+	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since)
+	recovery.Found = recovery.Found && !c.unwritten
 	c.store, c.found = c.tapped(opened), recovery.Found
+	recovery.Found = recovery.Found || c.unwritten
 	return recovery, nil
 }
 

@@ -28,16 +28,17 @@ func (h *Host) dropStale(q *state.Queue) {
 		return
 	}
 	c := newCopy(h, q)
+	c.salvage = q.Status == state.QueueDown || q.LastLossEpoch > 0
 	h.copies[id] = c
 	c.post(evNodes{up: h.up})
-	if q.Status == state.QueueDown || q.LastLossEpoch > 0 {
-		c.do(c.keepForSalvage)
-	}
 	h.assign(q)
 }
 
 // keepForSalvage sets the messages of a stale copy aside: the queue may have lost them.
 func (c *queueCopy) keepForSalvage() error {
+	if err := c.closeStore(); err != nil {
+		return err
+	}
 	if _, err := c.openStore(); err != nil {
 		return err
 	}

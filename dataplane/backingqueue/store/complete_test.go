@@ -1,0 +1,32 @@
+package store
+
+import "testing"
+
+func TestCompleteEndsWhereQueuesMayHaveVanished(t *testing.T) {
+	for name, tc := range map[string]struct {
+		setAside bool
+		before   uint64 // the incarnation that was up last
+		complete bool
+	}{
+		"a restart":             {before: 1, complete: true},
+		"an older version ran":  {before: 2},
+		"a queue was set aside": {before: 1, setAside: true},
+	} {
+		r := newRig(t, Options{})
+		r.s.Begin(1, 0)
+		q, _ := r.open(1)
+		r.fill(q, 1, 1, 100)
+		if err := q.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if tc.setAside {
+			if _, err := r.s.SetAsideAs(1, Label{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.restart()
+		if r.s.Begin(3, tc.before); r.s.CompleteSince(1) != tc.complete || !r.s.CompleteSince(3) {
+			t.Errorf("%s: complete since the first incarnation: %t, since this one: %t", name, r.s.CompleteSince(1), r.s.CompleteSince(3))
+		}
+	}
+}

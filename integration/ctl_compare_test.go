@@ -63,6 +63,13 @@ func (p *peer) run(t *testing.T, line compared) cluster.Result {
 	verb := map[string]string{
 		"rabbitmqctl": "ctl", "rabbitmq-queues": "queues", "rabbitmq-diagnostics": "diagnostics", "rabbitmq-upgrade": "upgrade",
 	}[words[0]]
+	file := filepath.Join(p.dir, "definitions.json")
+	if line.stdin != "" && slices.Contains(words, "import_definitions") { // RabbitMQ 3.13.7 waits for ever for a pipe
+		if err := os.WriteFile(file, []byte(line.stdin), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		words = append(words, file)
+	}
 	cmd := p.command(t.Context(), line.stdin, append([]string{verb, "1"}, words[1:]...)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
@@ -71,8 +78,12 @@ func (p *peer) run(t *testing.T, line compared) cluster.Result {
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("run %s: %v", line.text, err)
 	}
-	return cluster.Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
+	out := strings.Replace(stdout.String(), `a file at "`+file+`"`, "standard input", 1)
+	return cluster.Result{Stdout: out, Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
 }
+
+// plain removes the bold type of headings, which Warren prints into a pipe, too.
+var plain = strings.NewReplacer("\x1b[1m", "", "\x1b[0m", "")
 
 func TestCompareWithRabbitMQ(t *testing.T) {
 	script := peerScript
@@ -90,7 +101,7 @@ func TestCompareWithRabbitMQ(t *testing.T) {
 	for _, line := range lines {
 		words := transcript.Words(line.text)
 		want, got := p.run(t, line), c.Session(words[0], 1, line.stdin, words[1:]...)
-		normal := normalFor(line)
+		normal := func(text string) string { return normalFor(line)(plain.Replace(text)) }
 		same := normal(want.Stdout) == normal(got.Stdout) && normal(want.Stderr) == normal(got.Stderr) && want.Code == got.Code
 		switch {
 		case same && line.known != "":

@@ -57,7 +57,7 @@ func buildPlanted(t *testing.T, plants []plant) (binary string) {
 	must(t, err)
 	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
 	must(t, os.WriteFile(overlay, text, 0o600))
-	if out, err := exec.Command("go", "test", "-vet=off", "-tags", "soak", "-overlay", overlay, "-c", "-o", binary, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-vet=off", "-tags", "soak,ci", "-overlay", overlay, "-c", "-o", binary, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	return binary

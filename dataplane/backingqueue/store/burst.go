@@ -25,7 +25,7 @@ type burst struct {
 
 func (b *burst) turn() { b.turned.Store(new(time.Now())) }
 
-// waitsForBurst says whether the oldest journal file stays for now. If so, the janitor is woken when the burst may be over.
+// waitsForBurst says whether the oldest journal file stays because of a burst. If so, the janitor is woken when the burst may be over.
 func (s *Store) waitsForBurst() bool {
 	turned := s.burst.turned.Load()
 	if turned == nil {

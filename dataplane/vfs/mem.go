@@ -53,15 +53,16 @@ type Mem struct {
 type node struct {
 	dir     map[string]*node // nil for a file
 	durable map[string]*node // names that survive a crash
-	data    []byte
-	synced  []byte
+	data    contents
+	synced  contents
 	writes  []memWrite // since the last sync
 	locked  bool
 }
 
 type memWrite struct {
-	off  int64
-	data []byte // nil: truncate to off
+	off      int64
+	data     contents
+	truncate bool // to off, instead of data
 }
 
 // NewMem returns an empty file system without a size limit.
@@ -102,17 +103,13 @@ func (m *Mem) FlipBit(p string, off int64, bit uint) error {
 	if err != nil {
 		return err
 	}
-	if off >= int64(len(n.data)) {
+	if off >= n.data.size {
 		return fmt.Errorf("flip a bit of %s at %d: beyond its end", p, off)
 	}
-	n.data[off] ^= 1 << (bit & 7)
-	if off < int64(len(n.synced)) {
-		n.synced[off] ^= 1 << (bit & 7)
-	}
-	for _, w := range n.writes {
-		if at := off - w.off; at >= 0 && at < int64(len(w.data)) {
-			w.data[at] ^= 1 << (bit & 7)
-		}
+	n.data.flip(off, bit)
+	n.synced.flip(off, bit)
+	for i, w := range n.writes {
+		n.writes[i].data.flip(off-w.off, bit)
 	}
 	return nil
 }
@@ -129,7 +126,7 @@ func (m *Mem) Crash(r *rand.Rand) {
 func (m *Mem) crash(n *node, r *rand.Rand) {
 	if n.dir == nil {
 		n.crashFile(r)
-		m.used += int64(len(n.data))
+		m.used += n.data.size
 		return
 	}
 	if r.IntN(2) == 0 {
@@ -145,7 +142,6 @@ func (m *Mem) crash(n *node, r *rand.Rand) {
 // crashFile applies some of the writes since the last sync: a prefix of them, the last one cut, and now and then not
 // even in order.
 func (n *node) crashFile(r *rand.Rand) {
-	b := slices.Clone(n.synced)
 	ws := n.writes
 	if len(ws) > 0 {
 		ws = ws[:r.IntN(len(ws)+1)]
@@ -154,24 +150,20 @@ func (n *node) crashFile(r *rand.Rand) {
 		if r.IntN(8) == 0 {
 			continue
 		}
-		if i == len(ws)-1 && w.data != nil {
-			w.data = w.data[:r.IntN(len(w.data)+1)]
+		if i == len(ws)-1 && !w.truncate {
+			w.data.truncate(int64(r.IntN(int(w.data.size) + 1)))
 		}
-		b = w.apply(b)
+		w.apply(&n.synced)
 	}
-	n.data, n.synced, n.writes, n.locked = b, slices.Clone(b), nil, false
+	n.data, n.writes, n.locked = n.synced.clone(), nil, false
 }
 
-func (w memWrite) apply(b []byte) []byte {
-	end := w.off + int64(len(w.data))
-	if w.data == nil && end < int64(len(b)) {
-		return b[:end]
+func (w memWrite) apply(c *contents) {
+	if w.truncate {
+		c.truncate(w.off)
+	} else {
+		c.writeAt(w.data, w.off)
 	}
-	if grow := end - int64(len(b)); grow > 0 {
-		b = append(b, make([]byte, grow)...)
-	}
-	copy(b[w.off:], w.data)
-	return b
 }
 
 func (m *Mem) check(k OpKind, p string, off int64, size int) error {

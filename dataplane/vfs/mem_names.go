@@ -49,7 +49,7 @@ func (m *Mem) remove(p string, all bool) error {
 }
 
 func (n *node) size() int64 {
-	total := int64(len(n.data))
+	total := n.data.size
 	for _, c := range n.dir {
 		total += c.size()
 	}
@@ -150,10 +150,10 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 	if err := errors.Join(f.alive(), f.m.check(OpRead, f.path, off, len(b))); err != nil {
 		return 0, err
 	}
-	if off >= int64(len(f.n.data)) {
+	if off >= f.n.data.size {
 		return 0, io.EOF
 	}
-	n := copy(b, f.n.data[off:])
+	n := f.n.data.readAt(b, off)
 	if n < len(b) {
 		return n, io.EOF
 	}
@@ -171,18 +171,18 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	if err != nil {
 		n /= 2
 	}
-	if grow := off + int64(n) - int64(len(f.n.data)); grow > 0 {
+	if grow := off + int64(n) - f.n.data.size; grow > 0 {
 		if f.m.limit > 0 && f.m.used+grow > f.m.limit {
 			n = int(max(0, int64(n)-(f.m.used+grow-f.m.limit)))
-			grow = max(0, off+int64(n)-int64(len(f.n.data)))
+			grow = max(0, off+int64(n)-f.n.data.size)
 			err = fmt.Errorf("write %s: %w", f.path, unix.ENOSPC)
 		}
 		f.m.used += grow
 	}
 	if n > 0 {
-		w := memWrite{off: off, data: slices.Clone(b[:n])}
+		w := memWrite{off: off, data: contents{slices.Clone(b[:n]), int64(n)}}
 		f.n.writes = append(f.n.writes, w)
-		f.n.data = w.apply(f.n.data)
+		w.apply(&f.n.data)
 	}
 	return n, err
 }
@@ -198,7 +198,7 @@ func (f *memFile) Sync() error {
 		return err
 	}
 	for _, w := range f.n.writes {
-		f.n.synced = w.apply(f.n.synced)
+		w.apply(&f.n.synced)
 	}
 	f.n.writes = nil
 	return nil
@@ -210,8 +210,8 @@ func (f *memFile) Uncache() error {
 	if err := f.alive(); err != nil || len(f.n.writes) > 0 {
 		return err
 	}
-	f.m.used += int64(len(f.n.synced) - len(f.n.data))
-	f.n.data = slices.Clone(f.n.synced)
+	f.m.used += f.n.synced.size - f.n.data.size
+	f.n.data = f.n.synced.clone()
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (f *memFile) Allocate(end int64) error {
 	if err := errors.Join(f.alive(), f.m.check(OpAllocate, f.path, end, 0)); err != nil {
 		return err
 	}
-	old := int64(len(f.n.data))
+	old := f.n.data.size
 	grow := end - old
 	switch {
 	case grow <= 0:
@@ -230,9 +230,9 @@ func (f *memFile) Allocate(end int64) error {
 		return fmt.Errorf("allocate for %s: %w", f.path, unix.ENOSPC)
 	}
 	f.m.used += grow
-	w := memWrite{off: old, data: make([]byte, grow)}
+	w := memWrite{off: old, data: contents{size: grow}}
 	f.n.writes = append(f.n.writes, w)
-	f.n.data = w.apply(f.n.data)
+	w.apply(&f.n.data)
 	return nil
 }
 
@@ -242,17 +242,17 @@ func (f *memFile) Truncate(size int64) error {
 	if err := errors.Join(f.alive(), f.m.check(OpTruncate, f.path, size, 0)); err != nil {
 		return err
 	}
-	w := memWrite{off: size}
-	f.m.used += size - int64(len(f.n.data))
+	w := memWrite{off: size, truncate: true}
+	f.m.used += size - f.n.data.size
 	f.n.writes = append(f.n.writes, w)
-	f.n.data = w.apply(f.n.data)
+	w.apply(&f.n.data)
 	return nil
 }
 
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	return int64(len(f.n.data)), f.alive()
+	return f.n.data.size, f.alive()
 }
 
 func (f *memFile) Close() error {

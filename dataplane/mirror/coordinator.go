@@ -42,6 +42,9 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	r.returns.retell()
+	if err := r.tellMarks(); err != nil {
+		return err
+	}
 	r.safety.told = 0
 	for _, m := range to {
 		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: st.Messages == 0 && !r.meta.lost.wantsBelow(r.next)}

@@ -389,6 +389,9 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	t.ops++
 	op := t.ops
 	r.returns.forget(rs)
+	if err := r.tellMarks(); err != nil {
+		return 0, err
+	}
 	for len(rs) > 0 {
 		part := rs[:min(len(rs), maxRanges)]
 		rs = rs[len(part):]

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/gm"
+	"warren/dataplane/queue"
 )
 
 // returnsPerMessage limits the counts in one ring message.
@@ -23,6 +25,7 @@ const (
 type returns struct {
 	counts map[uint64]int      // by position
 	untold map[uint64]struct{} // on the master: positions whose counts the mirrors lack
+	marks  []uint64            // on the master: positions whose queue.DeathMark the mirrors lack
 	// changed are positions whose counts the store lacks, or must drop; onDisk those of which it has one.
 	changed, onDisk map[uint64]struct{}
 }
@@ -118,24 +121,73 @@ func (t *returns) forgetIf(gone func(seq uint64) bool) {
 
 // retell has all counts sent again, for a mirror that joins.
 func (t *returns) retell() {
-	for seq := range t.counts {
+	for seq, count := range t.counts {
+		t.toTell(seq, count)
+	}
+}
+
+func (t *returns) toTell(seq uint64, count int) {
+	if count > queue.DeathMark {
+		t.marks = append(t.marks, seq)
+	} else {
 		t.untold[seq] = struct{}{}
 	}
+}
+
+// tellMarks stores and broadcasts the new marks of dead letters, so that they are durable on all copies with whatever follows them.
+func (r *Replica) tellMarks() error {
+	t := &r.returns
+	if len(t.marks) == 0 {
+		return nil
+	}
+	seqs := slices.DeleteFunc(t.marks, func(seq uint64) bool { return t.counts[seq] <= queue.DeathMark })
+	t.marks = nil
+	if err := r.storeReturns(); err != nil || r.ring == nil {
+		return err
+	}
+	slices.Sort(seqs)
+	for part := range slices.Chunk(seqs, returnsPerMessage) {
+		if err := r.cast(gm.Barrier, encodeReturns(t.take(part)), needSoon); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take gives counts to be told.
+func (t *returns) take(seqs []uint64) []returnCount {
+	counts := make([]returnCount, len(seqs))
+	for i, seq := range seqs {
+		counts[i] = returnCount{seq, t.counts[seq]}
+		delete(t.untold, seq)
+	}
+	return counts
+}
+
+// hearReturns takes counts from the master.
+func (r *Replica) hearReturns(counts []returnCount) (need, error) {
+	marks := false
+	for _, c := range counts {
+		r.returns.set(c.seq, c.count)
+		marks = marks || c.count > queue.DeathMark
+	}
+	if !marks {
+		return needNothing, nil
+	}
+	return needSoon, r.storeReturns()
 }
 
 // tellReturns broadcasts the counts that have changed. While the ring is full the rest waits, and holds nothing up.
 func (r *Replica) tellReturns() error {
 	t := &r.returns
-	if len(t.untold) == 0 || r.role != Master || len(r.term.outbox) > 0 {
+	if r.role != Master {
 		return nil
 	}
+	if err := r.tellMarks(); err != nil || len(t.untold) == 0 || len(r.term.outbox) > 0 {
+		return err
+	}
 	for seqs := range slices.Chunk(slices.Sorted(maps.Keys(t.untold)), returnsPerMessage) {
-		counts := make([]returnCount, len(seqs))
-		for i, seq := range seqs {
-			counts[i] = returnCount{seq, t.counts[seq]}
-			delete(t.untold, seq)
-		}
-		if err := r.tell(encodeReturns(counts)); err != nil || len(r.term.outbox) > 0 {
+		if err := r.tell(encodeReturns(t.take(seqs))); err != nil || len(r.term.outbox) > 0 {
 			return err
 		}
 	}
@@ -148,5 +200,5 @@ func (b backing) Returns(seq uint64) int { return b.r.returns.counts[seq] }
 // SetReturns implements queue.Backing.
 func (b backing) SetReturns(seq uint64, count int) {
 	b.r.returns.set(seq, count)
-	b.r.returns.untold[seq] = struct{}{}
+	b.r.returns.toTell(seq, count)
 }

@@ -53,3 +53,34 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 		t.Errorf("after a purge: %v", left)
 	}
 }
+
+// The mark of a dead letter is no hint: a removal behind it is stable only when every copy has the mark on its disk.
+func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
+	mark := returnCount{1, queue.DeathMark + int(queue.ReasonRejected)}
+	g := newRig(t, mB, nil)
+	g.mirror(1)
+	g.sync()
+	g.rep.a.StoreReturns = true
+	g.hear(mA, encodeReturns([]returnCount{mark}))
+	if g.flush(); g.persisted[mA] == g.from[mA] {
+		t.Error("a mirror calls a mark persisted that its disk lacks")
+	}
+	if g.sync(); g.persisted[mA] != g.from[mA] {
+		t.Error("a mirror does not call a mark persisted that its disk has")
+	}
+
+	g.assign(5, 2, mB, 2, mB, mC)
+	g.closed(mA)
+	g.progress(g.number, g.number)
+	g.role(Master)
+	before := g.number
+	g.events = nil
+	g.rep.Backing().SetReturns(mark.seq, mark.count+1)
+	_, err := g.rep.Backing().Remove([]backingqueue.Range{{}}, queue.ReasonDropped)
+	g.must(err)
+	g.sync()
+	g.progress(g.number, before)
+	g.wants("before the mirrors have stored the mark")
+	g.progress(g.number, g.number)
+	g.wants("afterwards", "stable 1")
+}

@@ -72,16 +72,13 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opRemove:
 		return r.applyRemove(p)
 	case opDelivered:
-		for _, c := range p.returns {
-			r.returns.set(c.seq, c.count)
-		}
 		if r.incoming != nil {
 			r.noteBelow(r.incoming.delivered, p.ranges)
 		}
 		if _, err := r.q.SetDelivered(p.ranges); err != nil {
 			return needNothing, r.failed("mark as delivered", err)
 		}
-		return needNothing, nil
+		return r.hearReturns(p.returns)
 	case opOriginOpened:
 		return openedNeed(p.id, p.number), r.open(p.ref, p.number, p.id)
 	case opSafe:

@@ -48,15 +48,15 @@ func (p *Process) requeue(seq uint64, asked bool) {
 	}
 }
 
-// deathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a letter of it again, and
+// DeathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a letter of it again, and
 // does not deliver it.
-const deathMark = 1 << 30
+const DeathMark = 1 << 30
 
 // doomed reports whether a message at the head must die instead of being delivered, and why.
 func (p *Process) doomed(e *backingqueue.Entry) (Reason, bool) {
 	if p.opt.Attempts != nil {
-		if n := p.b.Returns(e.Seq); n > deathMark {
-			return Reason(n - deathMark), true
+		if n := p.b.Returns(e.Seq); n > DeathMark {
+			return Reason(n - DeathMark), true
 		}
 	}
 	return ReasonExpired, p.expired(e)
@@ -67,7 +67,7 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.opt.Attempts == nil {
 		return false
 	}
-	n := min(p.b.Returns(seq)+1, deathMark)
+	n := min(p.b.Returns(seq)+1, DeathMark)
 	p.b.SetReturns(seq, n)
 	if limit := p.set.DeliveryLimit; !limit.Set || int64(n) <= limit.Value {
 		return false

@@ -41,7 +41,8 @@ type Backing interface {
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
 	// Delivered marks messages as delivered, lazily.
 	Delivered(rs []backingqueue.Range) error
-	// Returns is how often a message was given back. SetReturns changes it, lazily; Remove forgets it.
+	// Returns is how often a message was given back. SetReturns changes it, lazily; a count above DeathMark is stable with the next Remove.
+	// Remove forgets the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
 	// Find looks a message up by origin and number (an acknowledgement whose position the new master does not know).

@@ -80,12 +80,15 @@ func (p *Process) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason
 
 // addDeadLetter makes a dead letter of a message.
 func (p *Process) addDeadLetter(seq uint64, d pendingLetter) {
-	if _, again := p.deadLetters[seq]; again {
+	if old, again := p.deadLetters[seq]; again {
+		// A node repeats its rejections in a new session, and must keep them for as long as in the old one.
+		if old.reason == ReasonRejected && !p.holdsRejection(old) && p.b.Returns(seq) <= DeathMark {
+			old.node, old.session, old.ack = d.node, d.session, d.ack
+			holdRejection(old)
+		}
 		return
 	}
-	if d.ack != 0 {
-		d.node.acks.At(int(d.ack-d.node.firstAck)).missing++
-	}
+	holdRejection(&d)
 	p.died(d.reason, true, 1)
 	p.deadLetters[seq] = &d
 	p.deadLetterBytes += d.size
@@ -178,10 +181,22 @@ func (p *Process) leaveWindow(d *pendingLetter) {
 	}
 }
 
+// holdRejection keeps the Ack that rejected a message from becoming stable.
+func holdRejection(d *pendingLetter) {
+	if d.ack != 0 {
+		d.node.acks.At(int(d.ack-d.node.firstAck)).missing++
+	}
+}
+
+// holdsRejection tells whether an Ack of a present session waits for the letter.
+func (p *Process) holdsRejection(d *pendingLetter) bool {
+	return d.ack != 0 && d.session == d.node.session && p.nodes[d.node.id] == d.node
+}
+
 // releaseRejection lets the Ack that rejected a message become stable with everything removed so far.
 func (p *Process) releaseRejection(d *pendingLetter) {
 	defer func() { d.ack = 0 }()
-	if d.ack != 0 && d.session == d.node.session && p.nodes[d.node.id] == d.node {
+	if p.holdsRejection(d) {
 		b := d.node.acks.At(int(d.ack - d.node.firstAck))
 		b.missing--
 		b.op = p.lastOp
@@ -191,6 +206,7 @@ func (p *Process) releaseRejection(d *pendingLetter) {
 
 // LettersParked says that letters of this term wait for their targets: the owner has let go of their messages, and reads them with LetterAt.
 func (p *Process) LettersParked(positions []protocol.Position) {
+	var marked []*pendingLetter
 	for _, at := range positions {
 		d := p.deadLetters[at.Seq]
 		if d == nil || !d.sent || !p.active() {
@@ -198,7 +214,15 @@ func (p *Process) LettersParked(positions []protocol.Position) {
 		}
 		p.leaveWindow(d)
 		if p.set.KeepLetters && p.set.Majority && d.reason != ReasonExpired {
-			p.b.SetReturns(at.Seq, deathMark+int(d.reason))
+			p.b.SetReturns(at.Seq, DeathMark+int(d.reason))
+			marked = append(marked, d)
+		}
+	}
+	if len(marked) > 0 {
+		p.remove(emptyRemoval(), ReasonDropped) // a node may forget its rejection only when every copy has the mark
+	}
+	for _, d := range marked {
+		if p.active() {
 			p.releaseRejection(d)
 		}
 	}

@@ -49,7 +49,7 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 		}
 		if ok {
 			returns := p.b.Returns(seq)
-			if returns > deathMark {
+			if returns > DeathMark {
 				returns = 0
 			}
 			out = append(out, Peeked{e, p.taken(seq), returns})

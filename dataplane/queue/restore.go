@@ -92,7 +92,7 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 			delivered = addRange(delivered, seq)
 		}
 		// A dead letter that waited goes on as one only where letters are kept, too. Elsewhere it is a message again.
-		if dead := m.Returns > deathMark; m.Returns > 0 && (!dead || p.set.KeepLetters) {
+		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || p.set.KeepLetters) {
 			p.b.SetReturns(seq, m.Returns)
 			p.expiring = p.expiring || dead
 		}

@@ -123,3 +123,40 @@ func nextDelivery(t *testing.T, in <-chan rabbit.Delivery) (d rabbit.Delivery) {
 	}
 	return d
 }
+
+// A rejected message waits for a target that is full. Its master notes that while the ring is cut, and dies. The message does not come to
+// its consumer again: the consumer's node has kept the rejection.
+func TestStagedRejectionOutlivesItsMaster(t *testing.T) {
+	for _, swapped := range []bool{false, true} { // either mirror may be the first of the ring
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			near, master, far := c.roles()
+			if swapped {
+				near, far = far, near
+			}
+			ch := master.channel()
+			_, err := ch.QueueDeclare("alone", true, false, false, false, rabbit.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
+			must(t, err)
+			_, err = ch.QueueDeclare("q", true, false, false, false, rabbit.Table{
+				"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone",
+				"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
+			})
+			must(t, err)
+			near.seesInSync(2)
+			consumer := near.channel()
+			in, err := consumer.Consume("q", "", false, false, false, false, nil)
+			must(t, err)
+			publish(t, ch, "q", 0, 1)
+			first := nextDelivery(t, in)
+			time.Sleep(time.Second) // the ring comes to rest
+			mend := c.cut(func(from, to string) bool { return master.touches(from, to) && far.touches(from, to) })
+			must(t, first.Reject(false))
+			time.Sleep(20 * time.Millisecond)
+			master.Kill()
+			mend()
+			publish(t, consumer, "q", 1, 2)
+			if d := nextDelivery(t, in); string(d.Body) != "1" {
+				t.Errorf("message %s comes again", d.Body)
+			}
+		})
+	}
+}

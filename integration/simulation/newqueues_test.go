@@ -137,3 +137,23 @@ func TestStagedOldSnapshotDoesNotEmptyANewerQueue(t *testing.T) {
 		})
 	}
 }
+
+// The messages of a queue that ended with its node are set aside at the next start. That casts no doubt on a queue that was never stored.
+func TestStagedSettingAsideSparesNewQueues(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, n, _ := c.roles()
+		must(t, setPolicy(leader, mirrored))
+		c.fill(n, "deleted", 1)
+		mend := c.stallMessages()
+		c.fill(n, "alone", 0)
+		n.PowerOff()
+		mend()
+		_, err := leader.channel().QueueDelete("deleted", false, false, false)
+		must(t, err)
+		n.PowerOn()
+		c.logs("messages of a deleted queue set aside")
+		if q := leader.running(1)[0]; q.Lost > 0 || q.LostMore {
+			t.Errorf("%s reports %d lost messages, perhaps more: %t", q.Name, q.Lost, q.LostMore)
+		}
+	})
+}

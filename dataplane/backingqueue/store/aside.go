@@ -87,10 +87,8 @@ func (s *Store) setAside(id backingqueue.ID, l Label) (string, error) {
 	}
 	s.work.Lock()
 	defer s.work.Unlock()
-	var to string
-	if err = s.forgetComplete(); err == nil {
-		to, err = s.carryOff(q, l)
-	}
+	s.complete.aside.Store(id, nil)
+	to, err := s.carryOff(q, l)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q.busy = false

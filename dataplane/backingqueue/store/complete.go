@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"sync/atomic"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
 )
@@ -20,6 +22,7 @@ const (
 // completeness is what COMPLETE says.
 type completeness struct {
 	since atomic.Uint64 // 0: not known
+	aside sync.Map      // the IDs of queues that were set aside
 
 	mu      vfs.DiskLock
 	last    uint64 // the newest incarnation that has kept the file true
@@ -49,12 +52,24 @@ func (r *recovery) checkComplete() error {
 	return s.removeComplete()
 }
 
-// forgetComplete comes before a queue vanishes on purpose.
-func (s *Store) forgetComplete() error {
-	s.complete.mu.Lock()
-	defer s.complete.mu.Unlock()
-	s.complete.since.Store(0)
-	return s.removeComplete()
+// listAside notes the queues that earlier runs have set aside.
+func (s *Store) listAside() error {
+	names, err := s.fs.ReadDir(s.dir("aside"))
+	if err != nil {
+		return fmt.Errorf("list the queues that were set aside: %w", err)
+	}
+	for _, name := range names {
+		if _, id, ok := parseAsideName(name); ok {
+			s.complete.aside.Store(id, nil)
+		}
+	}
+	return nil
+}
+
+// WasSetAside says whether messages of the queue were set aside in the last seven days: if it is missing, that may be why.
+func (s *Store) WasSetAside(id backingqueue.ID) bool {
+	_, was := s.complete.aside.Load(id)
+	return was
 }
 
 func (s *Store) removeComplete() error {
@@ -82,7 +97,7 @@ func (s *Store) Begin(incarnation, before uint64) {
 }
 
 // CompleteSince says whether the store still has every queue that reached its disk in that incarnation of the node or later, unless the
-// queue was deleted.
+// queue was deleted or set aside.
 func (s *Store) CompleteSince(incarnation uint64) bool {
 	since := s.complete.since.Load()
 	return since != 0 && since <= incarnation

@@ -10,7 +10,7 @@ func TestCompleteEndsWhereQueuesMayHaveVanished(t *testing.T) {
 	}{
 		"a restart":             {before: 1, complete: true},
 		"an older version ran":  {before: 2},
-		"a queue was set aside": {before: 1, setAside: true},
+		"a queue was set aside": {before: 1, setAside: true, complete: true},
 	} {
 		r := newRig(t, Options{})
 		r.s.Begin(1, 0)
@@ -27,6 +27,9 @@ func TestCompleteEndsWhereQueuesMayHaveVanished(t *testing.T) {
 		r.restart()
 		if r.s.Begin(3, tc.before); r.s.CompleteSince(1) != tc.complete || !r.s.CompleteSince(3) {
 			t.Errorf("%s: complete since the first incarnation: %t, since this one: %t", name, r.s.CompleteSince(1), r.s.CompleteSince(3))
+		}
+		if r.s.WasSetAside(1) != tc.setAside || r.s.WasSetAside(2) {
+			t.Errorf("%s: set aside are the queue: %t, another one: %t", name, r.s.WasSetAside(1), r.s.WasSetAside(2))
 		}
 	}
 }

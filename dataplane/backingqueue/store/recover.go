@@ -59,7 +59,7 @@ func (s *Store) start() error {
 	for _, f := range j.Files() {
 		r.newest = f.ID
 	}
-	if err := r.checkComplete(); err != nil {
+	if err := errors.Join(r.checkComplete(), s.listAside()); err != nil {
 		return errors.Join(err, r.close())
 	}
 	if err := r.run(); err != nil {

@@ -102,16 +102,22 @@ func (s *Store) Asides() ([]AsideSet, error) {
 	return all, nil
 }
 
-// asideSet describes one set; ok is false for what is something else, such as a damaged file.
-func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
+// parseAsideName reads the name of a set; ok is false for what is something else.
+func parseAsideName(name string) (when time.Time, queue backingqueue.ID, ok bool) {
 	stamp, rest, _ := strings.Cut(name, "-")
 	ns, err := strconv.ParseInt(stamp, 10, 64)
 	id, isQueue := strings.CutPrefix(rest, "queue-")
-	queue, err2 := strconv.ParseUint(id, 10, 64)
-	if err != nil || err2 != nil || !isQueue {
+	number, err2 := strconv.ParseUint(id, 10, 64)
+	return time.Unix(0, ns), backingqueue.ID(number), err == nil && err2 == nil && isQueue
+}
+
+// asideSet describes one set; ok is false for what is something else, such as a damaged file.
+func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
+	when, queue, ok := parseAsideName(name)
+	if !ok {
 		return set, false, nil
 	}
-	set = AsideSet{Name: name, Path: s.dir("aside", name), When: time.Unix(0, ns), Queue: backingqueue.ID(queue)}
+	set = AsideSet{Name: name, Path: s.dir("aside", name), When: when, Queue: queue}
 	var n asideNote
 	if set.Noted, err = s.readJSON(set.Path+"/"+noteFile, &n, &n.Version); err != nil {
 		return set, false, err

@@ -183,7 +183,8 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	}
 	// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
-	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since)
+	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since) &&
+		!c.host.cfg.Store.WasSetAside(c.id)
 	recovery.Found = recovery.Found && !c.unwritten
 	c.store, c.found = c.tapped(opened), recovery.Found
 	recovery.Found = recovery.Found || c.unwritten

@@ -169,8 +169,24 @@ func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.
 	return answer, nil
 }
 
+// changeAttempts is how often an operator's request begins again because the mover has changed the record meanwhile.
+const changeAttempts = 3
+
+func repeatIfStale(change func() error) error {
+	for attempt := 1; ; attempt++ {
+		if err := change(); !errors.Is(err, state.ErrStale) || attempt == changeAttempts {
+			return err
+		}
+	}
+}
+
 // Move answers admin.MoveAdoption. Before a move to Warren it imports the definitions again.
 func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admin.ImportReport, err error) {
+	err = repeatIfStale(func() (err error) { report, err = s.move(ctx, c); return err })
+	return report, err
+}
+
+func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	for _, name := range c.Accept {
 		if !slices.Contains(risks, name) {
 			return report, fmt.Errorf("--accept takes %s, and not %q", strings.Join(risks, ", "), name)
@@ -283,6 +299,10 @@ func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, 
 
 // Finish answers admin.FinishAdoption.
 func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
+	return repeatIfStale(func() error { return s.finish(ctx, c) })
+}
+
+func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err == nil && !c.Force {
 		if err = s.nothingLeft(ctx, r, c.IgnoreClients); err != nil {

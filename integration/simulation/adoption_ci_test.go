@@ -3,16 +3,12 @@
 package simulation
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"warren/ctl/admin"
-	"warren/dataplane/info"
 )
 
 // TestAdoptionHistories moves a virtual host back and forth between two clusters, while its clients work and both clusters have faults.
@@ -43,23 +39,11 @@ func playAdoption(t *testing.T, p plot) {
 	s.faults = append(s.faults, farFault, farFault)
 	s.faults = slices.DeleteFunc(s.faults, func(f Fault) bool { return f.Traits&Alarming != 0 }) // they do not block clients that pass through
 	old := s.c.addFar(oneOf(s.rng, 1, 3))
-	start := admin.AdoptionStart{VHost: "/"}
-	for _, n := range old.Nodes {
-		start.URIs = append(start.URIs, "amqp://guest:guest@"+n.Machine.Name)
-	}
 	for _, n := range s.c.Nodes {
 		n.Start()
 	}
 	old.await(10*time.Second, "the topology is declared", func() error { return s.t.declare(old) })
-	s.c.await(10*time.Second, "the adoption begins", func() error {
-		return s.c.Nodes[0].Ask(func(ctx context.Context, a admin.Node) error {
-			report, err := admin.StartAdoption.Ask(ctx, a, start)
-			if err == nil && !report.Import.Imported {
-				err = fmt.Errorf("refused: %+v", report)
-			}
-			return err
-		})
-	})
+	s.c.adopt()
 	stop, end, closeAll := s.open()
 	defer closeAll()
 	s.start(s.rng)
@@ -72,27 +56,11 @@ func playAdoption(t *testing.T, p plot) {
 	s.operators.Wait()
 	stop()
 	s.finish(&s.senders)
-	s.c.await(mending, "the last move ends", func() error {
-		_, err := s.c.Nodes[0].settledHome()
-		return err
-	})
+	s.c.awaitHome()
 	s.drainAndJudge(end)
 	if t.Logf("%d moves, %d confirmed messages", moves, s.h.Count(Confirmed)); moves == 0 {
 		t.Error("no move has begun")
 	}
-}
-
-// settledHome is the home of the adopted virtual host; it is an error if that is moving.
-func (n *Node) settledHome() (home string, err error) {
-	err = n.Ask(func(ctx context.Context, a admin.Node) error {
-		all, err := admin.ListAdoptions.All(ctx, a, admin.AdoptionQuery{VHost: "/"})
-		if err != nil || len(all) != 1 || all[0].Phase != "settled" {
-			return fmt.Errorf("the adoption is %+v, error %v", all, err)
-		}
-		home = all[0].Home
-		return nil
-	})
-	return home, err
 }
 
 // keepMoving begins a move to the other cluster soon after the last one has ended, and returns how many it began.
@@ -101,11 +69,7 @@ func (s *stage) keepMoving(rng *rand.Rand) (moves int) {
 		via := oneOf(rng, s.c.Nodes...)
 		home, err := via.settledHome()
 		if err == nil {
-			change := admin.AdoptionChange{VHost: "/", Back: home == info.HomeWarren}
-			err = via.Ask(func(ctx context.Context, a admin.Node) error {
-				_, err := admin.MoveAdoption.Ask(ctx, a, change)
-				return err
-			})
+			err = via.moveAwayFrom(home)
 			s.c.Note(fmt.Sprintf("move away from %s on %s: %v", home, via.Name(), err))
 		}
 		if err == nil {

@@ -1,0 +1,105 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// adopt begins the adoption of the far cluster's virtual host.
+func (c *Cluster) adopt() {
+	c.t.Helper()
+	start := admin.AdoptionStart{VHost: "/"}
+	for _, n := range c.far.Nodes {
+		start.URIs = append(start.URIs, "amqp://guest:guest@"+n.Machine.Name)
+	}
+	c.await(10*time.Second, "the adoption begins", func() error {
+		return c.Nodes[0].Ask(func(ctx context.Context, a admin.Node) error {
+			report, err := admin.StartAdoption.Ask(ctx, a, start)
+			if err == nil && !report.Import.Imported {
+				err = fmt.Errorf("refused: %+v", report)
+			}
+			return err
+		})
+	})
+}
+
+func (n *Node) moveAwayFrom(home string) error {
+	return n.Ask(func(ctx context.Context, a admin.Node) error {
+		_, err := admin.MoveAdoption.Ask(ctx, a, admin.AdoptionChange{VHost: "/", Back: home == info.HomeWarren})
+		return err
+	})
+}
+
+// settledHome is the home of the adopted virtual host; it is an error if that is moving.
+func (n *Node) settledHome() (home string, err error) {
+	err = n.Ask(func(ctx context.Context, a admin.Node) error {
+		all, err := admin.ListAdoptions.All(ctx, a, admin.AdoptionQuery{VHost: "/"})
+		if err != nil || len(all) != 1 || all[0].Phase != "settled" {
+			return fmt.Errorf("the adoption is %+v, error %v", all, err)
+		}
+		home = all[0].Home
+		return nil
+	})
+	return home, err
+}
+
+// awaitHome waits until no move is under way, and returns the home.
+func (c *Cluster) awaitHome() (home string) {
+	c.t.Helper()
+	c.await(mending, "the move ends", func() (err error) {
+		home, err = c.Nodes[0].settledHome()
+		return err
+	})
+	return home
+}
+
+// duringCuts moves the queue q to the adopting cluster and back, with the messages "one", "two" and "three". It calls test when each cut has
+// begun. The test leaves the queue empty.
+func duringCuts(t *testing.T, test func(t *testing.T, c, destination *Cluster)) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1)
+		must(t, old.Nodes[0].Connect().Close())
+		must(t, old.Nodes[0].importDefinitions(`{`+queueDefinition+`}`))
+		c.adopt()
+		for _, destination := range []*Cluster{c, old} {
+			source := c.awaitHome()
+			n.store("one", "two", "three")
+			must(t, n.moveAwayFrom(source))
+			c.logs("adoption phase begins.* phase=cutting")
+			if test(t, c, destination); c.awaitHome() == source {
+				t.Fatalf("the home is still %s", source)
+			}
+		}
+	})
+}
+
+// A client that connects during the cut is let in after it, so its message comes behind the older ones.
+func TestStagedClientConnectsDuringTheCut(t *testing.T) {
+	duringCuts(t, func(t *testing.T, c, _ *Cluster) {
+		n := c.Nodes[0]
+		n.store("four")
+		if _, err := n.settledHome(); err != nil {
+			t.Errorf("the client was served during the cut: %v", err)
+		}
+		c.awaitHome()
+		n.delivers("one", "two", "three", "four")
+	})
+}
+
+// The destination of a move loses its power before it has stored what it was sent. The source still has the messages.
+func TestStagedDestinationOfAMoveFails(t *testing.T) {
+	duringCuts(t, func(_ *testing.T, c, destination *Cluster) {
+		mend := destination.stallMessages()
+		time.Sleep(2 * time.Second) // the mover does all that it can without confirms
+		destination.Nodes[0].PowerOff()
+		mend()
+		destination.Nodes[0].PowerOn()
+		c.awaitHome()
+		c.Nodes[0].delivers("one", "two", "three")
+	})
+}

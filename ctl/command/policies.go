@@ -50,7 +50,7 @@ func setPolicyCommand(w policyWords) command {
 			"<pattern>", "regular expression for the names that the policy applies to",
 			"<definition>", "JSON object of the policy's keys and values",
 			"--priority <priority>", "policy priority",
-			"--apply-to <queues | exchanges | all>", "whether it is for queues, exchanges or both",
+			"--apply-to <queues | exchanges | all>", "what it is for; classic_queues, quorum_queues and streams name one type of queues",
 		},
 		guides:  []string{"parameters"},
 		flags:   []flag{{"priority", 0, flagInteger}, {"apply-to", 0, flagText}},

@@ -32,8 +32,8 @@ func recordedState(file string) *fakeNode {
 		invalid: map[string]string{
 			"{}": "no policy provided", `{"ha-mode":"exactly","ha-params":0,"ha-sync-mode":"x","message-ttl":-1}`: "-1 is not a valid message TTL",
 			"(":      `pattern should be regular expression but is invalid: {"missing )",1}`,
-			"queue":  "apply-to 'queue' unrecognised; should be 'queues', 'exchanges' or 'all'",
-			"QUEUES": "apply-to 'QUEUES' unrecognised; should be 'queues', 'exchanges' or 'all'",
+			"queue":  "apply-to 'queue' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'",
+			"QUEUES": "apply-to 'QUEUES' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'",
 		},
 	}
 	f.masters = []admin.NodeMasters{{Node: "rmq3@localhost", Masters: 3}, {Node: "rmq2@localhost", Masters: 2}, {Node: "rmq1@localhost", Masters: 3}}

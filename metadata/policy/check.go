@@ -69,7 +69,9 @@ func Check(pattern string, applyTo ApplyTo) error {
 	case ApplyToAll, ApplyToQueues, ApplyToExchanges, ApplyToClassic, ApplyToQuorum, ApplyToStreams:
 		return nil
 	}
-	return refuse("apply-to '%s' unrecognised; should be 'queues', 'exchanges' or 'all'", applyTo)
+	// RabbitMQ's text has the two spaces, too.
+	return refuse("apply-to '%s' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', "+
+		"or 'all'", applyTo)
 }
 
 func validate(ms []member, operator bool) error {

@@ -119,8 +119,8 @@ func TestCheckTexts(t *testing.T) {
 		{"a|*b", ApplyToAll, `pattern should be regular expression but is invalid: {"nothing to repeat",2}`},
 		{"[", ApplyToAll, `pattern should be regular expression but is invalid: {"missing terminating ] for character class",` +
 			"\n" + strings.Repeat(" ", 54) + "1}"},
-		{"^b", "queue", "apply-to 'queue' unrecognised; should be 'queues', 'exchanges' or 'all'"},
-		{"^b", "", "apply-to '' unrecognised; should be 'queues', 'exchanges' or 'all'"},
+		{"^b", "queue", "apply-to 'queue' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'"},
+		{"^b", "", "apply-to '' unrecognised; should be one of: 'queues', 'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'"},
 	} {
 		if got := text(Check(c.pattern, c.apply)); got != c.want {
 			t.Errorf("Check(%q, %q)\n got %q\nwant %q", c.pattern, c.apply, got, c.want)

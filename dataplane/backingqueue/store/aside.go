@@ -31,8 +31,8 @@ func (s *Store) moveAside(file string) error {
 	return nil
 }
 
-// sweepAside deletes what was set aside more than seven days ago. A failure is logged only: nothing depends on it.
-func (s *Store) sweepAside() {
+// sweepAside deletes what was set aside seven days before now, or earlier. A failure is logged only: nothing depends on it.
+func (s *Store) sweepAside(now time.Time) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
 		s.log.Warn("cannot list set-aside messages", "error", err)
@@ -41,10 +41,11 @@ func (s *Store) sweepAside() {
 	for _, name := range names {
 		stamp, _, _ := strings.Cut(name, "-")
 		ns, err := strconv.ParseInt(stamp, 10, 64)
-		if err != nil || time.Since(time.Unix(0, ns)) < asideFor || s.asideInUse(name) {
+		if err != nil || now.Sub(time.Unix(0, ns)) < asideFor || !s.beginAside(name) {
 			continue
 		}
-		if err := s.fs.RemoveAll(s.dir("aside", name)); err != nil {
+		err = s.fs.RemoveAll(s.dir("aside", name))
+		if s.endAside(name); err != nil {
 			s.log.Warn("cannot delete set-aside messages", "file", s.dir("aside", name), "error", err)
 			continue
 		}

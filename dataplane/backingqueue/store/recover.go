@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -159,7 +160,7 @@ func (r *recovery) finish() error {
 	s := r.s
 	s.work.Lock()
 	defer s.work.Unlock()
-	s.sweepAside()
+	s.sweepAside(time.Now())
 	if len(r.damages) == 0 && !r.damaged {
 		return nil
 	}

@@ -74,12 +74,6 @@ func (s *Store) writeNote(dir string, id backingqueue.ID, l Label, messages int,
 	return vfs.WriteFile(s.fs, dir+"/"+noteFile, b)
 }
 
-func (s *Store) asideInUse(name string) bool {
-	s.asideMu.Lock()
-	defer s.asideMu.Unlock()
-	return s.asideUsed[name]
-}
-
 // Asides are the sets of messages that were set aside on this node, oldest first. It reads sets without a note as a whole.
 func (s *Store) Asides() ([]AsideSet, error) {
 	names, err := s.fs.ReadDir(s.dir("aside"))

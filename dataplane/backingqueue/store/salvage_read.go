@@ -30,16 +30,7 @@ type Aside struct {
 
 // OpenAside opens a set by its name. Errors: backingqueue.ErrNotFound; backingqueue.ErrOpen if somebody reads it.
 func (s *Store) OpenAside(name string) (*Aside, error) {
-	s.asideMu.Lock()
-	busy := s.asideUsed[name]
-	if !busy {
-		if s.asideUsed == nil {
-			s.asideUsed = map[string]bool{}
-		}
-		s.asideUsed[name] = true
-	}
-	s.asideMu.Unlock()
-	if busy {
+	if !s.beginAside(name) {
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
 	}
 	a, err := s.openAside(name)
@@ -48,6 +39,20 @@ func (s *Store) OpenAside(name string) (*Aside, error) {
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, err)
 	}
 	return a, nil
+}
+
+// beginAside claims a set until endAside. It reports false if somebody else has it.
+func (s *Store) beginAside(name string) bool {
+	s.asideMu.Lock()
+	defer s.asideMu.Unlock()
+	if s.asideUsed[name] {
+		return false
+	}
+	if s.asideUsed == nil {
+		s.asideUsed = map[string]bool{}
+	}
+	s.asideUsed[name] = true
+	return true
 }
 
 func (s *Store) endAside(name string) {

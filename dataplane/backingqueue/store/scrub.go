@@ -22,9 +22,11 @@ const (
 	scrubPause = time.Second / 8
 )
 
-// scrub is the scrubber. Everything was read when the store was opened.
+// scrub is the scrubber. Everything was read when the store was opened. It also deletes what was set aside long enough ago.
 func (s *Store) scrub() {
-	for s.sleep(s.o.ScrubEvery) {
+	for began := time.Now(); s.sleep(s.o.ScrubEvery); {
+		// The earlier of two clocks counts, so that setting the machine's clock deletes nothing early.
+		s.sweepAside(time.Unix(0, min(time.Now().UnixNano(), began.Add(time.Since(began)).UnixNano())))
 		if err := s.scrubAll(); err != nil && !s.stopping.Load() {
 			s.log.Warn("could not check all files of the message store", "error", err)
 		}

@@ -188,11 +188,20 @@ func (r *revocation) cached(url string) []*revocationList {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.fetched) >= maxFetched {
-		clear(r.fetched)
+	if r.fetched[url] = f; len(r.fetched) > maxFetched {
+		delete(r.fetched, r.stalest(url))
 	}
-	r.fetched[url] = f
 	return f.lists
+}
+
+// stalest is the address, other than except, whose lists are due first. mu is held.
+func (r *revocation) stalest(except string) (address string) {
+	for url, f := range r.fetched {
+		if url != except && (address == "" || f.until.Before(r.fetched[address].until)) {
+			address = url
+		}
+	}
+	return address
 }
 
 func expiresSoon(l *revocationList) bool { return time.Until(l.NextUpdate) < refetchAfter }
@@ -206,9 +215,16 @@ func (r *revocation) download(url string) ([]*revocationList, error) {
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the answer has status %d", answer.StatusCode)
 	}
-	content, err := io.ReadAll(io.LimitReader(answer.Body, maxListBytes))
+	content, err := io.ReadAll(io.LimitReader(answer.Body, maxListBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	return parseLists(content)
+	if len(content) > maxListBytes {
+		return nil, fmt.Errorf("the answer has more than %d MiB, which is the limit", maxListBytes>>20)
+	}
+	lists, err := parseLists(content)
+	if err == nil && len(lists) == 0 {
+		return nil, errors.New("the answer holds no revocation list")
+	}
+	return lists, err
 }

@@ -41,7 +41,9 @@ func backupCommand(env Env) *cli.Command {
 	}
 	ofCluster := []cli.Flag{
 		text("node", "the `NODE` to ask first", "n"),
-		&cli.GenericFlag{Name: "vhost", Aliases: []string{"p"}, Usage: "only this `VHOST`; may be repeated", Value: &vhosts},
+		&cli.GenericFlag{Name: "vhost", Usage: "only this `VHOST`; may be repeated", Value: &vhosts},
+		// Not an alias: the library would set it to the text of all values so far, which would be one more virtual host.
+		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: &vhosts},
 		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
 		text("address", "`HOST:PORT` of the node's inter-node listener"), text("cookie-file", "`FILE` with the cookie of the cluster"),
 		text("tls-cacertfile", "PEM `FILE`, if the inter-node listener has TLS"), text("tls-certfile", "PEM `FILE`, likewise"),

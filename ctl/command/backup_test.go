@@ -42,6 +42,8 @@ func TestBackupCommandLines(t *testing.T) {
 		{"restore @whole --queue=", exitUsage, "--queue has an empty value"},
 		{"restore @whole --queue nope", exitDataErr, `has no queue "nope"`},
 		{"restore @whole --vhost a,b", exitDataErr, `has no vhost "a,b"`},
+		{"restore @whole --vhost / --vhost /", exitUnavailable, "no node here"},
+		{"restore @whole -p / --vhost second -p /", exitDataErr, `has no vhost "second"`},
 		{"restore @whole --to-queue x", exitUsage, "--to-queue needs --queue"},
 		{"restore @whole --if-not-empty mix", exitUsage, "append, replace or skip"},
 		{"prune @whole", exitUsage, "needs --keep"},

@@ -79,7 +79,7 @@ func (c *collector) collect() error {
 	if err := c.logins(); err != nil {
 		return err
 	}
-	return c.queues()
+	return c.queues(&f)
 }
 
 // prefix of all names that are RabbitMQ's.
@@ -164,7 +164,7 @@ func (c *collector) logins() error {
 }
 
 // queues sends the metrics of the queues whose masters are on this node.
-func (c *collector) queues() error {
+func (c *collector) queues(f *figures) error {
 	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (c *collector) queues() error {
 	if err != nil && admin.CodeOf(err) != admin.CodeUnavailable { // a node that is starting has no masters
 		return err
 	}
-	var all []info.Queue
+	var all, orphans []info.Queue
 	for _, v := range vhosts {
 		if len(c.vhosts) > 0 && !slices.Contains(c.vhosts, v.Name) {
 			continue
@@ -182,16 +182,33 @@ func (c *collector) queues() error {
 			return err
 		}
 		all = append(all, some...)
+		if some, err = c.orphans(f, v.Name); err != nil {
+			return err
+		}
+		orphans = append(orphans, some...)
 	}
 	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
 	objects(c, c.prefix(), ofQueue, all, of)
 	objects(c, "warren_", ofMirrors, all, of)
+	objects(c, "warren_", ofOutages, append(all, orphans...), of)
 	objects(c, "warren_", ofDiscards, all, of)
 	c.worst(all, of)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
 	}
 	return nil
+}
+
+// orphans are the queues that are down and whose master's node is not running. Only the leader of the metadata has any, so that a sum over
+// the nodes counts each once.
+func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
+	if !f.leads() {
+		return nil, nil
+	}
+	down, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: true})
+	return slices.DeleteFunc(down, func(q info.Queue) bool {
+		return slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
+	}), err
 }
 
 // worst sends figures of mirrors: of each queue, or of the one that is worst off.

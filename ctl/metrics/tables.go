@@ -148,12 +148,16 @@ var ofMirrors = []metric[info.Queue]{
 	}},
 	{"queue_mirrors", "queues_quorum", "Quorum queues whose leader is on this node", func(q *info.Queue) float64 { return is(q.Type == "quorum") }},
 	{"queue_mirrors", "queue_dead_letters_waiting", "Dead letters and delayed messages that wait for their targets", func(q *info.Queue) float64 { return float64(q.MessagesDLX) }},
-	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return is(q.State == "down") }},
 	{"queue_mirrors", "queue_mirrors", "Mirrors", func(q *info.Queue) float64 { return float64(len(q.Mirrors)) }},
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},
 	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
 	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
 	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors", func(q *info.Queue) float64 { return float64(q.Lost) }},
+}
+
+// ofOutages are also sent for queues whose master's node is not running.
+var ofOutages = []metric[info.Queue]{
+	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return is(q.State == "down") }},
 }
 
 // worstOfMirrors are figures of which the sum over queues says nothing: their greatest is sent.

@@ -1,0 +1,32 @@
+package adopt
+
+import (
+	"testing"
+
+	"warren/dataplane/amqp"
+	bt "warren/dataplane/broker/bridge/bridgetest"
+)
+
+// RabbitMQ refuses the user_id of others, unless the publisher is an impersonator.
+func TestMessagesOfOtherUsersGoBack(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		back := c.carrier(false)
+		own, _ := back.to.URI.Credentials()
+		for _, tc := range []struct {
+			user         string
+			impersonates bool
+			keptID       string
+			header       any
+		}{{"alice", false, "", "alice"}, {"alice", true, "alice", nil}, {own, false, own, nil}} {
+			var d amqp.Received
+			properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropUserID, UserID: tc.user})
+			bt.Check(t, err)
+			d.Exchange, d.RoutingKey, d.Properties, back.impersonates = "x", "k", properties, tc.impersonates
+			p, err := amqp.DecodeProperties(back.addresser("q").address(&d).Properties)
+			if bt.Check(t, err); p.UserID != tc.keptID || p.Headers["x-original-user-id"] != tc.header || p.Headers["x-original-exchange"] != "x" {
+				t.Errorf("%+v: user_id %q, headers %v", tc, p.UserID, p.Headers)
+			}
+		}
+	})
+}

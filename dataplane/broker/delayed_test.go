@@ -1,0 +1,91 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+)
+
+const waitingQueue = "amq.delayed.later"
+
+func (c *client) declareDelayed() *client {
+	c.t.Helper()
+	check(c.t, c.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
+	return c
+}
+
+// delay publishes transient, mandatory messages that are due in 20 seconds.
+func (c *client) delay(key string, bodies ...string) {
+	c.t.Helper()
+	for _, body := range bodies {
+		confirm, err := c.PublishWithDeferredConfirm("later", key, true, false, rabbit.Publishing{
+			Body: []byte(body), DeliveryMode: rabbit.Transient, Headers: rabbit.Table{"x-delay": 20_000},
+		})
+		check(c.t, err)
+		acked(c.t, confirm)
+	}
+}
+
+// Delayed messages are stored on every node, whatever their delivery mode, and limits of policies do not touch them.
+func TestDelayedMessagesAreStoredEverywhere(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].policy("^amq", `{"max-length":1,"message-ttl":1,"expires":1000}`)
+		c := n[0].client().declareDelayed()
+		n[0].awaitMirrors(waitingQueue, 2)
+		c.delay("k", "1", "2")
+		stopAll(n...)
+		startAll(n...)
+		c = n[1].client().declare("q", nil) // they are routed when they are due
+		check(t, c.QueueBind("q", "k", "later", false, nil))
+		c.empties("q", "1", "2")
+
+		n[0].policy("^amq", `{"ha-mode":"exactly","ha-params":2}`)
+		until(t, "the policy has left two copies", func() bool { return len(n[0].queue(waitingQueue).Members) == 2 })
+	})
+}
+
+func TestEndsOfDelayedMessages(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("q", nil)
+		returned := c.NotifyReturn(make(chan rabbit.Return, 9))
+		setUp := func() { check(t, c.declareDelayed().QueueBind("q", "k", "later", false, nil)) }
+		setUp()
+		c.delay("k", "deleted")
+		check(t, c.ExchangeDelete("later", false, false))
+		setUp()
+		c.delay("k", "purged")
+		if count, err := c.QueuePurge(waitingQueue, false); count != 1 || err != nil {
+			t.Errorf("purged %d messages: %v", count, err)
+		}
+		c.delay("nobody", "unroutable")
+		c.delay("k", "kept")
+
+		readsNothing(t, c.consume(waitingQueue))
+		c.empties(waitingQueue)
+		if _, err := n[0].client().QueueDelete(waitingQueue, false, false, false); err == nil {
+			t.Error("the queue was deleted without its exchange")
+		}
+
+		time.Sleep(21 * time.Second)
+		c.empties("q", "kept")
+		if q, err := c.QueueDeclarePassive(waitingQueue, true, false, false, false, nil); err != nil || q.Messages > 0 || len(returned) > 0 {
+			t.Errorf("%d messages wait and %d were returned, want none: %v", q.Messages, len(returned), err)
+		}
+	})
+}
+
+func TestHistoryKeepsTwentyMessagesUntilTheyExpire(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("early", nil).declare("late", nil)
+		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		for _, body := range numbered(25) {
+			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body), Expiration: "5000"}))
+		}
+		check(t, c.QueueBind("early", "", "h", false, nil))
+		c.empties("early", numbered(25)[5:]...)
+		time.Sleep(6 * time.Second)
+		check(t, c.QueueBind("late", "", "h", false, nil))
+		c.empties("late")
+	})
+}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
 	"warren/dataplane/vfs"
 	"warren/metadata/raftstore"
@@ -70,16 +69,6 @@ func (Real) Dial(ctx context.Context, network, address string) (net.Conn, error)
 
 // Now implements Machine.
 func (Real) Now() time.Time { return time.Now() }
-
-// BootTime implements Machine.
-func (Real) BootTime() time.Duration {
-	var ts unix.Timespec
-	if err := readBootClock(&ts); err != nil {
-		// The clock has been there since Linux 2.6.39; without it no lease can be reckoned.
-		panic("read the boot-time clock: " + err.Error())
-	}
-	return time.Duration(ts.Nano())
-}
 
 // ReturnMemory implements Machine.
 func (Real) ReturnMemory() { debug.FreeOSMemory() }

@@ -1,0 +1,64 @@
+package machine
+
+import (
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// The boot-time clock costs a system call, and every batch of every queue reads it; Go's own clocks cost none. The boot-time clock gains on
+// the monotonic one only while the computer sleeps, and then the wall clock gains as much. So it is read anew when those two have parted.
+
+// clockSlack is by how much two readings of the wall clock's lead may differ without a sleep between them.
+const clockSlack = 100 * time.Microsecond
+
+// bootClock derives the boot-time clock from the monotonic one.
+type bootClock struct {
+	read  func() time.Duration
+	leads atomic.Pointer[leads]
+}
+
+// leads is how far two clocks are ahead of the monotonic one.
+type leads struct{ wall, boot time.Duration }
+
+// at returns the boot time. now reads the wall clock and the monotonic one.
+func (c *bootClock) at(now func() (wall, monotonic time.Duration)) time.Duration {
+	for {
+		known := c.leads.Load()
+		wall, monotonic := now()
+		if known != nil && (wall-monotonic-known.wall).Abs() < clockSlack {
+			return monotonic + known.boot
+		}
+		boot := c.read()
+		wallAfter, after := now()
+		if after-monotonic >= clockSlack || (wallAfter-after-wall+monotonic).Abs() >= clockSlack {
+			return boot // the readings lie too far apart to be compared
+		}
+		next := &leads{wall - monotonic, boot - after}
+		if known != nil {
+			next.boot = max(next.boot, known.boot) // the clock never goes back
+		}
+		c.leads.CompareAndSwap(known, next)
+	}
+}
+
+var (
+	processBegan  = time.Now()
+	realBootClock = bootClock{read: func() time.Duration {
+		var ts unix.Timespec
+		if err := readBootClock(&ts); err != nil {
+			// The clock has been there since Linux 2.6.39; without it no lease can be reckoned.
+			panic("read the boot-time clock: " + err.Error())
+		}
+		return time.Duration(ts.Nano())
+	}}
+)
+
+// BootTime implements Machine.
+func (Real) BootTime() time.Duration {
+	return realBootClock.at(func() (wall, monotonic time.Duration) {
+		now := time.Now()
+		return time.Duration(now.UnixNano()), now.Sub(processBegan)
+	})
+}

@@ -33,6 +33,19 @@ func (f *osFile) Close() error {
 	return err
 }
 
+// readStep is the most that is asked of the system at a time. It reads ahead as much as it is asked for, and a sync waits behind that.
+const readStep = 256 << 10
+
+// ReadAt implements File.
+func (f *osFile) ReadAt(b []byte, off int64) (n int, err error) {
+	for more := true; more; more = n < len(b) && err == nil {
+		var got int
+		got, err = f.File.ReadAt(b[n:min(n+readStep, len(b))], off+int64(n))
+		n += got
+	}
+	return n, err
+}
+
 func (f *osFile) Size() (int64, error) {
 	st, err := f.Stat()
 	if err != nil {

@@ -37,6 +37,9 @@ type FileInfo struct {
 	unfinished bool
 }
 
+// Wanted is about how many bytes of the file are alive.
+func (f FileInfo) Wanted() int64 { return f.Size * f.Live / max(f.Entries, 1) }
+
 // worthwhile is the size from which on a file is worth giving back early, in bytes.
 const worthwhile = 1 << 20
 
@@ -47,7 +50,7 @@ func (j *Journal) Wasteful(again int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
 		size += f.Size
-		wanted += f.Size * f.Live / max(f.Entries, 1)
+		wanted += f.Wanted()
 		if size >= worthwhile && wanted <= size/2 && size-wanted >= 2*again {
 			return true
 		}

@@ -31,12 +31,14 @@ func (s *Store) waitsForBurst() bool {
 	if turned == nil {
 		return false
 	}
-	var size int64
-	for _, f := range s.j.Files() {
-		size += f.Size
+	var size, wanted int64
+	files := s.j.Files()
+	for _, f := range files {
+		size, wanted = size+f.Size, wanted+f.Wanted()
 	}
+	frees := len(files) > 0 && files[0].Live == 0 || wanted <= size/2
 	left := burstPause - time.Since(*turned)
-	if left <= 0 || size > s.o.Burst || s.space.free.Load()-s.space.alarm() < burstRoom*size || s.wasteful() {
+	if left <= 0 || size > s.o.Burst || s.space.free.Load()-s.space.alarm() < burstRoom*size || frees {
 		return false
 	}
 	if s.burst.over == nil {

@@ -17,7 +17,7 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 	}{
 		"within the limit": {burst: 2 * size * files},
 		"beyond the limit": {burst: 10 * size, most: 11},
-		"consumed":         {burst: 2 * size * files, consumed: true, most: 14}, // a journal below a MiB is never wasteful
+		"consumed":         {burst: 2 * size * files, consumed: true, most: 14},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -157,7 +157,10 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 				r.b.Errorf("the busy queue has refused a message: %v", err)
 				return
 			}
-			felt.confirm = max(felt.confirm, time.Since(sent))
+			took := time.Since(sent)
+			if felt.confirm = max(felt.confirm, took); took > 40*time.Millisecond {
+				r.b.Logf("a confirm took %v at %s", took.Round(time.Millisecond), sent.Format("15:04:05.000"))
+			}
 		}
 	})
 	running.Go(func() {
@@ -172,6 +175,23 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 	running.Wait()
 	r.must(errors.Join(ch.Close(), consumer.Close()))
 	return felt
+}
+
+// awaitCalm returns when the disk has finished what the yardstick gave it to do: its files are freed long after their removal.
+func (r backupBench) awaitCalm() {
+	syscall.Sync()
+	f, err := os.Create(filepath.Join(r.b.TempDir(), "probe"))
+	r.must(err)
+	defer f.Close()
+	calmSince := time.Now()
+	cluster.Eventually(r.b, 5*time.Minute, "the disk is calm", func() bool {
+		began := time.Now()
+		_, err := f.WriteAt([]byte{1}, 0)
+		if r.must(errors.Join(err, f.Sync())); time.Since(began) > 20*time.Millisecond {
+			calmSince = time.Now()
+		}
+		return time.Since(calmSince) > 5*time.Second
+	})
 }
 
 // copyAndSync copies the data files of a backup so many times, with read, write and a sync of each file, and returns how long it took.
@@ -190,5 +210,6 @@ func (r backupBench) copyAndSync(dir string, copies int) time.Duration {
 	}
 	took := time.Since(began)
 	r.must(os.RemoveAll(to))
+	r.awaitCalm()
 	return took
 }

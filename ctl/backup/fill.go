@@ -15,7 +15,8 @@ import (
 const (
 	// queuesAtOnce is how many queues are asked, or given a single block, at a time. They share their nodes' syncs.
 	queuesAtOnce = 16
-	// longQueuesAtOnce is how many longer queues are filled at a time. Each keeps its ring full, and other queues' confirms wait behind that.
+	// longQueuesAtOnce is how many longer queues are filled at a time. Each keeps messages on their way to the disks, and other queues'
+	// confirms wait behind that.
 	longQueuesAtOnce = 2
 )
 

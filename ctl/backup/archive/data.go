@@ -28,7 +28,7 @@ const (
 	fileBytes = 64 << 20
 	fileTime  = 10 * time.Second
 	// writebackBytes is how much is handed to the disk at a time.
-	writebackBytes = 2 << 20
+	writebackBytes = 1 << 20
 	// syncing is how many finished files may wait for the disk while the next is written.
 	syncing = 2
 )
@@ -87,9 +87,6 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 	}
 	w.blocks = append(w.blocks, Stored{queue, term, stored})
 	stored.File = w.name
-	if from, to := stored.Offset/writebackBytes, w.size/writebackBytes; to > from {
-		startWriteback(w.file, from*writebackBytes, (to-from)*writebackBytes)
-	}
 	if w.size >= fileBytes || time.Since(w.began) >= fileTime {
 		w.seal()
 	}
@@ -103,10 +100,15 @@ func (w *Writer) open() {
 	w.write(fmt.Appendf(nil, dataHeader, Format))
 }
 
+// write goes at the disk's pace. Whatever waited for the disk would hold up the confirms of a node that shares it.
 func (w *Writer) write(b []byte) {
-	if w.err == nil {
-		_, w.err = w.file.Write(b)
-		w.size, w.written = w.size+int64(len(b)), w.written+int64(len(b))
+	for len(b) > 0 && w.err == nil {
+		n := min(int64(len(b)), writebackBytes-w.size%writebackBytes)
+		_, w.err = w.file.Write(b[:n])
+		b, w.size, w.written = b[n:], w.size+n, w.written+n
+		if w.err == nil && w.size%writebackBytes == 0 {
+			w.err = writeBack(w.file, w.size-writebackBytes, writebackBytes)
+		}
 	}
 }
 

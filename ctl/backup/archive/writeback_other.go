@@ -4,4 +4,4 @@ package archive
 
 import "os"
 
-func startWriteback(*os.File, int64, int64) {}
+func writeBack(*os.File, int64, int64) error { return nil }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -26,10 +27,11 @@ func (a *adapter) listCopies(_ context.Context, t admin.Named) (out []admin.Queu
 			queues = s.VhostQueues(t.VHost)
 		}
 	})
+	out = slices.Grow(out, len(queues))
 	for _, q := range queues {
 		c := admin.QueueCopies{
 			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: q.Status.String(), Master: q.Master, Mirrored: q.Mirrored(),
-			Exclusive: q.Exclusive, Wanted: q.CopiesWanted(nodes),
+			Exclusive: q.Exclusive, Wanted: q.CopiesWanted(nodes), Copies: slices.Grow([]admin.Copy(nil), len(q.Members)),
 		}
 		for _, m := range q.Members {
 			c.Copies = append(c.Copies, admin.Copy{Node: m.Node, State: m.State.String(), Synchronised: m.Synchronised})

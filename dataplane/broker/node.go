@@ -225,7 +225,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	if n.cfg.Observe != nil {
-		n.cfg.Observe(index, at, changes)
+		defer n.cfg.Observe(index, at, changes) // a failover does not wait for it
 	}
 	reset := false
 	for _, c := range changes {
@@ -254,6 +254,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		})
 	}
 	n.detector.Apply(changes)
+	n.detector.Applied(index)
 	if n.following != nil {
 		n.following.apply(index, changes)
 	}

@@ -160,7 +160,7 @@ func (n *Node) openParts() {
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage,
 		Blocked: func() bool { return n.Alarms.All() != 0 },
 	})
-	queuehost.Server{Links: n.links, Metadata: n.meta, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
+	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Clients = newClients(n)
 	n.Clients.Register()
 }

@@ -98,11 +98,20 @@ type Process struct {
 	b     Backing
 	table OriginTable
 	epoch uint64
-	state state
-	short bool  // too few members are synchronised (SetInSync); it outlives a term
 	err   error // the Backing failed
 
+	// The small fields stand together, which saves a node with many queues some memory.
+	state    state
+	short    bool // too few members are synchronised (SetInSync); it outlives a term
 	doubtful bool // see Doubt
+	expiring bool // there may be messages that expire
+	waiting  bool // held publishes wait for something else than the ring's window
+	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
+	letterbound bool
+	sources     bool // letters may have come here
+	ending      bool // an auto-delete queue that has lost its last consumer: it only waits for its deletion
+	had         bool
+	toldHad     bool
 
 	up      []protocol.NodeID         // sorted
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
@@ -121,11 +130,7 @@ type Process struct {
 	now        int64  // Unix milliseconds
 	lastUse    int64  // of the queue
 	tried      uint64 // positions below it had a chance to be delivered
-	expiring   bool   // there may be messages that expire
 	nextExpiry int64
-	waiting    bool // held publishes wait for something else than the ring's window
-	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
-	letterbound bool
 	// spared are the limits that adopted messages may exceed, until they change or anybody else publishes.
 	spared limits
 
@@ -144,7 +149,6 @@ type Process struct {
 	lettersOut      int
 	letterBytes     int64
 	removedLetters  deque.Deque[removedLetter]
-	sources         bool // letters may have come here
 
 	tally  traffic.Tally
 	window traffic.Window
@@ -153,13 +157,10 @@ type Process struct {
 	discards info.Discards
 
 	consumers   consumers
-	had         bool
-	toldHad     bool
 	calls       []pendingCall
 	delayed     int   // Flushes in a row that had more to deliver and left calls waiting
 	frozenBy    *node // a PrepareDelete holds
-	ending      bool  // an auto-delete queue that has lost its last consumer: it only waits for its deletion
-	endTold     int64 // when the owner was told so, Unix milliseconds
+	endTold     int64 // when the owner was told that it is ending, Unix milliseconds
 	lastOp      Op
 	stable      Op
 	stableDue   Op // as the Backing reported, but a majority is missing
@@ -223,9 +224,7 @@ func New(opt Options) *Process {
 	if opt.Letters <= 0 {
 		opt.Letters = letterCount
 	}
-	p := &Process{opt: opt}
-	p.reset()
-	return p
+	return &Process{opt: opt} // its tables come with its first term: most copies are mirrors for all their lives
 }
 
 func (p *Process) reset() {
@@ -330,7 +329,11 @@ func (p *Process) Suspend() {
 }
 
 // Resign forgets everything: another node is master, or the queue is deleted or down. The attachments answer the channels.
-func (p *Process) Resign() { p.reset() }
+func (p *Process) Resign() {
+	if p.b != nil {
+		p.reset()
+	}
+}
 
 // Handle takes a message from a node. Stale epochs and sessions are ignored; messages of a node belong to their receiver.
 // An error comes from the Backing and is final for this term.

@@ -84,6 +84,8 @@ type Detector struct {
 	deposed  uint64
 	electing bool
 	heard    chan struct{} // closed and replaced at each heartbeat
+	applied  uint64        // the index of the last command that it has taken
+	taken    chan struct{} // closed and replaced at each command
 
 	events sync.Mutex // one event at a time
 }
@@ -100,7 +102,7 @@ func New(cfg Config) *Detector {
 	core.before = cfg.Before
 	core.end(cfg.Self, cfg.Before)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
-		work: make(chan func(context.Context), 64), closing: map[state.Place]bool{}, heard: make(chan struct{})}
+		work: make(chan func(context.Context), 64), closing: map[state.Place]bool{}, heard: make(chan struct{}), taken: make(chan struct{})}
 	d.time.ahead.Store(cfg.Time - cfg.Clock().Milliseconds())
 	return d
 }

@@ -20,8 +20,6 @@ type Metadata interface {
 	View(func(*state.State))
 	// Propose has a command executed. A refusal is in the result.
 	Propose(context.Context, state.Command) (state.Result, error)
-	// WaitApplied returns when this node has applied the log up to index.
-	WaitApplied(ctx context.Context, index uint64) error
 	IsLeader() bool
 }
 
@@ -37,6 +35,8 @@ type Leases interface {
 	Now() time.Duration
 	// HeldUntil is when the lease ends that this node holds from another; 0: it holds none.
 	HeldUntil(node string, incarnation uint64) time.Duration
+	// WaitApplied returns when the leases know what the log says of nodes up to index.
+	WaitApplied(ctx context.Context, index uint64) error
 	// OutstandingUnfenced is how long the longest lease still runs that this node granted to one that was declared down without
 	// being fenced.
 	OutstandingUnfenced() time.Duration

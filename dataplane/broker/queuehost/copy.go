@@ -69,7 +69,7 @@ type queueCopy struct {
 
 	log        *slog.Logger
 	q          *state.Queue
-	args       amqp.Table // q's
+	args       amqp.Table // q's; other copies may share it
 	replica    *mirror.Replica
 	store      backingqueue.Queue // the replica's
 	found      bool               // the store had something of this queue when it was opened
@@ -82,7 +82,8 @@ type queueCopy struct {
 	wakeAt     int64 // when it is to be woken
 	flushAgain bool  // something was done after the last Flush
 	failed     bool
-	asked      bool // for its figures
+	asked      bool            // for its figures
+	restored   []queue.Barrier // behind the steps of a restore that are under way
 
 	failure failure
 	leases  leases
@@ -105,7 +106,7 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
-	args, err := declare.Arguments(q.Arguments)
+	args, err := h.arguments.read(q.Arguments)
 	if err != nil {
 		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
 	}
@@ -115,8 +116,7 @@ func (c *queueCopy) prepare() {
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
 	c.process = queue.New(options)
 	c.leases.init(c)
-	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c = c, c, c, c, c
-	c.letters.init(c)
+	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c
 	c.configure()
 }
 

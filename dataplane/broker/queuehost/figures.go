@@ -104,7 +104,9 @@ func (c *queueCopy) figures() info.Figures {
 		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity, MessageStats: counters.Messages,
 	}
 	f.Discarded = counters.Discards
-	c.letters.out.AddLosses(&f.Discarded)
+	if c.letters.out != nil {
+		c.letters.out.AddLosses(&f.Discarded)
+	}
 	if s := counters.Sole; s != nil {
 		f.SingleActiveConsumerTag = s.Tag
 		f.Active = info.ConsumerID{Node: s.Node.Name, Incarnation: s.Node.Incarnation, Number: s.ID}

@@ -76,7 +76,7 @@ func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) boo
 
 func (g *grants) ask(ctx context.Context, id protocol.NodeID, index uint64) error {
 	if id == g.cfg.Self {
-		return waitGrantsClear(ctx, g.cfg.Metadata, g.cfg.Leases, index)
+		return waitGrantsClear(ctx, g.cfg.Leases, index)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*g.cfg.Lease)
 	defer cancel()
@@ -86,8 +86,8 @@ func (g *grants) ask(ctx context.Context, id protocol.NodeID, index uint64) erro
 
 // waitGrantsClear returns once this node has no unexpired grant left to any incarnation that was declared down unfenced up to an index
 // of the log.
-func waitGrantsClear(ctx context.Context, m Metadata, l Leases, index uint64) error {
-	if err := m.WaitApplied(ctx, index); err != nil {
+func waitGrantsClear(ctx context.Context, l Leases, index uint64) error {
+	if err := l.WaitApplied(ctx, index); err != nil {
 		return err
 	}
 	for {

@@ -102,10 +102,10 @@ func TestGrantsOfALaggingNode(t *testing.T) {
 		l := lagging{learns: time.Now().Add(time.Second), expires: time.Now().Add(3 * time.Second)}
 		short, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		if err := waitGrantsClear(short, l, l, 1); err == nil {
+		if err := waitGrantsClear(short, l, 1); err == nil {
 			t.Error("clear while a lease runs")
 		}
-		if err := waitGrantsClear(t.Context(), l, l, 1); err != nil || !time.Now().Equal(l.expires) {
+		if err := waitGrantsClear(t.Context(), l, 1); err != nil || !time.Now().Equal(l.expires) {
 			t.Errorf("%v after the lease: %v", time.Since(l.expires), err)
 		}
 	})

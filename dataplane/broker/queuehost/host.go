@@ -23,22 +23,23 @@ import (
 // Host runs this node's copies of queues during one incarnation of the node. The changes of the metadata (NodeChanged, QueueChanged and
 // their like) come from one goroutine, in the order of the log; the other methods may be called from any.
 type Host struct {
-	cfg     Config
-	ctx     context.Context
-	tasks   tasks.Group
-	grants  *grants
-	hearing hearing
-	wakes   *tasks.Schedule[*queueCopy]
-	budget  throttle.Budget
-	expired expiredLeases
-	watch   watch
-	probes  probes
-	offers  offers
-	lanes   lanes
-	clears  clearances
-	chores  tasks.Line // proposals that go through the clients' side
-	made    time.Time
-	batches atomic.Bool // state.FeatureBatches was seen enabled
+	cfg       Config
+	ctx       context.Context
+	tasks     tasks.Group
+	grants    *grants
+	hearing   hearing
+	wakes     *tasks.Schedule[*queueCopy]
+	budget    throttle.Budget
+	expired   expiredLeases
+	watch     watch
+	probes    probes
+	offers    offers
+	lanes     lanes
+	clears    clearances
+	arguments arguments
+	chores    tasks.Line // proposals that go through the clients' side
+	made      time.Time
+	batches   atomic.Bool // state.FeatureBatches was seen enabled
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more

@@ -17,16 +17,15 @@ import (
 type letters struct {
 	c       *queueCopy
 	to      declare.DeadLetters
-	out     deadletter.Outbox
+	out     *deadletter.Outbox  // made for the first letter: most queues never have one
 	nowhere []protocol.Position // letters that no queue takes: the process is told after this Flush
 	retry   *time.Timer
 }
 
-func (l *letters) init(c *queueCopy) {
-	l.c, l.out = c, deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log)
-}
-
 func (l *letters) send(letter *queue.Letter) {
+	if c := l.c; l.out == nil {
+		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
+	}
 	if !l.out.Send(l.c.q, l.to, letter, time.Now()) {
 		l.nowhere = append(l.nowhere, letter.Position)
 	}
@@ -34,6 +33,9 @@ func (l *letters) send(letter *queue.Letter) {
 
 // report tells the process of letters that are parked, and of those that no queue takes.
 func (l *letters) report() error {
+	if l.out == nil {
+		return nil
+	}
 	done, parked := l.out.Take()
 	done, l.nowhere = append(done, l.nowhere...), nil
 	if l.out.Busy() && l.retry == nil {
@@ -60,6 +62,9 @@ func (l *letters) report() error {
 
 // answered takes the answer of a letter's target.
 func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) error {
+	if l.out == nil {
+		return nil
+	}
 	if answer, at := l.out.Answered(target, id, code); answer == deadletter.Delivered {
 		return l.c.process.LettersDone([]protocol.Position{at})
 	}
@@ -68,7 +73,9 @@ func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, cod
 
 // forget ends the master's term: the next master sends again what is not confirmed.
 func (l *letters) forget() {
-	l.out.Forget()
+	if l.out != nil {
+		l.out.Forget()
+	}
 	l.nowhere = nil
 	if l.retry != nil {
 		l.retry.Stop()

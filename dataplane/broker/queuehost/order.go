@@ -20,14 +20,21 @@ func (h *Host) BusyFirst(changes []state.Change) []state.Change {
 	if first < 0 {
 		return changes
 	}
-	h.mu.RLock()
-	defer h.mu.RUnlock()
+	busy := map[backingqueue.ID]bool{}
+	for _, handler := range h.cfg.Rings.BusyHandlers() {
+		if c, ok := handler.(*queueCopy); ok {
+			busy[c.id] = true
+		}
+	}
+	if len(busy) == 0 {
+		return changes
+	}
 	ordered, next := slices.Clone(changes), first
 	for i := first; i < len(ordered); i++ {
 		if ordered[i].Kind != state.QueueChanged {
 			continue
 		}
-		if c := h.copies[backingqueue.ID(ordered[i].Queue.ID)]; c != nil && c.actor.IsBusy() {
+		if busy[backingqueue.ID(ordered[i].Queue.ID)] {
 			for ordered[next].Kind != state.QueueChanged { // changes of other kinds keep their places
 				next++
 			}

@@ -3,6 +3,7 @@ package queuehost
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -16,6 +17,9 @@ const (
 	restorePoll = time.Millisecond
 	// restoreWait is how long one request waits for that before it tells its tool why.
 	restoreWait = 2 * time.Second
+	// restoreSteps of about restoreStep bytes may be on their way to the disks.
+	restoreSteps = 2
+	restoreStep  = 512 << 10
 
 	waitingForAlarm  = "a memory or disk alarm blocks publishers"
 	waitingForCopies = "a copy of the queue is slow or has no room, or too few copies are in sync"
@@ -120,8 +124,7 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 			if held || !s.Begun || s.Number < r.After || next >= end {
 				return nil
 			}
-			_, err := re.c.process.Restore(re.origin, next, messages[next-r.First:])
-			return err
+			return re.take(next, messages[next-r.First:])
 		})
 		return !p.Begun || p.Number < r.After || p.Number+1 >= end, err
 	})
@@ -133,6 +136,29 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 		p.Waiting = waitingForCopies
 	}
 	return p, err
+}
+
+// take appends messages step by step, while few steps are on their way to the disks. A full ring would make each commit of the journals
+// so long that other queues' confirms suffer.
+func (re restoring) take(first uint64, messages []queue.Restoring) error {
+	c := re.c
+	c.restored = slices.DeleteFunc(c.restored, func(b queue.Barrier) bool {
+		passed, err := c.process.Passed(b)
+		return passed || err != nil // of an earlier term
+	})
+	for len(messages) > 0 && len(c.restored) < restoreSteps {
+		n := 0
+		for bytes := 0; n < len(messages) && bytes < restoreStep; n++ {
+			bytes += len(messages[n].Message.Body) + len(messages[n].Message.Properties)
+		}
+		taken, err := c.process.Restore(re.origin, first, messages[:n])
+		if err != nil || taken == 0 {
+			return err
+		}
+		c.restored = append(c.restored, c.process.Barrier())
+		first, messages = first+uint64(taken), messages[taken:]
+	}
+	return nil
 }
 
 // poll calls try until it succeeds or fails, for at most restoreWait.

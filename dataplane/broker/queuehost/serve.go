@@ -24,10 +24,9 @@ type Links interface {
 
 // Server answers what nodes ask each other about their copies (Remote), for as long as the node runs.
 type Server struct {
-	Links    Links
-	Metadata Metadata
-	Leases   Leases
-	Log      *slog.Logger
+	Links  Links
+	Leases Leases
+	Log    *slog.Logger
 	// Host returns the present incarnation's host, nil while there is none.
 	Host func() *Host
 }
@@ -37,7 +36,7 @@ func (s Server) Register() {
 	s.Links.HandleFrame(FrameSync, s.syncFrame)
 	s.Links.HandleCall(callGrants, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		index, _ := binary.Uvarint(body)
-		return nil, waitGrantsClear(ctx, s.Metadata, s.Leases, index)
+		return nil, waitGrantsClear(ctx, s.Leases, index)
 	})
 	s.Links.HandleFrame(FrameProbe, probeFrame(s, (*probes).answer))
 	s.Links.HandleFrame(FrameEcho, probeFrame(s, (*probes).hear))

@@ -196,7 +196,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 		change(&cfg)
 	}
 	n.host = New(ctx, cfg)
-	Server{Links: links, Metadata: metadata{w, n}, Leases: n, Log: log, Host: func() *Host { return n.host }}.Register()
+	Server{Links: links, Leases: n, Log: log, Host: func() *Host { return n.host }}.Register()
 	links.Watch(watcher{n})
 	var known []state.Change
 	w.View(func(s *state.State) {
@@ -320,9 +320,10 @@ func (m metadata) Propose(ctx context.Context, cmd state.Command) (state.Result,
 	}
 }
 
-// WaitApplied and IsLeader implement Metadata.
-func (m metadata) WaitApplied(context.Context, uint64) error { return nil }
+// WaitApplied implements Leases.
+func (n *node) WaitApplied(context.Context, uint64) error { return nil }
 
+// IsLeader implements Metadata.
 func (m metadata) IsLeader() bool {
 	m.n.mu.Lock()
 	defer m.n.mu.Unlock()

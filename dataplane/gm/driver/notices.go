@@ -13,6 +13,8 @@ const (
 	manyActors = 2000
 	// headStart is how long the others sleep on then, and the line stands: about what the failover of a busy queue takes.
 	headStart = 400 * time.Millisecond
+	// headStartPerActor lengthens it, because that failover waits until the metadata of all queues have changed.
+	headStartPerActor = 10 * time.Microsecond
 )
 
 // notice is an event for every actor. Notices form a list, and each actor knows the last one that it has taken. It takes the newer ones
@@ -45,6 +47,18 @@ func (h *Host) Announce(ev any) {
 	h.wake()
 }
 
+// BusyHandlers are the handlers of the actors that count as busy.
+func (h *Host) BusyHandlers() (busy []Handler) {
+	h.audience.mu.Lock()
+	defer h.audience.mu.Unlock()
+	for a := range h.audience.busy {
+		if a.IsBusy() {
+			busy = append(busy, a.handler)
+		}
+	}
+	return busy
+}
+
 // Yield has the actors that are not busy stand for a while, if they are many.
 func (h *Host) Yield(d time.Duration) {
 	h.audience.mu.Lock()
@@ -71,8 +85,9 @@ func (h *Host) wake() {
 	now := s.all
 	if len(s.all) >= manyActors && len(s.busy) > 0 {
 		if now = s.busy; s.sweep == nil {
-			h.workers.pause(headStart)
-			s.sweep = time.AfterFunc(headStart, h.wakeAll)
+			lead := max(headStart, time.Duration(len(s.all))*headStartPerActor)
+			h.workers.pause(lead)
+			s.sweep = time.AfterFunc(lead, h.wakeAll)
 		}
 	}
 	actors := slices.Collect(maps.Keys(now))

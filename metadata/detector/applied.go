@@ -1,0 +1,32 @@
+package detector
+
+import (
+	"context"
+	"fmt"
+)
+
+// Applied says that Apply or SetNode have been given all that the log says of nodes up to index.
+func (d *Detector) Applied(index uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	close(d.taken)
+	d.applied, d.taken = index, make(chan struct{})
+}
+
+// WaitApplied returns once Applied was called with index or a later one. A node's death changes all its queues, and the detector knows of
+// it long before the last of them does: a failover need not wait for that.
+func (d *Detector) WaitApplied(ctx context.Context, index uint64) error {
+	for {
+		d.mu.RLock()
+		applied, taken := d.applied, d.taken
+		d.mu.RUnlock()
+		if applied >= index {
+			return nil
+		}
+		select {
+		case <-taken:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for metadata entry %d (at %d): %w", index, applied, ctx.Err())
+		}
+	}
+}

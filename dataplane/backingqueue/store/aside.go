@@ -117,16 +117,34 @@ func (s *Store) carryOff(q *queue, l Label) (string, error) {
 	st := q.stats()
 	q.mu.Unlock()
 	b := record.AppendFrame(nil, uint32(len(head)), record.Checksum(head, nil))
-	if err := vfs.WriteFile(s.fs, from+"/STATE", append(b, head...)); err != nil {
+	if err := vfs.ReplaceFile(s.fs, from+"/STATE", append(b, head...)); err != nil { // an attempt that failed may have left one
 		return "", err
 	}
 	if err := s.writeNote(from, q.id, l, st.Messages, st.Bytes); err != nil {
 		return "", err
 	}
 	to := s.asidePath("queue-" + strconv.FormatUint(uint64(q.id), 10))
-	err := errors.Join(s.fs.SyncDir(from), q.segs.Close(), q.spill.Close(), s.fs.Rename(from, to),
-		s.fs.SyncDir(s.dir("aside")), s.fs.SyncDir(s.dir("queues")))
-	return to, err
+	if err := s.renameAside(from, to); err != nil {
+		return "", err
+	}
+	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // they are synced, so nothing depends on it
+		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
+	}
+	return to, nil
+}
+
+// renameAside moves a queue's directory durably. After a failure it is in its old place, where the queue still looks for its files.
+func (s *Store) renameAside(from, to string) error {
+	if err := s.fs.SyncDir(from); err != nil {
+		return err
+	}
+	if err := s.fs.Rename(from, to); err != nil {
+		return err
+	}
+	if err := errors.Join(s.fs.SyncDir(s.dir("aside")), s.fs.SyncDir(s.dir("queues"))); err != nil {
+		return errors.Join(err, s.fs.Rename(to, from), s.fs.SyncDir(s.dir("queues")))
+	}
+	return nil
 }
 
 // gather copies the entries that are in the journal to the queue's segments, marks what was delivered, and says what of all that

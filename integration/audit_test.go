@@ -14,6 +14,15 @@ func TestAudit(t *testing.T) {
 	c := cluster.Start(t, 1)
 	c.Ctl(1, "add_user", "app", "never-to-be-seen")
 	c.Tool("rabbitmqctl", 1, "delete_user", "nobody")
+	httpAPI(t, c, 1, "PUT", "queues/%2F/q", "{}")
+	httpAPI(t, c, 1, "DELETE", "queues/%2F/q/contents", "")
+	for _, line := range []string{
+		"rabbitmqctl purge_queue q", "rabbitmqctl delete_queue q", "rabbitmqctl close_all_user_connections app why", "rabbitmqctl salvage absent",
+		"rabbitmq-queues rebalance all", "rabbitmq-queues grow " + c.Name(1) + " all", "rabbitmq-queues shrink " + c.Name(1),
+	} {
+		words := strings.Fields(line)
+		c.Tool(words[0], 1, words[1:]...)
+	}
 	request, err := http.NewRequest(http.MethodPut, c.HTTPAddress(1)+"/api/vhosts/orders", strings.NewReader("{}"))
 	if err != nil {
 		t.Fatal(err)
@@ -35,10 +44,15 @@ func TestAudit(t *testing.T) {
 		`level=WARN msg="administrative request refused"`, `request=delete_user name=nobody error=`,
 		`msg="login refused" node=rabbit1@localhost user=mallory peer=127.0.0.1`,
 		`by="user guest at 127.0.0.1" request=`, `by="user guest" request=set_permissions vhost=orders`,
+		`by="user guest at 127.0.0.1" request=purge_queue vhost=/ name=q`, `request=delete_queue vhost=/ name=q`,
+		`request=close_connections user=app`, `request=salvage set=absent`, `request=rebalance`, `request=grow`, `request=shrink`,
 	} {
 		if !strings.Contains(log, want) {
 			t.Errorf("the log has no %s:\n%s", want, log)
 		}
+	}
+	if got := strings.Count(log, "request=purge_queue"); got != 2 {
+		t.Errorf("the log has %d purges, want that of the tool and that over HTTP", got)
 	}
 	if strings.Contains(log, "never-to-be-seen") {
 		t.Error("the log has a password")

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"log/slog"
 	"reflect"
 
 	"warren/metadata/bounds"
@@ -13,6 +14,18 @@ import (
 // err is why it was refused or failed; nil: it was done.
 type Audit func(by, request string, what []any, err error)
 
+// AuditTo returns the Audit that writes to a node's log.
+func AuditTo(log *slog.Logger, node string) Audit {
+	return func(by, request string, what []any, err error) {
+		log := log.With(append([]any{"node", node, "by", by, "request", request}, what...)...)
+		if err != nil {
+			log.Warn("administrative request refused", "error", err)
+			return
+		}
+		log.Info("administrative request")
+	}
+}
+
 type actorKey struct{}
 
 // WithActor returns a context in which actions are done by that user or tool.
@@ -20,7 +33,8 @@ func WithActor(ctx context.Context, by string) context.Context {
 	return context.WithValue(ctx, actorKey{}, by)
 }
 
-func actor(ctx context.Context) string {
+// Actor is the user or tool of WithActor.
+func Actor(ctx context.Context) string {
 	by, _ := ctx.Value(actorKey{}).(string)
 	return by
 }
@@ -39,6 +53,7 @@ func audited(args any) (what []any) {
 	}
 	for _, f := range []struct{ field, key string }{
 		{"VHost", "vhost"}, {"Name", "name"}, {"User", "user"}, {"Queue", "queue"}, {"Node", "node"}, {"Exchange", "exchange"}, {"Key", "key"},
+		{"Set", "set"},
 	} {
 		if s := v.FieldByName(f.field); s.IsValid() && s.Kind() == reflect.String && s.Len() > 0 {
 			what = append(what, f.key, bounds.Clip(s.String(), bounds.Name))

@@ -168,6 +168,13 @@ func (r List[A, R]) From(f func(context.Context, A) ([]R, error)) Handler {
 	})
 }
 
+// Changing is From for a list that changes something: the audit sees it.
+func (r List[A, R]) Changing(f func(context.Context, A) ([]R, error)) Handler {
+	h := r.From(f)
+	h.what = about[A]
+	return h
+}
+
 // Guarded returns handlers that call guard first, and answer with its error if there is one.
 func Guarded(guard func() error, all ...[]Handler) []Handler {
 	guarded := slices.Concat(all...)
@@ -211,7 +218,7 @@ func (h *Handlers) Call(ctx context.Context, request string, args any, row func(
 	case ok:
 		err := one.run(ctx, args, row)
 		if h.audit != nil && one.what != nil {
-			h.audit(actor(ctx), request, one.what(args), err)
+			h.audit(Actor(ctx), request, one.what(args), err)
 		}
 		return err
 	case h.refusal != nil:

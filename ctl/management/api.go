@@ -132,7 +132,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 			return err
 		}
 	}
-	if err := req.authorise(m); err != nil {
+	if err := req.authorise(m); err != nil && m.verb != http.MethodGet {
+		return req.audit(m.verb+" "+e.path, err)
+	} else if err != nil {
 		return err
 	}
 	if !acceptable(r.Header.Get("Accept")) {

@@ -111,7 +111,7 @@ func (r *request) putExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(existed), r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return changed(existed), r.change("declare_exchange", func(ch *amqp.OutboundChannel) error {
 		return ch.ExchangeDeclare(amqp.ExchangeDeclare{
 			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: amqp.TableOf(args),
 		})
@@ -130,7 +130,7 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return done, r.change("delete_exchange", func(ch *amqp.OutboundChannel) error {
 		return ch.ExchangeDelete(amqp.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
 	})
 }
@@ -272,7 +272,7 @@ func (r *request) bind() (any, error) {
 		return nil, err
 	}
 	destination, source := r.path["destination"], exchangeOf(r.path["source"])
-	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
+	err = r.change("bind", func(ch *amqp.OutboundChannel) error {
 		if r.path["kind"] == "e" {
 			return ch.ExchangeBind(amqp.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: amqp.TableOf(args)})
 		}
@@ -313,7 +313,7 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return done, r.change("unbind", func(ch *amqp.OutboundChannel) error {
 		bound := amqp.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: amqp.TableOf(b.Arguments)}
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)

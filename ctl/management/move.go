@@ -80,7 +80,7 @@ func (r *request) move() (any, error) {
 		}
 		return nil
 	})
-	return result, err
+	return result, r.audit("move_messages", err)
 }
 
 func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string) (bool, error) {

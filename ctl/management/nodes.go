@@ -296,7 +296,7 @@ func (r *request) setClusterName() (any, error) {
 // rebalance moves masters one by one, which goes on after the answer.
 func (r *request) rebalance() (any, error) {
 	r.api.inBackground(func(ctx context.Context) {
-		if _, err := admin.Rebalance.All(ctx, r.node(), admin.Rebalancing{}); err != nil {
+		if _, err := admin.Rebalance.All(admin.WithActor(ctx, admin.Actor(r.Context())), r.node(), admin.Rebalancing{}); err != nil {
 			r.api.log.Warn("rebalancing of masters failed", "error", err)
 		}
 	})

@@ -245,7 +245,7 @@ func (r *request) putQueue() (any, error) {
 			return nil, err
 		}
 	}
-	return changed(existed), r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return changed(existed), r.change("declare_queue", func(ch *amqp.OutboundChannel) error {
 		_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: amqp.TableOf(args)})
 		return err
 	})
@@ -285,7 +285,7 @@ func (r *request) deleteQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return done, r.change("delete_queue", func(ch *amqp.OutboundChannel) error {
 		return ch.QueueDelete(amqp.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }
@@ -294,7 +294,7 @@ func (r *request) purgeQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return done, r.withChannel(func(ch *amqp.OutboundChannel) error {
+	return done, r.change("purge_queue", func(ch *amqp.OutboundChannel) error {
 		return ch.QueuePurge(r.path["name"])
 	})
 }

@@ -82,3 +82,16 @@ func TestGaugesOfAlertsRiseForTheirCauseAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestGaugesOfBridgesAndAdoptions(t *testing.T) {
+	_, text := get(t, nil, "/metrics", "")
+	for _, line := range []string{
+		`warren_bridge_running{kind="shovel",name="s",upstream="",vhost="v"} 0`, // it is blocked
+		`warren_bridge_messages_total{kind="shovel",name="s",upstream="",vhost="v"} 8`,
+		`warren_adoption_moving{vhost="v"} 1`, `warren_adoption_messages_left{vhost="v"} 9`, `warren_adoption_failing{vhost="v"} 0`,
+	} {
+		if !strings.Contains(text, "\n"+line+"\n") {
+			t.Errorf("the metrics lack %s", line)
+		}
+	}
+}

@@ -51,12 +51,7 @@ func (a *adapter) peer(name string) admin.Node {
 
 // audit logs what operators and users of the HTTP API change, and what is refused to them.
 func (a *adapter) audit(by, request string, what []any, err error) {
-	log := a.cfg.Log.With(append([]any{"node", a.cfg.Node, "by", by, "request", request}, what...)...)
-	if err != nil {
-		log.Warn("administrative request refused", "error", err)
-		return
-	}
-	log.Info("administrative request")
+	admin.AuditTo(a.cfg.Log, a.cfg.Node)(by, request, what, err)
 }
 
 // refusal translates an error of the broker.

@@ -11,7 +11,7 @@ import (
 func (a *adapter) clientHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListConnections.By(a.listConnections), admin.ListChannels.By(a.listChannels), admin.ListConsumers.By(a.listConsumers),
-		admin.CloseConnections.By(a.closeConnections), admin.ClientsOfNode.By(a.clientsOfNode),
+		admin.CloseConnections.Changing(a.closeConnections), admin.ClientsOfNode.By(a.clientsOfNode),
 	}
 }
 

@@ -26,7 +26,7 @@ func (a *adapter) memberHandlers() []admin.Handler {
 		}
 	}
 	return []admin.Handler{
-		admin.MemberStatus.From(a.memberStatus), admin.Grow.From(a.grow), admin.Shrink.From(a.shrink),
+		admin.MemberStatus.From(a.memberStatus), admin.Grow.Changing(a.grow), admin.Shrink.Changing(a.shrink),
 		admin.AddMember.By(change(a.addMember)), admin.DeleteMember.By(change(a.deleteMember)),
 		admin.QuorumCritical.By(a.quorumCritical), admin.PolicyPassedOver.By(a.policyPassedOver),
 	}

@@ -13,7 +13,8 @@ import (
 
 func (a *adapter) queueHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListQueues.By(a.listQueues), admin.DescribeQueues.By(a.describeQueues), admin.DeleteQueue.By(a.deleteQueue), admin.Peek.From(a.peek), admin.PurgeQueue.By(a.purgeQueue),
+		admin.ListQueues.By(a.listQueues), admin.DescribeQueues.By(a.describeQueues), admin.Peek.From(a.peek),
+		admin.DeleteQueue.Changing(a.deleteQueue), admin.PurgeQueue.Changing(a.purgeQueue),
 		admin.ListQueueNames.From(a.listQueueNames),
 	}
 }

@@ -1,0 +1,32 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"warren/ctl/history"
+	"warren/ctl/launch"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/events"
+	"warren/dataplane/traffic"
+)
+
+// The count is warren_messages_lost_total, on which an alert rests.
+func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := launch.Config{Node: "here"}
+		a := &adapter{process{cfg}, &broker.Node{Events: events.New("here", traffic.NewRegister())}, newWeb(cfg)}
+		defer a.web.close()
+		a.web.wg.Go(a.followEvents)
+		synctest.Wait()
+		lose := func(node string, messages int64) {
+			a.n.Events.Publish("queue.messages.lost", "name", "q", "vhost", "/", "node", node, "messages", messages)
+		}
+		lose("here", 3)
+		lose("here", -1) // an unknown number
+		lose("elsewhere", 5)
+		if synctest.Wait(); a.web.tally.Read()[history.MessagesLost] != 3 {
+			t.Errorf("the counts are %v, want 3 lost messages", a.web.tally.Read())
+		}
+	})
+}

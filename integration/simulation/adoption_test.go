@@ -58,8 +58,8 @@ func (c *Cluster) awaitHome() (home string) {
 	return home
 }
 
-// duringCuts moves the queue q to the adopting cluster and back, with the messages "one", "two" and "three". It calls test when each cut has
-// begun. The test leaves the queue empty.
+// duringCuts moves the queue q to the adopting cluster and back, with the messages "one", "two" and "three". It calls test when
+// each cut has begun. The test leaves the queue empty.
 func duringCuts(t *testing.T, test func(t *testing.T, c, destination *Cluster)) {
 	stageOn(t, 1, func(t *testing.T, c *Cluster) {
 		n, old := c.Nodes[0], c.addFar(1)

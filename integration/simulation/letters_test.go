@@ -160,3 +160,36 @@ func TestStagedRejectionOutlivesItsMaster(t *testing.T) {
 		})
 	}
 }
+
+// A quorum queue with the strategy at-least-once keeps a dead letter until its full target has room, though another target has taken it.
+func TestStagedLetterWaitsForAFullQueue(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		n, _, _ := c.roles()
+		ch := n.channel()
+		for name, args := range map[string]rabbit.Table{
+			"q": {
+				"x-queue-type": "quorum", "x-dead-letter-exchange": "amq.fanout", "x-dead-letter-strategy": "at-least-once",
+				"x-overflow": "reject-publish",
+			},
+			"full":  {"x-max-length": 1, "x-overflow": "reject-publish"},
+			"other": nil,
+		} {
+			_, err := ch.QueueDeclare(name, true, false, false, false, args)
+			if must(t, err); name != "q" {
+				must(t, ch.QueueBind(name, "", "amq.fanout", false, nil))
+			}
+		}
+		publish(t, ch, "full", 0, 1)
+		n.store("letter")
+		d, _, err := ch.Get("q", false)
+		must(t, err)
+		must(t, d.Reject(false))
+		for _, want := range [][2]string{{"other", "letter"}, {"full", "0"}, {"full", "letter"}} {
+			c.Eventually(time.Minute, want[0]+" delivers "+want[1], func() bool {
+				d, _, err := ch.Get(want[0], true)
+				return err == nil && string(d.Body) == want[1]
+			})
+			time.Sleep(time.Second) // the full queue refuses the letter before it has room
+		}
+	})
+}

@@ -238,13 +238,34 @@ func TestStagedRingIsBrokenInTheMiddle(t *testing.T) {
 		leader, master, middle := c.roles()
 		must(t, setPolicy(leader, placed(master, middle)))
 		c.fill(master, "q", 1)
-		must(t, setPolicy(leader, placed(master, middle, leader)))
+		// The queue needs all three, or the master would mend the ring at once by leaving the silent mirror out.
+		must(t, setPolicy(leader, strings.Replace(placed(master, middle, leader), "{", `{"ha-min-in-sync":3,`, 1)))
 		leader.seesInSync(2)
 		defer c.cut(middle.touches)()
 		master.takes("0", false)
 		c.logs("declaring nodes down")
 		master.Kill()
 		leader.takes("0", true)
+	})
+}
+
+// A new master delivers by priority what the old one has taken.
+func TestStagedPrioritiesSurviveAFailover(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, _ := c.roles()
+		must(t, setPolicy(leader, mirrored))
+		ch := master.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-max-priority": 2})
+		must(t, err)
+		for priority, body := range []string{"low", "middle", "high"} {
+			p := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Priority: uint8(priority), Body: []byte(body)}
+			if d, err := ch.PublishWithDeferredConfirm("", "q", false, false, p); err != nil || !d.Wait() {
+				t.Fatalf("%q is not confirmed: %v", body, err)
+			}
+		}
+		master.Kill()
+		leader.seesInSync(1)
+		leader.delivers("high", "middle", "low")
 	})
 }
 

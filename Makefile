@@ -15,7 +15,7 @@ export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 export GOFLAGS := -trimpath $(GOFLAGS)
 
-.PHONY: build install uninstall packages packages-test manifests help run test ci-test race lint lint-go lint-scripts fmt docs record-names api-check clean soak \
+.PHONY: build install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
 	compare compare-generated compare-adopt compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
 
@@ -54,11 +54,15 @@ ci-test: ## run the slower tests with real processes (build tag ci)
 	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
-race: export GORACE = atexit_sleep_ms=0
-race: export CGO_ENABLED = 1
+race race-broker: export GORACE = atexit_sleep_ms=0
+race race-broker: export CGO_ENABLED = 1
 PACKAGES ?= ./...
 race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)
 	$(GO) test -race -timeout 60m $(PACKAGES)
+
+race-broker: ## the same for the broker's packages, as in CI; installs the compiler
+	.ci/need gcc=gcc,libc6-dev
+	$(GO) test -race -vet=off -timeout 30m ./dataplane/broker/...
 
 lint: lint-go lint-scripts ## run all linters
 

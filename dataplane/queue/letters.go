@@ -84,11 +84,11 @@ func (p *Process) addDeadLetter(seq uint64, d pendingLetter) {
 		// A node repeats its rejections in a new session, and must keep them for as long as in the old one.
 		if old.reason == ReasonRejected && !p.holdsRejection(old) && p.b.Returns(seq) <= DeathMark {
 			old.node, old.session, old.ack = d.node, d.session, d.ack
-			holdRejection(old)
+			p.holdRejection(old)
 		}
 		return
 	}
-	holdRejection(&d)
+	p.holdRejection(&d)
 	p.died(d.reason, true, 1)
 	p.deadLetters[seq] = &d
 	p.deadLetterBytes += d.size
@@ -181,9 +181,10 @@ func (p *Process) leaveWindow(d *pendingLetter) {
 	}
 }
 
-// holdRejection keeps the Ack that rejected a message from becoming stable.
-func holdRejection(d *pendingLetter) {
-	if d.ack != 0 {
+// holdRejection keeps the Ack that rejected a message from becoming stable, unless its session has ended: then the node sends
+// it again.
+func (p *Process) holdRejection(d *pendingLetter) {
+	if p.holdsRejection(d) {
 		d.node.acks.At(int(d.ack-d.node.firstAck)).missing++
 	}
 }

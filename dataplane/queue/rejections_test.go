@@ -3,6 +3,7 @@ package queue_test
 import (
 	"testing"
 
+	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 )
 
@@ -47,4 +48,37 @@ func TestRejectionIsKeptOverANewLink(t *testing.T) {
 	r.done(0)
 	r.stable()
 	r.wantKeptAcks("b", 0)
+}
+
+// A new master lacks a message that was rejected. It comes again just when the node that rejected it has begun a new session.
+func TestRejectedMessageArrivesBetweenSessions(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(queue.Settings{DeadLetter: true})
+	r.pub("c", 1, "m")
+	r.get("b", 1)
+	r.atts["b"].Reject(ch(1), r.idsOf("b", []string{"m"}))
+	r.run()
+	r.cut["c"] = true
+	r.failover("a", 0, false)
+	relink := func(node string) {
+		r.atts[node].LinkDown(nid("a"))
+		r.atts[node].LinkUp(nid("a"))
+	}
+	relink("b")
+	for _, o := range r.atts["b"].Outputs() { // its Hello alone arrives
+		if o.Kind == origin.Send {
+			r.must(r.proc.Handle(nid("b"), o.Message))
+		}
+	}
+	r.cut["b"], r.cut["c"] = true, false
+	relink("c")
+	r.run()
+	r.cut["b"] = false
+	relink("b")
+	r.run()
+	r.stable()
+	r.wantKeptAcks("b", 1)
+	if r.done(len(r.letters) - 1); r.held() != "" {
+		t.Errorf("the queue holds %q after its letter has arrived", r.held())
+	}
 }

@@ -17,8 +17,8 @@ import (
 
 const (
 	nodesAtOnce = 8
-	// readers is how many blocks are under way at a time.
-	readers = 4
+	// readers is how many blocks are under way at a time. More would keep the processors of a small node from its clients.
+	readers = 2
 	// partBytes is about how much one reader takes of a queue before it looks for other work.
 	partBytes = 16 << 20
 )

@@ -14,7 +14,10 @@ func writeBack(f *os.File, offset, size int64) error {
 	}
 	// A wait takes the disk's error away from the next Sync.
 	switch err := unix.SyncFileRange(int(f.Fd()), offset-size, size, unix.SYNC_FILE_RANGE_WAIT_BEFORE); err {
-	case nil, unix.ENOSYS, unix.EINVAL, unix.EOPNOTSUPP, unix.EPERM: // some file systems and sandboxes lack the call
+	case nil:
+		_ = unix.Fadvise(int(f.Fd()), offset-size, size, unix.FADV_DONTNEED) // a backup would push the node's files out of memory
+		return nil
+	case unix.ENOSYS, unix.EINVAL, unix.EOPNOTSUPP, unix.EPERM: // some file systems and sandboxes lack the call
 		return nil
 	default:
 		return os.NewSyscallError("sync_file_range", err)

@@ -12,7 +12,7 @@ const (
 	// DefaultBurst is a node's Options.Burst. A start during a burst reads that much twice.
 	DefaultBurst = 8 << 30
 	// burstPause is for how long no journal file is begun when a burst is over.
-	burstPause = 2 * time.Second
+	burstPause = 5 * time.Second
 	// burstRoom is how many times the journal's size must be free. A full disk could not give back what lies behind old messages.
 	burstRoom = 4
 )

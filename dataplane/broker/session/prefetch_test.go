@@ -113,3 +113,16 @@ func TestTagOfAConsumerWithoutAcks(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedQosDoesNotVisitTheConsumers(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		c := newRig(t).client()
+		c.declare("q", nil)
+		for i := range 100 {
+			c.consume("q", fmt.Sprint(i), 1)
+		}
+		if n := testing.AllocsPerRun(100, func() { c.must(c.Qos(t.Context(), 0)) }); n > 1 {
+			t.Errorf("a basic.qos that changes nothing allocates %v times", n)
+		}
+	})
+}

@@ -136,6 +136,10 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	}
 	var shares []share
 	c.mu.Lock()
+	if c.global.limit == int(globalPrefetch) { // clients set a prefetch before each consumer, and a channel may have thousands
+		c.mu.Unlock()
+		return nil
+	}
 	released := c.global.set(int(globalPrefetch))
 	for _, k := range c.consumers {
 		own := uint32(k.Prefetch)

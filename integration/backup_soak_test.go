@@ -158,7 +158,7 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 				return
 			}
 			took := time.Since(sent)
-			if felt.confirm = max(felt.confirm, took); took > 40*time.Millisecond {
+			if felt.confirm = max(felt.confirm, took); took > 50*time.Millisecond {
 				r.b.Logf("a confirm took %v at %s", took.Round(time.Millisecond), sent.Format("15:04:05.000"))
 			}
 		}

@@ -59,7 +59,9 @@ func Serve(ctx context.Context, conn net.Conn, node Node) error {
 type server struct {
 	conn net.Conn
 	node Node
-	busy atomic.Bool // a request is waiting or running
+
+	pending  atomic.Int32              // requests that wait or run: the next one may be read before the last has ended
+	answered atomic.Pointer[time.Time] // when the last one ended
 
 	mu  sync.Mutex // guards out: rows are flushed by a timer too
 	out *bufio.Writer
@@ -87,7 +89,7 @@ func (s *server) readRequests(ctx context.Context, requests chan<- request) erro
 		if err != nil {
 			return err
 		}
-		s.busy.Store(true)
+		s.pending.Add(1)
 		select {
 		case requests <- req:
 		case <-ctx.Done():
@@ -99,13 +101,20 @@ func (s *server) readRequests(ctx context.Context, requests chan<- request) erro
 // waitForRequest waits for the first byte of a request: as long as one is running, and idleTimeout after it. It leaves the
 // deadline for the rest of the request set.
 func (s *server) waitForRequest(in *bufio.Reader) error {
-	for {
-		if err := s.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
+	for since := time.Now(); ; {
+		if err := s.conn.SetReadDeadline(since.Add(idleTimeout)); err != nil {
 			return fmt.Errorf("serve admin connection: %w", err)
 		}
 		_, err := in.Peek(1)
-		if errors.Is(err, os.ErrDeadlineExceeded) && s.busy.Load() {
-			continue
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			if s.pending.Load() > 0 {
+				since = time.Now()
+				continue
+			}
+			if answered := s.answered.Load(); answered != nil && answered.After(since) {
+				since = *answered
+				continue
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("wait for an admin request: %w", err)
@@ -119,7 +128,11 @@ func (s *server) waitForRequest(in *bufio.Reader) error {
 
 // answer runs one request and writes all frames of its answer. An error means that the connection is of no more use.
 func (s *server) answer(ctx context.Context, req request) error {
-	defer s.busy.Store(false)
+	defer func() {
+		now := time.Now()
+		s.answered.Store(&now)
+		s.pending.Add(-1)
+	}()
 	timeout := MaxTimeout
 	if t := time.Duration(req.Timeout) * time.Millisecond; req.Timeout > 0 && req.Timeout <= MaxTimeout.Milliseconds() {
 		timeout = t

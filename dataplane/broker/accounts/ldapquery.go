@@ -122,7 +122,7 @@ func (e evaluation) inNestedGroup(group, attribute, scopeName string) (bool, err
 	}
 	members := []string{e.user.dn}
 	for i := 0; i < len(members); i++ {
-		if len(members) > maxGroups {
+		if len(members)-1 > maxGroups { // the first is the user
 			return false, fmt.Errorf("%q is in more than %d groups", e.user.dn, maxGroups)
 		}
 		entries, err := e.session.search(e.user.queries, cmp.Or(cfg.GroupBase, cfg.LookupBase), scope, equality(attribute, members[i]), noAttributes)

@@ -61,7 +61,8 @@ func TestEndsOfDelayedMessages(t *testing.T) {
 		c.delay("nobody", "unroutable")
 		c.delay("k", "kept")
 
-		readsNothing(t, c.consume(waitingQueue))
+		_, err := n[0].client().Consume(waitingQueue, "", false, false, false, false, nil)
+		fails(t, err, "consume from a queue that is bound to their exchange")
 		c.empties(waitingQueue)
 		if _, err := n[0].client().QueueDelete(waitingQueue, false, false, false); err == nil {
 			t.Error("the queue was deleted without its exchange")

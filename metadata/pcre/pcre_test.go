@@ -64,7 +64,7 @@ func TestRecordedAnswers(t *testing.T) {
 }
 
 func TestWhatCannotBeExpressedIsRefused(t *testing.T) {
-	for _, pattern := range []string{`(a(?R)?)`, `(a)(?1)`, `(?|(a)|(b))`, `(?(?=a)a|b)`, `a(*SKIP)b`, `(*UTF8)a`, `\X`, `(?C1)`, "a\x00b", `(?J)a`} {
+	for _, pattern := range []string{`(a(?R)?)`, `(a)(?1)`, `(?|(a)|(b))`, `(?(?=a)a|b)`, `a(*SKIP)b`, `(*UTF8)a`, `\X`, `(?C1)`, "a\x00b", `(?J)a`, `(?X)a`} {
 		if _, err := Translate(pattern); err == nil || !strings.Contains(err.Error(), "is not supported") {
 			t.Errorf("%q: got %v, want a refusal", pattern, err)
 		}

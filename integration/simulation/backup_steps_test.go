@@ -1,0 +1,96 @@
+package simulation
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	snap "warren/dataplane/snapshot"
+)
+
+// Shovels and upstreams would move messages before the queues have their own.
+func TestRestoreCreatesShovelsAndUpstreamsLast(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		c.fill(c.Nodes[0], "q", 3)
+		must(t, c.Nodes[0].importFile([]byte(`{"parameters":[
+			{"vhost":"/","component":"shovel","name":"s","value":{"src-uri":"amqp://","src-queue":"idle","dest-uri":"amqp://","dest-queue":"q"}},
+			{"vhost":"/","component":"federation-upstream","name":"u","value":{"uri":"amqp://"}}]}`)))
+		dir := t.TempDir()
+		tool{node: c.Nodes[0], dir: dir}.create()
+		c.close()
+
+		var mu sync.Mutex
+		var steps []string
+		n := serving(t, 2, 1).Nodes[0]
+		tool{n, dir, func(_ string, args any) {
+			mu.Lock()
+			defer mu.Unlock()
+			if r, ok := args.(snap.RestoreRequest); ok && r.Step == snap.StepWrite {
+				steps = append(steps, "messages")
+			} else if file, ok := args.(admin.DefinitionsFile); ok {
+				text, _ := file.Text() // the node reports a bad one
+				for _, what := range []string{"q", "shovel", "federation-upstream"} {
+					if strings.Contains(string(text), `"`+what+`"`) && !slices.Contains(steps, what) {
+						steps = append(steps, what)
+					}
+				}
+			}
+		}}.restore(backup.RestoreOptions{})
+		if want := []string{"q", "messages", "shovel", "federation-upstream"}; !slices.Equal(steps, want) {
+			t.Errorf("the restore sent %q, want %q", steps, want)
+		}
+		n.holdsNumbers("q", 0, 3)
+	})
+}
+
+// importFile does what import_definitions does.
+func (n *Node) importFile(text []byte) error {
+	packed, err := admin.PackDefinitions(text)
+	if err != nil {
+		return err
+	}
+	return n.Ask(func(ctx context.Context, n admin.Node) error {
+		report, err := admin.ApplyDefinitions.Ask(ctx, n, admin.DefinitionsFile{Packed: packed})
+		if err == nil && !report.Imported {
+			err = admin.Errorf(admin.CodeRefused, "%v", report.Lines)
+		}
+		return err
+	})
+}
+
+func TestQueueThatSpoilsTwentyCutsIsMissing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		n := c.Nodes[0]
+		c.fill(n, "q", 1)
+		for spoil, missing := range map[int]bool{19: false, 20: true} {
+			cuts := 0
+			b := tool{n, t.TempDir(), func(_ string, args any) {
+				mark, ok := args.(snap.MarkRequest)
+				if !ok {
+					return
+				}
+				if cuts++; cuts > spoil {
+					return
+				}
+				if err := n.Ask(func(ctx context.Context, n admin.Node) error { // the node forgets that it watches the queue
+					_, err := admin.BackupEnd.Ask(ctx, n, mark.Address)
+					return err
+				}); err != nil {
+					t.Error(err)
+				}
+			}}
+			created, err := b.tryCreate(t.Context(), backup.CreateOptions{})
+			must(t, err)
+			named := len(created.Missing) == 1 && created.Missing[0].Name.Name == "q" && created.Missing[0].Reason != ""
+			if cuts != 20 || named != missing || created.Complete() == missing {
+				t.Errorf("with %d spoiled cuts the backup made %d, and lacks %v", spoil, cuts, created.Missing)
+			}
+		}
+	})
+}

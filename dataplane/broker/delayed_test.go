@@ -61,8 +61,7 @@ func TestEndsOfDelayedMessages(t *testing.T) {
 		c.delay("nobody", "unroutable")
 		c.delay("k", "kept")
 
-		_, err := n[0].client().Consume(waitingQueue, "", false, false, false, false, nil)
-		fails(t, err, "consume from a queue that is bound to their exchange")
+		readsNothing(t, c.consume(waitingQueue))
 		c.empties(waitingQueue)
 		if _, err := n[0].client().QueueDelete(waitingQueue, false, false, false); err == nil {
 			t.Error("the queue was deleted without its exchange")
@@ -88,5 +87,14 @@ func TestHistoryKeepsTwentyMessagesUntilTheyExpire(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		check(t, c.QueueBind("late", "", "h", false, nil))
 		c.empties("late")
+	})
+}
+
+func TestConsumerOfDelayedMessagesIsReported(t *testing.T) {
+	onLoggedNode(t, "", func(t *testing.T, n *member, log *recordedLog) {
+		n.client().declareDelayed().consume(waitingQueue)
+		if got := log.count("consumer has no effect"); got != 1 {
+			t.Errorf("the log warns %d times", got)
+		}
 	})
 }

@@ -20,13 +20,13 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	if err != nil {
 		return err
 	}
-	if _, holds := q.HoldsFor(); holds && !state.IsHistoryQueue(q.Name) {
-		return amqp.Errorf(amqp.PreconditionFailed, "delayed messages go to no consumer before they are due: "+
-			"consume from a queue that is bound to their exchange, not from queue '%s' in vhost '%s'", q.Name, q.Vhost)
-	}
 	args, err := declare.ConsumerOf(q.Vhost, q.DeclaredType(), r, c.sess.info.ClientProperties)
 	if err != nil {
 		return err
+	}
+	if _, holds := q.HoldsFor(); holds && !state.IsHistoryQueue(q.Name) {
+		c.service.cfg.Log.Warn("consumer has no effect", "queue", q.Name, "vhost", q.Vhost,
+			"reason", "delayed messages go only to the queues that are bound to their exchange")
 	}
 	if q.Type == state.Stream {
 		return c.consumeStream(ctx, q, from, r, args)

@@ -363,6 +363,8 @@ func TestAddressInUse(t *testing.T) {
 	}
 	r.server.Stop("x")
 	r.start()
+	r.mu.Lock() // Start follows the node in the background, too
+	defer r.mu.Unlock()
 	if r.server.Serving() || r.failed == nil {
 		t.Errorf("serving without an address, %v", r.failed)
 	}

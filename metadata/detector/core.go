@@ -2,6 +2,7 @@ package detector
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"warren/metadata/state"
@@ -124,6 +125,14 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	c.takeGrant(now, p, h)
 	c.takeAnswer(now, p, h)
 	return reply
+}
+
+// heardAll says whether each of the other nodes was heard since this process began.
+func (c *core) heardAll(nodes []string) bool {
+	return !slices.ContainsFunc(nodes, func(node string) bool {
+		p := c.peers[node]
+		return node != c.self && (p == nil || !p.ever)
+	})
 }
 
 // takeAnswer notes that the sender hears this node. One of an earlier version does not say whether it does.

@@ -55,7 +55,7 @@ type Config struct {
 	Before uint64
 	// Clock is the time since some fixed moment, by CLOCK_BOOTTIME.
 	Clock func() time.Duration
-	// Time is the time in Unix milliseconds with which this node begins, before it hears a leader.
+	// Time is the time in Unix milliseconds with which this node begins, before it hears the cluster's.
 	Time    int64
 	Network Network
 	Raft    Raft
@@ -151,7 +151,6 @@ func (d *Detector) tick() {
 	}
 	var down []state.DownNode
 	if leads {
-		d.time.lead()
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
 	why, late := d.core.minority(now, voters, term), d.core.late(now)
@@ -182,12 +181,15 @@ func (d *Detector) send(node string, ask bool) {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
+	if leader == d.cfg.Self && !d.leadTime() {
+		leader = "" // the others take their time from the node that says it leads
+	}
 	applied := d.cfg.Raft.Applied()
 	d.mu.Lock()
 	now := d.cfg.Clock()
 	h := d.core.compose(now, node, leader, term, applied, ask)
 	d.mu.Unlock()
-	h.Time = d.time.at(now)
+	h.Time = d.time.tell(now)
 	d.cfg.Network.SendHeartbeat(node, h.encode())
 }
 
@@ -205,9 +207,9 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 		d.log.Warn("heartbeat dropped", "node", from, "error", err)
 		return
 	}
-	if leader, _ := d.cfg.Raft.Leader(); leader == from {
-		d.time.hear(d.cfg.Clock(), h.Time)
-	}
+	// A leader that has restarted is still taken for the leader here, so it has to say so itself.
+	leader, _ := d.cfg.Raft.Leader()
+	d.time.hear(d.cfg.Clock(), h.Time, leader == from && h.Leader == from)
 	d.mu.Lock()
 	reply := d.core.hear(d.cfg.Clock(), from, h)
 	d.wake()

@@ -27,7 +27,7 @@ type heartbeat struct {
 	Heard   uint64 `msgpack:"e"`
 	// Over: the sender knows that all its incarnations up to this one have ended, since it holds the data directory that they held.
 	Over uint64 `msgpack:"v,omitempty"`
-	// Time is the sender's reading of the cluster's time; it counts if the sender leads.
+	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
 	Time int64 `msgpack:"s,omitempty"`
 	// Ask: send a heartbeat back at once.
 	Ask bool `msgpack:"k"`

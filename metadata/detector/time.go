@@ -10,7 +10,7 @@ import (
 // What expires (messages, unused queues) has to live as long on one node as on another, whatever their clocks show: a master may move at
 // any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins as the clock of the
 // first leader, goes on by each node's count of elapsed time, and is what the leader says: its heartbeats carry it, and one that takes
-// over goes on from what it was.
+// over goes on from what it was. A node that starts has only its clock, which may be wrong: it tells nobody a time until it has the cluster's.
 
 const (
 	// timeTolerance is how far the leader may seem to be behind: heartbeats take time.
@@ -24,36 +24,58 @@ const (
 // sharedTime is this node's reading of the cluster's time. Readers need no lock.
 type sharedTime struct {
 	ahead atomic.Int64 // of the local count of elapsed time, in milliseconds
-	known atomic.Bool  // a leader was heard, if only one of an earlier version that does not tell the time
+	has   atomic.Bool  // it is the cluster's time, and no longer this machine's clock
+	known atomic.Bool  // this node has led, or heard a leader, if only one of an earlier version that does not tell the time
 
-	mu      sync.Mutex
-	follows bool    // a leader was heard, or this node has led
-	behind  []int64 // by how much the leader's time seemed to be behind, newest last
+	mu     sync.Mutex
+	led    time.Duration // when this node first led; 0: never
+	behind []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
 // at is the time in Unix milliseconds when the local count is at now.
 func (t *sharedTime) at(now time.Duration) int64 { return now.Milliseconds() + t.ahead.Load() }
 
-// lead notes that this node's time is the cluster's, so that one late heartbeat of its successor does not set it back.
-func (t *sharedTime) lead() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.follows = true
+// tell is the time for a heartbeat; 0 if this node has only its clock.
+func (t *sharedTime) tell(now time.Duration) int64 {
+	if !t.has.Load() {
+		return 0
+	}
+	return t.at(now)
 }
 
-// hear takes the time that the leader's heartbeat carries. What it says was true when it was sent, so this node's time is behind by at least
-// the difference, and ahead by at most it.
-func (t *sharedTime) hear(now time.Duration, theirs int64) {
-	defer t.known.Store(true)
+// lead says whether this node, which leads, has the cluster's time. Its clock becomes that time if no voter has one to tell: when all
+// were heard, or after patience.
+func (t *sharedTime) lead(now, patience time.Duration, allHeard bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.led == 0 {
+		t.led = now
+	}
+	if !t.has.Load() && !allHeard && now-t.led < patience {
+		return false
+	}
+	t.has.Store(true)
+	t.known.Store(true)
+	return true
+}
+
+// hear takes the time that a heartbeat carries: any node's until a leader was heard, then the leader's. What it says was true when it was
+// sent, so this node's time is behind by at least the difference, and ahead by at most it.
+func (t *sharedTime) hear(now time.Duration, theirs int64, leader bool) {
+	if leader {
+		defer t.known.Store(true)
+	}
 	if theirs == 0 {
-		return // an earlier version
+		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ahead := theirs - t.at(now)
 	switch {
-	case !t.follows, ahead > 1: // more than rounding: no delay makes the leader seem ahead
-		t.follows = true
+	case !t.has.Load():
+	case !leader && (t.known.Load() || ahead <= 1):
+		return
+	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
 	case ahead >= -timeTolerance.Milliseconds():
 		t.behind = t.behind[:0]
 		return
@@ -66,7 +88,20 @@ func (t *sharedTime) hear(now time.Duration, theirs int64) {
 		}
 	}
 	t.ahead.Add(ahead)
+	t.has.Store(true)
 	t.behind = t.behind[:0]
+}
+
+// leadTime says whether this node, which leads, has the cluster's time.
+func (d *Detector) leadTime() bool {
+	allHeard := true
+	if !d.time.has.Load() {
+		voters := d.cfg.Raft.Voters()
+		d.mu.RLock()
+		allHeard = d.core.heardAll(voters)
+		d.mu.RUnlock()
+	}
+	return d.time.lead(d.cfg.Clock(), 2*d.cfg.Timing.Interval, allHeard)
 }
 
 // Time is the time that all nodes of the cluster share, in Unix milliseconds. It flows evenly: clocks that are set do not move it.
@@ -79,22 +114,24 @@ func (d *Detector) LearnTime(ctx context.Context) {
 	defer cancel()
 	again := time.NewTicker(d.cfg.Timing.Interval)
 	defer again.Stop()
-	for {
+	for asked := ""; ; {
 		d.mu.RLock()
 		heard := d.heard
 		d.mu.RUnlock()
 		leader, _ := d.cfg.Raft.Leader()
-		if leader == d.cfg.Self || d.time.known.Load() {
+		if leader == d.cfg.Self && d.leadTime() || d.time.known.Load() {
 			return
 		}
-		if leader != "" {
+		if leader != "" && leader != d.cfg.Self && leader != asked {
 			d.send(leader, true)
+			asked = leader
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-heard:
 		case <-again.C:
+			asked = ""
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestTimeIsShared(t *testing.T) {
 func TestLateHeartbeatsDoNotCount(t *testing.T) {
 	var s sharedTime
 	now := 100 * time.Second
-	s.hear(now, 1_000_000)
+	s.hear(now, 1_000_000, true)
 	for _, c := range []struct {
 		after  time.Duration
 		theirs int64
@@ -56,14 +56,14 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 		{time.Second, 0, 1_006_000},         // of an earlier version
 	} {
 		now += c.after
-		s.hear(now, c.theirs)
+		s.hear(now, c.theirs, true)
 		if got := s.at(now); got != c.want {
 			t.Errorf("heard %d: %d, want %d", c.theirs, got, c.want)
 		}
 	}
 	for i := range timeSamples {
 		now += time.Second
-		s.hear(now, s.at(now)-5000-int64(i%3)*100)
+		s.hear(now, s.at(now)-5000-int64(i%3)*100, true)
 	}
 	if got := s.at(now); got != 1_006_000+10_000-5000 {
 		t.Errorf("after %d heartbeats that are five seconds behind: %d", timeSamples, got)
@@ -73,8 +73,8 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 // A node that took the time from a late heartbeat catches up with the next one: else what it stamps expires early elsewhere.
 func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 	var shared sharedTime
-	shared.hear(150*time.Millisecond, 1000)
-	shared.hear(500*time.Millisecond, 1500)
+	shared.hear(150*time.Millisecond, 1000, true)
+	shared.hear(500*time.Millisecond, 1500, true)
 	if got := shared.at(500 * time.Millisecond); got != 1500 {
 		t.Errorf("the time is %d, the leader's is 1500", got)
 	}
@@ -82,8 +82,49 @@ func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 
 func TestFormerLeaderKeepsItsTime(t *testing.T) {
 	var shared sharedTime
-	shared.lead()
-	if shared.hear(5*time.Second, 3000); shared.at(5*time.Second) != 5000 {
+	shared.lead(time.Second, time.Second, true)
+	if shared.hear(5*time.Second, 3000, true); shared.at(5*time.Second) != 5000 {
 		t.Error("one late heartbeat has set the time back")
 	}
+}
+
+// A node that starts with a wrong clock moves nobody's time, whether the others still take it for the leader or elect it.
+func TestRestartedLeaderTakesTheTime(t *testing.T) {
+	for _, wrong := range []time.Duration{time.Hour, -time.Hour} {
+		for _, unheard := range []time.Duration{0, 400 * time.Millisecond} {
+			simulate(t, abc, func(t *testing.T, w *world) {
+				w.kill("a")
+				w.with(func() { w.skew, w.cut[[2]string{"b", "a"}], w.cut[[2]string{"c", "a"}] = wrong, true, true })
+				w.start("a", 2)
+				time.Sleep(unheard)
+				w.isolate("a", false)
+				w.node("a").d.LearnTime(t.Context())
+				for range 100 {
+					for _, name := range abc {
+						if off := time.Since(time.UnixMilli(w.node(name).d.Time())); off.Abs() > timeTolerance {
+							t.Fatalf("a clock wrong by %v, %v without the others: the time of %s is off by %v", wrong, unheard, name, off)
+						}
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
+			})
+		}
+	}
+}
+
+// When all nodes have stopped, the leader's clock counts, and a node that stays away is not waited for.
+func TestTimeBeginsAgainWithoutANode(t *testing.T) {
+	simulate(t, abc, func(t *testing.T, w *world) {
+		for _, name := range abc {
+			w.kill(name)
+		}
+		w.start("a", 2)
+		w.with(func() { w.skew = time.Hour })
+		w.start("b", 2)
+		began := time.Now()
+		w.node("b").d.LearnTime(t.Context())
+		if off := time.Since(time.UnixMilli(w.node("b").d.Time())); off.Abs() > timeTolerance || time.Since(began) >= timeWait {
+			t.Errorf("the time is off by %v after %v", off, time.Since(began))
+		}
+	})
 }

@@ -215,8 +215,8 @@ func (d *Dir) SetRecovered(cluster string, without []string) error {
 	return err
 }
 
-// timeStep is a change of the clock that is remembered.
-const timeStep = time.Second
+// timeStep is a change of the clock that is remembered. It is less than nodes may differ by, so that a restart adds little to that.
+const timeStep = 100 * time.Millisecond
 
 // SetTime remembers how far the cluster's time (detector.Time, Unix milliseconds) is from this machine's clock. Small changes, as they
 // happen all the time, are not written.

@@ -161,7 +161,7 @@ func TestCrashed(t *testing.T) {
 	}
 }
 
-// The cluster's time is remembered while it is followed: when it has moved by a second, not before.
+// The cluster's time is remembered while it is followed: when it has moved by a tenth of a second, not before.
 func TestFollowTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := open(t, vfs.NewMem())
@@ -172,7 +172,7 @@ func TestFollowTime(t *testing.T) {
 			defer close(done)
 			d.FollowTime(ctx, func() int64 { return time.Now().UnixMilli() + ahead.Load() }, slog.New(slog.DiscardHandler))
 		}()
-		for _, step := range []struct{ ahead, remembered int64 }{{999, 0}, {5000, 5000}, {5999, 5000}, {-3000, -3000}} {
+		for _, step := range []struct{ ahead, remembered int64 }{{99, 0}, {5000, 5000}, {5099, 5000}, {5100, 5100}, {-3000, -3000}} {
 			ahead.Store(step.ahead)
 			time.Sleep(2 * timePoll)
 			if got := d.Identity().TimeAhead; got != step.remembered {

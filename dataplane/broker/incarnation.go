@@ -123,6 +123,9 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+	if n.detector.LearnTime(starting); starting.Err() != nil {
+		return interrupted(ctx, inc.ctx)
+	}
 	if n.cfg.Witness {
 		if err := n.members.CheckWitness(); err != nil {
 			return err
@@ -158,7 +161,6 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("NodeUp of incarnation %d was refused: %w", inc.self.Incarnation, err)
 	}
-	n.detector.LearnTime(starting)
 	return n.data.SetMember(n.identified.Load())
 }
 

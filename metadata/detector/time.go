@@ -73,6 +73,7 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader bool) {
 	ahead := theirs - t.at(now)
 	switch {
 	case !t.has.Load():
+	case leader && !t.known.Load() && ahead < -timeWait.Milliseconds(): // a node of an earlier version has told its own clock
 	case !leader && (t.known.Load() || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
@@ -101,16 +102,19 @@ func (d *Detector) leadTime() bool {
 		allHeard = d.core.heardAll(voters)
 		d.mu.RUnlock()
 	}
-	return d.time.lead(d.cfg.Clock(), 2*d.cfg.Timing.Interval, allHeard)
+	return d.time.lead(d.cfg.Clock(), d.timePatience(), allHeard)
 }
+
+// timePatience is for how long a leader without the cluster's time waits for silent voters.
+func (d *Detector) timePatience() time.Duration { return 2 * d.cfg.Timing.Interval }
 
 // Time is the time that all nodes of the cluster share, in Unix milliseconds. It flows evenly: clocks that are set do not move it.
 func (d *Detector) Time() int64 { return d.time.at(d.cfg.Clock()) }
 
 // LearnTime waits until Time is the cluster's: until this node has heard the leader or leads. It gives up when ctx ends, and after
-// three seconds. A node calls it before it serves clients, since their messages would expire by its own clock.
+// three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
 func (d *Detector) LearnTime(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, timeWait)
+	ctx, cancel := context.WithTimeout(ctx, max(timeWait, 3*d.timePatience()))
 	defer cancel()
 	again := time.NewTicker(d.cfg.Timing.Interval)
 	defer again.Stop()

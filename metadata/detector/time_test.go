@@ -128,3 +128,14 @@ func TestTimeBeginsAgainWithoutANode(t *testing.T) {
 		}
 	})
 }
+
+// A follower of an earlier version tells its own clock when it starts. The leader's first word corrects that.
+func TestLeaderCorrectsAFollowersClock(t *testing.T) {
+	var shared sharedTime
+	shared.hear(time.Second, 3_601_000, false)
+	shared.hear(time.Second, 1000, true)
+	shared.hear(time.Second, 3_601_000, false)
+	if got := shared.at(time.Second); got != 1000 {
+		t.Errorf("the time is %d, the leader's is 1000", got)
+	}
+}

@@ -110,6 +110,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureTransient:      "A transient queue without a mirror that may be promoted is deleted with its master",
 		state.FeatureEncryptedLinks: "Links between hosts must be encrypted",
 		state.FeatureIncarnations:   "A node can take the name of a forgotten one, whatever its clock shows",
+		state.FeatureUnwritten:      "A new queue runs again when its nodes fail before they have stored it, even if one loses its disk",
 		state.FeatureBackup:         "Backups can be restored",
 		state.FeatureImport:         "Definitions are imported as a whole or not at all",
 		state.FeaturePatterns:       "Permissions and policies may have patterns that older versions misread, such as [[:digit:]]",

@@ -182,6 +182,11 @@ func setClock(n *Node, rng *rand.Rand) (mend func()) {
 // wipe ends the node and empties its disk.
 func (n *Node) wipe() {
 	n.PowerOff()
+	n.empty()
+}
+
+// empty empties the disk of a node that has ended.
+func (n *Node) empty() {
 	if err := errors.Join(n.disk.mem.RemoveAll(dataDir), n.disk.mem.SyncDir("/")); err != nil {
 		n.c.t.Fatalf("empty the disk of %s: %v", n.Name(), err)
 	}

@@ -157,3 +157,29 @@ func TestStagedSettingAsideSparesNewQueues(t *testing.T) {
 		}
 	})
 }
+
+// The power fails before any copy of new queues is stored, and one node comes back empty. The copies of the others are whole.
+func TestStagedNewQueuesOutliveALostDisk(t *testing.T) {
+	for lost := range 3 {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, _, _ := c.roles()
+			must(t, setPolicy(leader, mirrored))
+			time.Sleep(time.Second) // an empty node takes its incarnation from the clock's seconds
+			mend := c.stallMessages()
+			must(t, leader.importQueues(3))
+			for _, n := range c.Nodes {
+				n.PowerOff()
+			}
+			mend()
+			c.Nodes[lost].empty()
+			for _, n := range c.Nodes {
+				n.PowerOn()
+			}
+			for _, q := range leader.running(3) {
+				if q.Lost > 0 || q.LostMore {
+					t.Errorf("%s reports %d lost messages, perhaps more: %t", q.Name, q.Lost, q.LostMore)
+				}
+			}
+		})
+	}
+}

@@ -133,6 +133,8 @@ type MirrorUnsynchronised struct {
 	Incarnation uint64 `msgpack:"i"`
 	JoinIndex   uint64 `msgpack:"j"`
 	Reason      string `msgpack:"r"` // for the log
+	// Unwritten (FeatureUnwritten): the copy was never written. It stays one of LastSynchronised, behind the others; see Queue.Vouches.
+	Unwritten bool `msgpack:"u,omitempty"`
 }
 
 // RecoverQueue lets a member of LastSynchronised, whose node is up again, go on with a queue that is down, from its own

@@ -44,6 +44,8 @@ const (
 	FeatureBridges = "warren_bridges"
 	// FeatureIncarnations: the highest incarnation of the nodes that were forgotten is remembered.
 	FeatureIncarnations = "warren_incarnations"
+	// FeatureUnwritten: the record of a queue that is down says which of its copies were never written.
+	FeatureUnwritten = "warren_unwritten"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -69,6 +71,7 @@ func SupportedFeatures() []string {
 		FeatureStorage,
 		FeatureTracing,
 		FeatureTransient,
+		FeatureUnwritten,
 		FeatureZones,
 	}
 }
@@ -87,6 +90,9 @@ func FeatureOf(cmd Command) string {
 	}
 	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
 		return FeatureImport // an older leader would match no queue
+	}
+	if u, ok := cmd.(*MirrorUnsynchronised); ok && u.Unwritten {
+		return FeatureUnwritten
 	}
 	switch n := cmd.number(); {
 	case n == numPromoteMirror, n >= numPutVhost && n <= numSetUserPassword:

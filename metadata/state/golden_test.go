@@ -15,7 +15,8 @@ var update = flag.Bool("update", false, "write the golden files of a new version
 
 // laterFields were added to released commands, behind a feature flag. Without them a command keeps its bytes.
 var laterFields = map[string]bool{
-	"EnableFeature.Vhosts": true,
+	"EnableFeature.Vhosts":           true,
+	"MirrorUnsynchronised.Unwritten": true,
 }
 
 // fill sets every field of v to something that is not zero.

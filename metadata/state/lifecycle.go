@@ -175,7 +175,7 @@ func (s *State) assignAgain(index uint64, was *Queue) {
 // any more, to whom the promotion table names. It is false if the queue has to go on waiting.
 func (s *State) inherit(index uint64, q *Queue) bool {
 	for _, p := range q.LastSynchronised {
-		if m := q.member(p.Node); m != nil && m.State == MemberJoining {
+		if m := q.member(p.Node); m != nil && m.State == MemberJoining && q.Vouches(p.Node) {
 			m.State, m.JoinIndex = MemberUp, index
 			q.promote(m.Node, false)
 			return true

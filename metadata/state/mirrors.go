@@ -73,6 +73,8 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 		return unfit(q, "%s/%d joined at %d has no place", c.Node, c.Incarnation, c.JoinIndex)
 	}
 	switch {
+	case c.Unwritten:
+		return s.noteUnwritten(index, q, c.Node)
 	case q.Status == QueueDown:
 		q.forgetVoucher(c.Node)
 		s.reviveUnvouched(index, q)
@@ -119,7 +121,7 @@ func (s *State) recoverQueue(index uint64, c *RecoverQueue) Result {
 		return unfit(q, "it is %s in epoch %d", q.Status, q.Epoch)
 	case m == nil || m.State != MemberJoining || m.Incarnation != c.Incarnation:
 		return unfit(q, "%s/%d is not up", c.Node, c.Incarnation)
-	case !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node == c.Node }):
+	case !q.Vouches(c.Node):
 		return unfit(q, "%s was not synchronised", c.Node)
 	}
 	m.State, m.JoinIndex = MemberUp, index
@@ -144,7 +146,7 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 		return unfit(q, "%s was never in a view", c.Node)
 	}
 	m.State, m.JoinIndex = MemberUp, index
-	loss := !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node == c.Node })
+	loss := !q.Vouches(c.Node)
 	q.promote(c.Node, loss)
 	if loss {
 		q.LastSynchronised = nil

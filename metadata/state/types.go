@@ -269,6 +269,8 @@ type Queue struct {
 	// LastSynchronised are those who may recover the queue from their own disks. Set when the queue goes down, kept after
 	// RecoverQueue until the revived master acts (MasterActing).
 	LastSynchronised []Place `msgpack:"ls"`
+	// Unwritten are the nodes of LastSynchronised that have said that their copies were never written. Empty while the queue runs.
+	Unwritten []string `msgpack:"uw,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.

@@ -3,7 +3,6 @@ package masters
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"warren/metadata/state"
 )
@@ -38,7 +37,7 @@ func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string
 		}
 		p := Plan{
 			Queue: q.ID, Epoch: q.Epoch, Node: member.Node, Incarnation: member.Incarnation, LastMaster: q.Master,
-			Vouched:  slices.ContainsFunc(q.LastSynchronised, func(p state.Place) bool { return p.Node == member.Node }),
+			Vouched:  q.Vouches(member.Node),
 			Messages: m.messages(ctx, member.Node, q.ID),
 		}
 		if best.Node == "" || p.Vouched && !best.Vouched || p.Vouched == best.Vouched && p.Messages > best.Messages {

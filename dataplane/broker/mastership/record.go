@@ -49,8 +49,13 @@ func Assignment(q *state.Queue) mirror.Assignment {
 }
 
 // UnwrittenTurn says what a copy that was never written does about its queue, which is down. Its disk may be an old snapshot, so it goes on
-// only as the last of those who vouch. Such copies withdraw, but for one that waits to be the last; never the master, for whom others wait.
-func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
+// only as the last of those who vouch; before that it waits or says what it is. noted: the record keeps that (state.FeatureUnwritten).
+// Without, saying it means to withdraw, so one copy waits to be the last; never the master, for whom others wait.
+func UnwrittenTurn(q *state.Queue, node string, noted bool) (last, waits bool) {
+	if noted {
+		last = q.OthersUnwritten(node)
+		return last, !last && slices.Contains(q.Unwritten, node)
+	}
 	if len(q.LastSynchronised) == 1 {
 		return q.LastSynchronised[0].Node == node, false
 	}

@@ -64,7 +64,8 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
-	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
+	noted := c.unwritten && c.host.enabled(state.FeatureUnwritten)
+	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name, noted)
 	if c.unwritten && waits {
 		return nil
 	}
@@ -72,6 +73,9 @@ func (e *entry) recover() error {
 	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, whole, c.host.cfg.RecoveryWait)
 	if cmd == nil {
 		return nil
+	}
+	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && noted && !last {
+		report.Unwritten, report.Reason = true, "its copy was never written"
 	}
 	if wait > 0 {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)
@@ -93,7 +97,7 @@ func recovery(q *state.Queue, self string, whole bool, recoveryWait time.Duratio
 	case !whole:
 		return damageReport(q, m), 0
 	case q.Type.ByMajority() && q.MembersUp() >= q.MinCopies() && !masterIsUp(q): // they can confirm without it
-	case q.Master != self && vouched(q.Master): // one that came back without what it had does not count
+	case q.Master != self && vouched(q.Master) && !slices.Contains(q.Unwritten, q.Master): // one that came back with nothing does not count
 		wait = recoveryWait
 	}
 	return &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: m.Node, Incarnation: m.Incarnation}, wait

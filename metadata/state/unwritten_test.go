@@ -1,0 +1,35 @@
+package state
+
+import "testing"
+
+func TestUnwrittenCopyStandsBack(t *testing.T) {
+	m := newMachine(t, "a", "b", "c")
+	m.policy("ha", "^", haAll)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "a", "b", "c")
+	for _, node := range []string{"a", "b"} {
+		m.up(node, 2)
+		m.ok(&MirrorUnsynchronised{Queue: id, Node: node, Incarnation: 2, JoinIndex: id, Unwritten: true})
+	}
+	goOn := &RecoverQueue{Queue: id, Epoch: 1, Node: "b", Incarnation: 2}
+	m.refused(goOn, ErrStale) // c may have messages
+	m.up("c", 2)
+	m.ok(&MirrorUnsynchronised{Queue: id, Node: "c", Incarnation: 2, JoinIndex: id, Reason: "empty disk"})
+	m.expect(id, "down a e1: a. b. c. last:a last:b")
+	m.ok(goOn)
+	m.expect(id, "running b e2: b+ a. c. last:a last:b")
+	if q := m.queue(id); len(q.Unwritten) > 0 {
+		t.Errorf("the copies of %v count as never written while the queue runs", q.Unwritten)
+	}
+}
+
+func TestPromotingAnUnwrittenCopyCountsAsALoss(t *testing.T) {
+	m := newMachine(t, "a", "b")
+	m.policy("ha", "^", haAll)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "a", "b")
+	m.up("b", 2)
+	m.ok(&MirrorUnsynchronised{Queue: id, Node: "b", Incarnation: 2, JoinIndex: id, Unwritten: true})
+	m.ok(&PromoteMirror{Queue: id, Epoch: 1, Node: "b", Incarnation: 2})
+	m.expect(id, "running b e2: b+ a/ loss:2")
+}

@@ -115,20 +115,14 @@ func TestStagedOldSnapshotDoesNotEmptyANewerQueue(t *testing.T) {
 		stageOn(t, 3, func(t *testing.T, c *Cluster) {
 			leader, _, _ := c.roles()
 			must(t, setPolicy(leader, mirrored))
-			old, files := c.Nodes[set], map[string][]byte{}
-			for _, p := range below(old.disk.mem, dataDir+"/queues") {
-				files[p], _ = vfs.ReadFile(old.disk.mem, p)
-			}
+			restore := c.Nodes[set].snapshotDisk()
 			c.fill(c.Nodes[0], "q", 0)
 			leader.seesInSync(2)
 			leader.store("one", "two")
 			for _, n := range c.Nodes {
 				n.PowerOff()
 			}
-			must(t, old.disk.mem.RemoveAll(dataDir+"/queues"))
-			for p, content := range files {
-				must(t, errors.Join(old.disk.mem.MkdirAll(filepath.Dir(p)), vfs.ReplaceFile(old.disk.mem, p, content)))
-			}
+			restore()
 			for _, n := range c.Nodes {
 				n.PowerOn()
 			}
@@ -181,5 +175,56 @@ func TestStagedNewQueuesOutliveALostDisk(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// One node returns on a snapshot from before a queue was declared, the other with a damaged message. The empty copy must not pass for whole,
+// whichever comes first.
+func TestStagedOldSnapshotDoesNotReplaceADamagedCopy(t *testing.T) {
+	for _, oldFirst := range []bool{true, false} {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, old, damaged := c.roles()
+			must(t, setPolicy(leader, strings.ReplaceAll(placed(old, damaged), "when-synced", "always")))
+			restore := old.snapshotDisk()
+			c.fill(old, "q", 0)
+			leader.seesInSync(1)
+			leader.store("damaged")
+			leader.store("whole")
+			time.Sleep(5 * time.Second) // the digest is written, by which the copy knows what it has lost
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+			restore()
+			damaged.spoil("damaged")
+			first, second := old, damaged
+			if !oldFirst {
+				first, second = second, first
+			}
+			leader.Start()
+			first.Start()
+			time.Sleep(10 * time.Second)
+			second.Start()
+			c.Eventually(recovery, "the queue reports a loss", func() bool {
+				q := leader.running(1)[0]
+				return q.Lost > 0 || q.LostMore
+			})
+			if oldFirst {
+				leader.delivers("whole")
+			}
+		})
+	}
+}
+
+// snapshotDisk copies the node's messages, and returns what puts that copy in their place.
+func (n *Node) snapshotDisk() (restore func()) {
+	files := map[string][]byte{}
+	for _, p := range below(n.disk.mem, dataDir+"/queues") {
+		files[p], _ = vfs.ReadFile(n.disk.mem, p)
+	}
+	return func() {
+		must(n.c.t, n.disk.mem.RemoveAll(dataDir+"/queues"))
+		for p, content := range files {
+			must(n.c.t, errors.Join(n.disk.mem.MkdirAll(filepath.Dir(p)), vfs.ReplaceFile(n.disk.mem, p, content)))
+		}
 	}
 }

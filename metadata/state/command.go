@@ -135,6 +135,8 @@ type MirrorUnsynchronised struct {
 	Reason      string `msgpack:"r"` // for the log
 	// Unwritten (FeatureUnwritten): the copy was never written. It stays one of LastSynchronised, behind the others; see Queue.Vouches.
 	Unwritten bool `msgpack:"u,omitempty"`
+	// Written (FeatureUnwritten): the copy has messages, though not all. Then none that was never written is whole.
+	Written bool `msgpack:"w,omitempty"`
 }
 
 // RecoverQueue lets a member of LastSynchronised, whose node is up again, go on with a queue that is down, from its own

@@ -91,7 +91,7 @@ func FeatureOf(cmd Command) string {
 	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
 		return FeatureImport // an older leader would match no queue
 	}
-	if u, ok := cmd.(*MirrorUnsynchronised); ok && u.Unwritten {
+	if u, ok := cmd.(*MirrorUnsynchronised); ok && (u.Unwritten || u.Written) {
 		return FeatureUnwritten
 	}
 	switch n := cmd.number(); {

@@ -17,6 +17,7 @@ var update = flag.Bool("update", false, "write the golden files of a new version
 var laterFields = map[string]bool{
 	"EnableFeature.Vhosts":           true,
 	"MirrorUnsynchronised.Unwritten": true,
+	"MirrorUnsynchronised.Written":   true,
 }
 
 // fill sets every field of v to something that is not zero.

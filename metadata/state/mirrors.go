@@ -72,10 +72,14 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	if m == nil || m.State == MemberAway || m.Incarnation != c.Incarnation || m.JoinIndex != c.JoinIndex {
 		return unfit(q, "%s/%d joined at %d has no place", c.Node, c.Incarnation, c.JoinIndex)
 	}
+	damaged := []string{c.Node}
 	switch {
 	case c.Unwritten:
-		return s.noteUnwritten(index, q, c.Node)
+		return s.noteUnwritten(index, q, *m)
 	case q.Status == QueueDown:
+		if c.Written {
+			damaged = append(damaged, q.noteWritten()...)
+		}
 		q.forgetVoucher(c.Node)
 		s.reviveUnvouched(index, q)
 		s.assign(q)
@@ -84,7 +88,7 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	default:
 		m.Synchronised = false
 	}
-	s.publish(index, q, c.Node)
+	s.publish(index, q, damaged...)
 	return r
 }
 

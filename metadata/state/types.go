@@ -269,8 +269,10 @@ type Queue struct {
 	// LastSynchronised are those who may recover the queue from their own disks. Set when the queue goes down, kept after
 	// RecoverQueue until the revived master acts (MasterActing).
 	LastSynchronised []Place `msgpack:"ls"`
-	// Unwritten are the nodes of LastSynchronised that have said that their copies were never written. Empty while the queue runs.
-	Unwritten []string `msgpack:"uw,omitempty"`
+	// Unwritten are the incarnations that have said that their copies were never written. Written: a damaged copy has said that it has
+	// messages. Both are about a queue that is down, and are forgotten when it runs.
+	Unwritten []Place `msgpack:"uw,omitempty"`
+	Written   bool    `msgpack:"wr,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.

@@ -8,19 +8,38 @@ import "slices"
 // Vouches says whether the node's copy holds all that the queue, which is down, has confirmed. One that was never written does if all
 // the others in LastSynchronised have said the same of theirs.
 func (q *Queue) Vouches(node string) bool {
-	return hasPlace(q.LastSynchronised, node) && (!slices.Contains(q.Unwritten, node) || q.OthersUnwritten(node))
+	return hasPlace(q.LastSynchronised, node) && (!q.IsUnwritten(node) || q.OthersUnwritten(node))
+}
+
+// IsUnwritten says whether the node has said that its copy was never written. That holds until it restarts, perhaps on another disk.
+func (q *Queue) IsUnwritten(node string) bool {
+	m := q.member(node)
+	return m != nil && slices.Contains(q.Unwritten, Place{node, m.Incarnation})
 }
 
 // OthersUnwritten says whether no copy in LastSynchronised but the node's can have a message.
 func (q *Queue) OthersUnwritten(node string) bool {
-	return !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node != node && !slices.Contains(q.Unwritten, p.Node) })
+	return !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node != node && !q.IsUnwritten(p.Node) })
 }
 
-func (s *State) noteUnwritten(index uint64, q *Queue, node string) Result {
-	if q.Status != QueueDown || !hasPlace(q.LastSynchronised, node) || slices.Contains(q.Unwritten, node) {
-		return unfit(q, "it does not wait for %s", node)
+func (s *State) noteUnwritten(index uint64, q *Queue, m Member) Result {
+	if q.Status != QueueDown || q.Written || !hasPlace(q.LastSynchronised, m.Node) || q.IsUnwritten(m.Node) {
+		return unfit(q, "it does not wait for %s", m.Node)
 	}
-	q.Unwritten = append(slices.Clip(q.Unwritten), node)
+	others := slices.DeleteFunc(slices.Clone(q.Unwritten), func(p Place) bool { return p.Node == m.Node })
+	q.Unwritten = append(others, Place{m.Node, m.Incarnation})
 	s.publish(index, q)
 	return Result{Queue: q.ID}
+}
+
+// noteWritten takes the places of the copies that were never written, since another has messages. It returns their nodes.
+func (q *Queue) noteWritten() (withdrawn []string) {
+	for _, p := range q.Unwritten {
+		if q.IsUnwritten(p.Node) {
+			q.forgetVoucher(p.Node)
+			withdrawn = append(withdrawn, p.Node)
+		}
+	}
+	q.Written, q.Unwritten = true, nil
+	return withdrawn
 }

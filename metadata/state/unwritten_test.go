@@ -23,6 +23,18 @@ func TestUnwrittenCopyStandsBack(t *testing.T) {
 	}
 }
 
+func TestUnwrittenHoldsUntilARestart(t *testing.T) {
+	m := newMachine(t, "a", "b")
+	m.policy("ha", "^", haAll)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "a", "b")
+	m.up("b", 2)
+	m.ok(&MirrorUnsynchronised{Queue: id, Node: "b", Incarnation: 2, JoinIndex: id, Unwritten: true})
+	m.up("b", 3)
+	m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "b", Incarnation: 3})
+	m.expect(id, "running b e2: b+ a/ last:a last:b")
+}
+
 func TestPromotingAnUnwrittenCopyCountsAsALoss(t *testing.T) {
 	m := newMachine(t, "a", "b")
 	m.policy("ha", "^", haAll)

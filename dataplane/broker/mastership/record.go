@@ -53,8 +53,8 @@ func Assignment(q *state.Queue) mirror.Assignment {
 // Without, saying it means to withdraw, so one copy waits to be the last; never the master, for whom others wait.
 func UnwrittenTurn(q *state.Queue, node string, noted bool) (last, waits bool) {
 	if noted {
-		last = q.OthersUnwritten(node)
-		return last, !last && slices.Contains(q.Unwritten, node)
+		last = !q.Written && q.OthersUnwritten(node)
+		return last, !last && q.IsUnwritten(node)
 	}
 	if len(q.LastSynchronised) == 1 {
 		return q.LastSynchronised[0].Node == node, false

@@ -54,7 +54,7 @@ func (e *entry) stop() {
 // have what the record vouches for says so instead, unless it is the last one and knows what it lacks.
 func (e *entry) recover() error {
 	c := e.c
-	if last := c.q.LastSynchronised; len(last) == 1 && last[0].Node == c.host.cfg.Self.Name {
+	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
 		if err := c.replica.AcceptDamage(); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
-	noted := c.unwritten && c.host.enabled(state.FeatureUnwritten)
+	noted := c.host.enabled(state.FeatureUnwritten)
 	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name, noted)
 	if c.unwritten && waits {
 		return nil
@@ -74,8 +74,8 @@ func (e *entry) recover() error {
 	if cmd == nil {
 		return nil
 	}
-	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && noted && !last {
-		report.Unwritten, report.Reason = true, "its copy was never written"
+	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && noted {
+		report.Unwritten, report.Written = c.unwritten && !last && !c.q.Written, c.store.Stats().Messages > 0
 	}
 	if wait > 0 {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)
@@ -97,7 +97,7 @@ func recovery(q *state.Queue, self string, whole bool, recoveryWait time.Duratio
 	case !whole:
 		return damageReport(q, m), 0
 	case q.Type.ByMajority() && q.MembersUp() >= q.MinCopies() && !masterIsUp(q): // they can confirm without it
-	case q.Master != self && vouched(q.Master) && !slices.Contains(q.Unwritten, q.Master): // one that came back with nothing does not count
+	case q.Master != self && vouched(q.Master) && !q.IsUnwritten(q.Master): // one that came back with nothing does not count
 		wait = recoveryWait
 	}
 	return &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: m.Node, Incarnation: m.Incarnation}, wait

@@ -107,13 +107,7 @@ func TestStagedLastCopyIsLost(t *testing.T) {
 		}
 		says("it waits for an operator to promote one")
 		must(t, first.Connect().Close())
-		must(t, leader.Ask(func(ctx context.Context, a admin.Node) error {
-			plan, err := admin.PlanPromotion.Ask(ctx, a, admin.QueueOnNode{VHost: "/", Name: "q"})
-			if err != nil {
-				return err
-			}
-			return admin.PromoteQueue.Do(ctx, a, plan)
-		}))
+		must(t, leader.promote())
 		leader.seesInSync(1)
 		leader.delivers("early")
 		says("their number is unknown")
@@ -171,4 +165,37 @@ func (n *Node) why() (text string) {
 		return err
 	})
 	return text
+}
+
+// promote does to the queue q what `warren ctl promote --yes` does.
+func (n *Node) promote() error {
+	return n.Ask(func(ctx context.Context, a admin.Node) error {
+		plan, err := admin.PlanPromotion.Ask(ctx, a, admin.QueueOnNode{VHost: "/", Name: "q"})
+		if err != nil {
+			return err
+		}
+		return admin.PromoteQueue.Do(ctx, a, plan)
+	})
+}
+
+// The master fails before the others have noticed that its only mirror is gone with its disk. That mirror is promoted, and may have confirmed
+// messages for all they know. So the queue waits for an operator, and the old master's copy is kept for that.
+func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		leader.store("one")
+		time.Sleep(time.Second)
+		mirror.wipe()
+		master.Kill()
+		c.logs("queue is down until a synchronised copy returns")
+		master.ensure()
+		mirror.ensure()
+		c.Eventually(recovery, "the queue waits for an operator", func() bool { return strings.Contains(leader.why(), "waits for an operator") })
+		must(t, master.Connect().Close())
+		must(t, leader.promote())
+		leader.seesInSync(1)
+		leader.delivers("one")
+	})
 }

@@ -57,8 +57,10 @@ func emptyStage(t *testing.T, p plot) *stage {
 	for range 2 + p.faults/4 {
 		s.faults = append(s.faults, oneOf(rng, Faults...))
 	}
-	if s.rots() {
-		s.policies = s.policies[:2] // fewer might remove the last copy that is whole
+	// Where disks rot, fewer might remove the last copy that is whole. Among five nodes, both its copies can fail while a majority is left to
+	// promote the one whose disk is lost: then the queue waits for an operator (TestStagedPromotedMirrorHasLostItsDisk).
+	if s.rots() || p.nodes > 3 && slices.ContainsFunc(s.faults, func(f Fault) bool { return f.Traits&Destructive != 0 }) {
+		s.policies = s.policies[:2]
 	}
 	return s
 }

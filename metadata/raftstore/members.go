@@ -142,7 +142,7 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 // Admit lets a node in that is empty: as a member without a vote, which it gets once it is up. A member of that name
 // loses its vote until then.
 func (s *Store) Admit(ctx context.Context, p Peer) error {
-	if _, err := s.ask(ctx, request{Kind: kindAdmit, Name: p.Name, Addr: p.Addr}); err != nil {
+	if err := s.changeMember(ctx, request{Kind: kindAdmit, Name: p.Name, Addr: p.Addr}); err != nil {
 		return fmt.Errorf("admit %s to the metadata group: %w", p.Name, err)
 	}
 	return nil

@@ -89,10 +89,31 @@ func (s *Store) AddVoter(ctx context.Context, p Peer) error {
 
 // RemoveMember takes a node out of the group. Repeating it is harmless.
 func (s *Store) RemoveMember(ctx context.Context, name string) error {
-	if _, err := s.ask(ctx, request{Kind: kindRemove, Name: name}); err != nil {
+	err := s.changeMember(ctx, request{Kind: kindRemove, Name: name})
+	if errors.Is(err, errInDoubt) {
+		if known, asking := s.KnowsMember(ctx, name); asking == nil && !known {
+			return nil
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("remove %s from the metadata group: %w", name, err)
 	}
 	return nil
+}
+
+var errInDoubt = errors.New("the metadata leader did not say whether that was done; look at cluster_status, and try again if it was not")
+
+// changeMember sends a change of the members once, to a leader that has just answered. Raft's log does not say which request made such a
+// change, so a repeat could undo what somebody else has done since. Error: errInDoubt.
+func (s *Store) changeMember(ctx context.Context, req request) error {
+	if _, err := s.ask(ctx, request{Kind: kindKnows, Name: req.Name}); err != nil {
+		return err
+	}
+	rep := s.askOnce(ctx, req)
+	if rep.Retry {
+		return errInDoubt
+	}
+	return rep.err()
 }
 
 func (s *Store) begin() state.Request {

@@ -28,7 +28,7 @@ type Identity struct {
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"` // the newest one that was used
 	// Up is the newest incarnation that was proposed to the cluster from this disk. A cluster that knows a newer one has seen
-	// the node on another disk, or on this one at a later time.
+	// the node on another disk, or on this one at a later time. 0: none was.
 	Up uint64 `json:"up,omitempty"`
 	// Above: the next incarnation has to be above this one, which the cluster has seen on another disk.
 	Above uint64 `json:"above,omitempty"`
@@ -114,9 +114,6 @@ func (d *Dir) load(name string) error {
 		return fmt.Errorf("data directory %s has format %d, written by a newer Warren; this one knows up to %d", d.path, d.id.Format, format)
 	}
 	d.found = d.id.Incarnation
-	if d.id.Up == 0 { // written by a version that did not know it, or never up
-		d.id.Up = d.id.Incarnation
-	}
 	if d.id.Node != name {
 		return fmt.Errorf("data directory %s belongs to node %s, not to %s: a node cannot be renamed", d.path, d.id.Node, name)
 	}

@@ -90,16 +90,16 @@ func TestWipe(t *testing.T) {
 
 func TestRefusedDirectories(t *testing.T) {
 	for what, tc := range map[string]struct{ content, want string }{
-		"damaged":       {`{"format":1,`, "restore the file, or move the data directory away"},
-		"newer":         {`{"format":9,"node":"rabbit@a"}`, "written by a newer Warren"},
-		"another's":     {`{"format":1,"node":"rabbit@b"}`, "a node cannot be renamed"},
-		"older version": {`{"format":1,"node":"rabbit@a","incarnation":5}`, ""},
+		"damaged":   {`{"format":1,`, "restore the file, or move the data directory away"},
+		"newer":     {`{"format":9,"node":"rabbit@a"}`, "written by a newer Warren"},
+		"another's": {`{"format":1,"node":"rabbit@b"}`, "a node cannot be renamed"},
+		"never up":  {`{"format":1,"node":"rabbit@a","incarnation":5}`, ""},
 	} {
 		files := vfs.NewMem()
 		must(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
 		d, err := Open(files, time.Now, "/data", name)
 		if tc.want == "" {
-			if err != nil || d.Identity().Up != 5 || d.Found() != 5 {
+			if err != nil || d.Identity().Up != 0 || d.Found() != 5 {
 				t.Errorf("%s: %v, %v", what, d, err)
 			}
 			continue

@@ -21,7 +21,11 @@ const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...'
 const newestTimeout = time.Second
 
 // HoldsBack says whether this node has to ask the others before it votes: it was up before, on this disk.
-func (m *Members) HoldsBack() bool { return m.cfg.Data.Found() > 0 && !m.cfg.Data.Identity().Joining }
+// The incarnations of a disk that was never up come from its machine's clock, and say nothing about its age.
+func (m *Members) HoldsBack() bool {
+	id := m.cfg.Data.Identity()
+	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining
+}
 
 // AskAboutDisk asks all members that can be asked whether they know a newer incarnation of this node than its disk does, or have
 // given it up: the error is an *UnwelcomeError then.

@@ -29,8 +29,8 @@ func three(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = d.NextIncarnation()
-		if err := errors.Join(err, d.SetMembers([]datadir.Member{{Node: "b", Address: "b:1", Incarnation: 9}, {Node: "c", Address: "c:1"}})); err != nil {
+		first, err := d.NextIncarnation()
+		if err := errors.Join(err, d.SetUp(first), d.SetMembers([]datadir.Member{{Node: "b", Address: "b:1", Incarnation: 9}, {Node: "c", Address: "c:1"}})); err != nil {
 			t.Fatal(err)
 		}
 		d.Close()

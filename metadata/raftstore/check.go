@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -44,18 +45,37 @@ func checkFile(path string) (err error) {
 	})
 }
 
-// checkBucket reads every page of a bucket.
+// The buckets of raft-boltdb.
+const (
+	logBucket    = "logs"
+	stableBucket = "conf"
+)
+
+// checkBucket reads every page of a bucket. Names have no checksums, and what stands under an altered one would seem never written.
 func checkBucket(name []byte, b *bbolt.Bucket) error {
+	stable := string(name) == stableBucket
+	if !stable && string(name) != logBucket {
+		return fmt.Errorf("%w: it has an unknown bucket %.40q", errDamaged, name)
+	}
 	var last []byte
 	read := 0
 	return b.ForEach(func(k, v []byte) error {
 		if last != nil && bytes.Compare(last, k) >= 0 {
 			return fmt.Errorf("%w: the entries of %q are not in order", errDamaged, name)
 		}
+		if v == nil || stable && !knownKey(k) { // without a value it is marked as a bucket
+			return fmt.Errorf("%w: it has an unknown key %.40q", errDamaged, k)
+		}
 		last = k
 		for i := 0; i < len(v); i += os.Getpagesize() {
 			read += int(v[i])
 		}
 		return nil
+	})
+}
+
+func knownKey(key []byte) bool {
+	return bytes.Equal(key, condemnedKey) || slices.ContainsFunc(stableKeys, func(name string) bool {
+		return string(key) == name || bytes.Equal(key, sumKey([]byte(name)))
 	})
 }

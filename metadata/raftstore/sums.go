@@ -154,12 +154,13 @@ func (s *checked) DeleteRange(first, last uint64) error {
 
 func sumKey(key []byte) []byte { return append(bytes.Clone(key), ".sum"...) }
 
-// stableKeys are those of hashicorp/raft.
+// stableKeys are those of hashicorp/raft, in the order in which it first writes them.
 var stableKeys = []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"}
 
 // repairStable compares the values with their copies, and says which differed. If older is true, an earlier version may have written
 // since, which leaves the copies as they were: then the copies are renewed. Else they are right, unless their checksum does not fit.
 func (s *checked) repairStable(older bool) (repaired []string, err error) {
+	missing := ""
 	for _, name := range stableKeys {
 		key := []byte(name)
 		value, err := s.Disk.Get(key)
@@ -172,6 +173,11 @@ func (s *checked) repairStable(older bool) (repaired []string, err error) {
 		}
 		copied, good := splitCopy(kept)
 		switch {
+		case s.copyOnly && kept != nil && missing != "":
+			return repaired, &DamageError{Where: s.dir, What: missing, Err: errors.New("it is missing")}
+		case s.copyOnly && kept == nil && value == nil:
+			missing = name
+			continue
 		case s.copyOnly && kept != nil && !good:
 			return repaired, &DamageError{Where: s.dir, What: name, Err: errors.New("its checksum does not match")}
 		case s.copyOnly && good, good && bytes.Equal(copied, value), value == nil && (older || !good):

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -133,6 +134,54 @@ func TestAlteredBytesAreNoticed(t *testing.T) {
 	}
 	if noticed["raft.db"] < 2 || noticed["meta.json"] < 50 || noticed["state.bin"] < 50 {
 		t.Errorf("noticed %v", noticed)
+	}
+}
+
+// The term and the vote are found by names and sizes that have no checksums.
+func TestAlteredNamesAreNoticed(t *testing.T) {
+	dir := wornDir(t)
+	want, err := read(t, dir)
+	name := filepath.Join(dir, "raft.db")
+	whole, readErr := os.ReadFile(name)
+	if err := errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	// Older pages have the bucket, too, so all are altered alike.
+	parts := bytes.SplitAfter(whole, []byte(stableBucket))
+	noticed := 0
+	for at := -len(stableBucket); at < 200; at++ {
+		b, end := slices.Clone(whole), 0
+		for _, part := range parts[:len(parts)-1] {
+			end += len(part)
+			b[end+at] ^= 0x01
+		}
+		if err := os.WriteFile(name, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := read(t, dir)
+		var damage *DamageError
+		if errors.As(err, &damage) {
+			noticed++
+		} else if err != nil || got != want {
+			t.Errorf("byte %d of the bucket altered: %v, and this is read:\n%.300s", at, err, firstDifference(got, want))
+		}
+	}
+	if noticed < 100 {
+		t.Errorf("%d changes were noticed", noticed)
+	}
+}
+
+func TestVoteWithoutItsTermIsDamage(t *testing.T) {
+	dir := t.TempDir()
+	f := openDisk(t, dir)
+	defer f.Close()
+	f.copyOnly = true
+	if err := errors.Join(f.SetUint64([]byte("CurrentTerm"), 2), f.Set([]byte("LastVoteCand"), []byte("a"))); err != nil {
+		t.Fatal(err)
+	}
+	var damage *DamageError
+	if _, err := check(f.Disk, Config{Dir: dir, Cluster: "id", Identified: true}); !errors.As(err, &damage) || damage.What != "LastVoteTerm" {
+		t.Errorf("error %v", err)
 	}
 }
 

@@ -115,7 +115,8 @@ func (n *Node) openMetadata() (err error) {
 	cfg := raftstore.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "raft"), Self: n.cfg.Node, Addr: n.cfg.internodeAddress(),
 		Cluster: id.Cluster, Identified: id.Identified, SetCluster: n.enterCluster,
-		Stream: n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), Ask: n.members.Standing, Enter: n.members.Enter,
+		Founding: func() error { return n.data.SetUp(n.data.Identity().Incarnation) },
+		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), Ask: n.members.Standing, Enter: n.members.Enter,
 		AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)

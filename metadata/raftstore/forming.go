@@ -264,6 +264,12 @@ func (s *Store) bootstrap(peers []Peer, id string) bool {
 	// Until the id is on disk this node counts as empty: another one would go on without it.
 	s.cluster.setForming(true)
 	defer s.cluster.setForming(false)
+	if votes && s.cfg.Founding != nil {
+		if err := s.cfg.Founding(); err != nil {
+			s.log.Error("cannot form a cluster", "error", err)
+			return false
+		}
+	}
 	if votes {
 		if err := s.raft.BootstrapCluster(conf).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 			s.log.Error("cannot form a cluster", "error", err)

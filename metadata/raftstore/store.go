@@ -48,6 +48,8 @@ type Config struct {
 	Identified bool
 	// SetCluster remembers the id for the next start; it must be on disk when SetCluster returns. May be nil.
 	SetCluster func(id string) error
+	// Founding is called before this node becomes a voter of a new cluster. From then on, a copy of Dir is an old disk. May be nil.
+	Founding func() error
 	// Join: an empty node waits to be added to a cluster (AddVoter) and forms none of its own.
 	Join bool
 	// Hold: a node that was a member before neither votes nor asks for votes before Release is called: its caller finds out first

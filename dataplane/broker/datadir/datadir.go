@@ -182,7 +182,7 @@ func (d *Dir) Skip(incarnation uint64) error {
 	return err
 }
 
-// SetUp remembers that an incarnation is about to be proposed.
+// SetUp remembers that an incarnation is about to be proposed, or to vote in a new cluster.
 func (d *Dir) SetUp(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Up = incarnation })
 	return err

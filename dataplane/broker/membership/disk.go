@@ -20,8 +20,8 @@ const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...'
 // newestTimeout bounds how long a start waits for the other members' answers.
 const newestTimeout = time.Second
 
-// HoldsBack says whether this node has to ask the others before it votes: it was up before, on this disk.
-// The incarnations of a disk that was never up come from its machine's clock, and say nothing about its age.
+// HoldsBack says whether this node has to ask the others before it votes: it was up before on this disk, or founded a cluster.
+// The incarnations of any other disk come from its machine's clock, and say nothing about its age.
 func (m *Members) HoldsBack() bool {
 	id := m.cfg.Data.Identity()
 	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining

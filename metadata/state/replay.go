@@ -35,6 +35,16 @@ type replay struct {
 	Owner   Owner   `msgpack:"ow"` // zero: no connection replays it
 }
 
+// ReplayReleases are the commands that release the replays which connections of an incarnation have claimed.
+func (s *State) ReplayReleases(node string, incarnation uint64) (releases []*ReplayHistory) {
+	for _, r := range s.replays.all() {
+		if r.Owner.Node == node && r.Owner.Incarnation == incarnation {
+			releases = append(releases, &ReplayHistory{Binding: r.Binding, Owner: r.Owner, Step: ReplayRelease})
+		}
+	}
+	return releases
+}
+
 func (s *State) replayHistory(c *ReplayHistory) Result {
 	k := bindingKey(&c.Binding)
 	owed, unfinished := s.replays.get(k)

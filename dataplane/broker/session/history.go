@@ -54,7 +54,7 @@ func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
 	if _, err := c.propose(ctx, end); failure == nil {
 		return refusal(err)
 	}
-	return failure // if the release failed too, the next bind seizes the replay
+	return failure // if the release failed too, releaseReplays repeats it, or the next bind seizes the replay
 }
 
 // claimReplay adds the binding, and reports whether this connection has to replay the history. It waits while another one does.
@@ -71,6 +71,22 @@ func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, erro
 		case <-time.After(claimPause):
 		case <-ctx.Done():
 			return false, ctx.Err()
+		}
+	}
+}
+
+// releaseReplays frees the replays of connections that have ended, for which the next bind would wait. A node without a majority closes
+// its clients, and cannot release anything then.
+func (s *Service) releaseReplays(ctx context.Context) {
+	var releases []*state.ReplayHistory
+	s.cfg.Node.View(func(st *state.State) { releases = st.ReplayReleases(s.cfg.Self.Name, s.cfg.Self.Incarnation) })
+	for _, release := range releases {
+		if s.owners.isOpen(release.Owner.Connection) {
+			continue
+		}
+		if _, err := s.cfg.Node.Propose(ctx, release); err != nil {
+			s.cfg.Log.Debug("could not release the replay of a connection that has ended; trying again", "error", err)
+			return
 		}
 	}
 }

@@ -38,8 +38,14 @@ func (o *owners) remove(number uint64) {
 	o.closed = time.Now()
 }
 
-// DeleteOrphans deletes exclusive queues whose connection has ended, until ctx ends. A connection deletes its own when it closes; but the
-// metadata may not take the deletion then, and a declaration may be executed after the connection has ended.
+func (o *owners) isOpen(number uint64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.open[number]
+}
+
+// DeleteOrphans deletes exclusive queues whose connection has ended, and releases its replays, until ctx ends. A connection deletes its own
+// when it closes; but the metadata may not take the deletion then, and a declaration may be executed after the connection has ended.
 func (s *Service) DeleteOrphans(ctx context.Context) {
 	tick := time.NewTicker(orphanInterval)
 	defer tick.Stop()
@@ -50,6 +56,7 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		s.releaseReplays(ctx)
 		s.owners.mu.Lock()
 		recently := time.Since(s.owners.closed) < orphanWatch
 		s.owners.mu.Unlock()

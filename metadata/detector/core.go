@@ -137,12 +137,16 @@ func (c *core) heardAll(nodes []string) bool {
 
 // takeAnswer notes that the sender hears this node. One of an earlier version does not say whether it does.
 func (c *core) takeAnswer(now time.Duration, p *peer, h heartbeat) {
-	switch {
-	case h.HeardOf == 0:
+	if h.HeardOf == 0 {
 		p.answered = now
-	case h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sentKept:
-		p.answered = max(p.answered, c.sent[h.Heard%sentKept])
+	} else if sent, ok := c.answered(h); ok {
+		p.answered = max(p.answered, sent)
 	}
+}
+
+// answered is when this node sent the newest heartbeat that the sender of h had heard; ok is false if that is not known.
+func (c *core) answered(h heartbeat) (sent time.Duration, ok bool) {
+	return c.sent[h.Heard%sentKept], h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sentKept
 }
 
 // quiet is for how long a node has given no answer: it was not heard, or does not hear this node, which is known one interval later.

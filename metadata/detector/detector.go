@@ -209,9 +209,11 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	}
 	// A leader that has restarted is still taken for the leader here, so it has to say so itself.
 	leader, _ := d.cfg.Raft.Leader()
-	d.time.hear(d.cfg.Clock(), h.Time, leader == from && h.Leader == from)
 	d.mu.Lock()
-	reply := d.core.hear(d.cfg.Clock(), from, h)
+	now := d.cfg.Clock()
+	sent, answers := d.core.answered(h)
+	d.time.hear(now, h.Time, leader == from && h.Leader == from, answers && now-sent <= timeTolerance)
+	reply := d.core.hear(now, from, h)
 	d.wake()
 	d.mu.Unlock()
 	if reply {

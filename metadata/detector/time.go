@@ -25,7 +25,7 @@ const (
 type sharedTime struct {
 	ahead atomic.Int64 // of the local count of elapsed time, in milliseconds
 	has   atomic.Bool  // it is the cluster's time, and no longer this machine's clock
-	known atomic.Bool  // this node has led, or heard a leader, if only one of an earlier version that does not tell the time
+	known atomic.Bool  // the start is over: this node has led, has a prompt answer of the leader, or has given up waiting for one
 
 	mu     sync.Mutex
 	led    time.Duration // when this node first led; 0: never
@@ -59,10 +59,10 @@ func (t *sharedTime) lead(now, patience time.Duration, allHeard bool) bool {
 	return true
 }
 
-// hear takes the time that a heartbeat carries: any node's until a leader was heard, then the leader's. What it says was true when it was
-// sent, so this node's time is behind by at least the difference, and ahead by at most it.
-func (t *sharedTime) hear(now time.Duration, theirs int64, leader bool) {
-	if leader {
+// hear takes the time that a heartbeat carries: any node's during the start, then the leader's. What it says was true when it was sent, so
+// this node's time is behind by at least the difference, and ahead by at most it. prompt: it was sent within timeTolerance.
+func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) {
+	if leader && (prompt || theirs == 0) { // an earlier version tells no time
 		defer t.known.Store(true)
 	}
 	if theirs == 0 {
@@ -73,7 +73,7 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader bool) {
 	ahead := theirs - t.at(now)
 	switch {
 	case !t.has.Load():
-	case leader && !t.known.Load() && ahead < -timeWait.Milliseconds(): // a node of an earlier version has told its own clock
+	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a node of an earlier version has told its own clock
 	case !leader && (t.known.Load() || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
@@ -111,11 +111,11 @@ func (d *Detector) timePatience() time.Duration { return 2 * d.cfg.Timing.Interv
 // Time is the time that all nodes of the cluster share, in Unix milliseconds. It flows evenly: clocks that are set do not move it.
 func (d *Detector) Time() int64 { return d.time.at(d.cfg.Clock()) }
 
-// LearnTime waits until Time is the cluster's: until this node has heard the leader or leads. It gives up when ctx ends, and after
-// three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
+// LearnTime waits until Time is the cluster's: until this node leads, or the leader has answered promptly. It gives up when ctx ends,
+// and after three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
 func (d *Detector) LearnTime(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, max(timeWait, 3*d.timePatience()))
-	defer cancel()
+	late := time.NewTimer(max(timeWait, 3*d.timePatience()))
+	defer late.Stop()
 	again := time.NewTicker(d.cfg.Timing.Interval)
 	defer again.Stop()
 	for asked := ""; ; {
@@ -133,6 +133,8 @@ func (d *Detector) LearnTime(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-late.C:
+			d.time.known.Store(true)
 		case <-heard:
 		case <-again.C:
 			asked = ""

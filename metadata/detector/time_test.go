@@ -43,7 +43,7 @@ func TestTimeIsShared(t *testing.T) {
 func TestLateHeartbeatsDoNotCount(t *testing.T) {
 	var s sharedTime
 	now := 100 * time.Second
-	s.hear(now, 1_000_000, true)
+	s.hear(now, 1_000_000, true, false)
 	for _, c := range []struct {
 		after  time.Duration
 		theirs int64
@@ -56,14 +56,14 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 		{time.Second, 0, 1_006_000},         // of an earlier version
 	} {
 		now += c.after
-		s.hear(now, c.theirs, true)
+		s.hear(now, c.theirs, true, false)
 		if got := s.at(now); got != c.want {
 			t.Errorf("heard %d: %d, want %d", c.theirs, got, c.want)
 		}
 	}
 	for i := range timeSamples {
 		now += time.Second
-		s.hear(now, s.at(now)-5000-int64(i%3)*100, true)
+		s.hear(now, s.at(now)-5000-int64(i%3)*100, true, false)
 	}
 	if got := s.at(now); got != 1_006_000+10_000-5000 {
 		t.Errorf("after %d heartbeats that are five seconds behind: %d", timeSamples, got)
@@ -73,8 +73,8 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 // A node that took the time from a late heartbeat catches up with the next one: else what it stamps expires early elsewhere.
 func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 	var shared sharedTime
-	shared.hear(150*time.Millisecond, 1000, true)
-	shared.hear(500*time.Millisecond, 1500, true)
+	shared.hear(150*time.Millisecond, 1000, true, false)
+	shared.hear(500*time.Millisecond, 1500, true, false)
 	if got := shared.at(500 * time.Millisecond); got != 1500 {
 		t.Errorf("the time is %d, the leader's is 1500", got)
 	}
@@ -83,7 +83,7 @@ func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 func TestFormerLeaderKeepsItsTime(t *testing.T) {
 	var shared sharedTime
 	shared.lead(time.Second, time.Second, true)
-	if shared.hear(5*time.Second, 3000, true); shared.at(5*time.Second) != 5000 {
+	if shared.hear(5*time.Second, 3000, true, false); shared.at(5*time.Second) != 5000 {
 		t.Error("one late heartbeat has set the time back")
 	}
 }
@@ -129,13 +129,30 @@ func TestTimeBeginsAgainWithoutANode(t *testing.T) {
 	})
 }
 
-// A follower of an earlier version tells its own clock when it starts. The leader's first word corrects that.
+// A follower of an earlier version tells its own clock when it starts. The leader's answer corrects that.
 func TestLeaderCorrectsAFollowersClock(t *testing.T) {
 	var shared sharedTime
-	shared.hear(time.Second, 3_601_000, false)
-	shared.hear(time.Second, 1000, true)
-	shared.hear(time.Second, 3_601_000, false)
+	shared.hear(time.Second, 3_601_000, false, false)
+	shared.hear(time.Second, 1000, true, true)
+	shared.hear(time.Second, 3_601_000, false, false)
 	if got := shared.at(time.Second); got != 1000 {
 		t.Errorf("the time is %d, the leader's is 1000", got)
 	}
+}
+
+// A heartbeat that was held up does not end the start: what the node stamped with its time would expire early.
+func TestStartWaitsForAPromptAnswer(t *testing.T) {
+	simulate(t, abc, func(t *testing.T, w *world) {
+		held := (&heartbeat{Incarnation: 1, Leader: "a", Term: 1, Time: w.node("a").d.Time()}).encode()
+		w.kill("b")
+		w.isolate("b", true)
+		w.start("b", 2)
+		time.Sleep(time.Second)
+		w.node("b").d.HandleHeartbeat("a", held)
+		time.AfterFunc(100*time.Millisecond, func() { w.isolate("b", false) })
+		w.node("b").d.LearnTime(t.Context())
+		if off := time.Since(time.UnixMilli(w.node("b").d.Time())); off.Abs() > timeTolerance {
+			t.Errorf("the time is off by %v", off)
+		}
+	})
 }

@@ -86,6 +86,25 @@ func TestFailedSingleCopy(t *testing.T) {
 	})
 }
 
+// The only member of a mirrored queue's view becomes master of that same view again, each time its copy fails.
+func TestFailedMasterThatIsAlone(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", mirrored)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		w.kill(w.nodes[1])
+		for range 2 {
+			w.fill(a, q, 10)
+			a.breakCopy(q)
+		}
+		w.fill(a, q, 10)
+		if got := a.messages(q); got != 30 {
+			t.Errorf("it holds %d messages of 30", got)
+		}
+	})
+}
+
 // A copy whose state cannot be read is set aside, and filled from another one.
 func TestUnreadableCopy(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {

@@ -199,6 +199,7 @@ func (c *queueCopy) closeStore() error {
 	c.resign()
 	r := c.replica
 	c.replica = nil
+	c.leases.granted = 0 // the answer is gone with the replica, and the next one may be master of the same view
 	c.syncing.count()
 	if r == nil {
 		return nil

@@ -8,6 +8,8 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
 	"warren/metadata/state"
 )
 
@@ -82,6 +84,27 @@ func TestFailedSingleCopy(t *testing.T) {
 		w.fill(a, q, 20)
 		if got := a.messages(q); got != 40 {
 			t.Errorf("it holds %d messages of 40", got)
+		}
+	})
+}
+
+// A copy that is opened again has what a restart leaves.
+func TestFailedSingleCopyKeepsOnlyPersistentMessages(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		a.attachment(q).do(func(core *origin.Attachment) {
+			_, err := core.Publish(channel, message.Message{Body: []byte("transient")})
+			w.must(err)
+		})
+		w.fill(a, q, 1)
+		if got := a.messages(q); got != 2 {
+			t.Fatalf("it holds %d messages of 2", got)
+		}
+		a.breakCopy(q)
+		w.fill(a, q, 1)
+		if got := a.messages(q); got != 2 {
+			t.Errorf("it holds %d messages, want the 2 persistent ones", got)
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/launch"
+	"warren/ctl/localcluster/porttest"
 	"warren/dataplane/info"
 	"warren/dataplane/link"
 )
@@ -68,27 +69,6 @@ func (s *syncBuffer) String() string {
 	return s.b.String()
 }
 
-func freeOffset(t *testing.T) string {
-	t.Helper()
-	for k := 12000 + os.Getpid()%1000*16; k < 39000; k += 16 {
-		free := true
-		for i := range 6 {
-			port := []int{5672, 25672}[i%2] + k + i/2
-			l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-			if err != nil {
-				free = false
-				continue
-			}
-			l.Close()
-		}
-		if free {
-			return strconv.Itoa(k)
-		}
-	}
-	t.Fatal("no free ports")
-	return ""
-}
-
 // runReal runs a command line in the real environment.
 func runReal(t *testing.T, ctx context.Context, out *syncBuffer, argv ...string) int {
 	t.Helper()
@@ -101,7 +81,7 @@ func runReal(t *testing.T, ctx context.Context, out *syncBuffer, argv ...string)
 func TestClusterOfProcesses(t *testing.T) {
 	t.Setenv(nodeProcess, "1")
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	dir, offset := filepath.Join(t.TempDir(), "c"), freeOffset(t)
+	dir, offset := filepath.Join(t.TempDir(), "c"), strconv.Itoa(porttest.Offset(t))
 	t.Cleanup(func() {
 		runReal(t, context.WithoutCancel(t.Context()), &syncBuffer{}, "warren", "cluster", "stop", "--dir", dir)
 	})
@@ -140,7 +120,7 @@ func TestClusterOfProcesses(t *testing.T) {
 func TestClusterInTheForeground(t *testing.T) {
 	t.Setenv(nodeProcess, "1")
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
-	dir, offset := filepath.Join(t.TempDir(), "c"), freeOffset(t)
+	dir, offset := filepath.Join(t.TempDir(), "c"), strconv.Itoa(porttest.Offset(t))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out := &syncBuffer{}

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/ctl/localcluster/porttest"
 	"warren/dataplane/broker/config"
 )
 
@@ -65,29 +66,6 @@ func serve(mode string, argv []string) int {
 	}
 }
 
-// offset finds ports that are free now.
-func offset(t *testing.T) int {
-	t.Helper()
-	for k := 11000 + os.Getpid()%1000*16; k < 39000; k += 16 {
-		free := true
-		for _, base := range []int{amqpPort, internodePort} {
-			for i := range 3 {
-				l, err := net.Listen("tcp", loopback(base+k+i))
-				if err != nil {
-					free = false
-					continue
-				}
-				l.Close()
-			}
-		}
-		if free {
-			return k
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
-}
-
 type journal struct {
 	mu    sync.Mutex
 	lines []string
@@ -108,7 +86,7 @@ func (j *journal) text() string {
 func newRunner(t *testing.T, mode string) (*Runner, *journal) {
 	t.Helper()
 	t.Setenv(fakeServer, mode)
-	c, err := Create(filepath.Join(t.TempDir(), "cluster"), 3, offset(t))
+	c, err := Create(filepath.Join(t.TempDir(), "cluster"), 3, porttest.Offset(t))
 	if err != nil {
 		t.Fatal(err)
 	}

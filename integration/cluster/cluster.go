@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"warren/ctl/localcluster/porttest"
 	"warren/ctl/locate"
 )
 
@@ -146,7 +146,7 @@ func Prepare(t testing.TB, n int) *Cluster {
 	if err := protect(c.Dir); err != nil {
 		t.Fatal(err)
 	}
-	c.Offset = freeOffset(t, n)
+	c.Offset = porttest.Offset(t)
 	layout := fmt.Sprintf(`{"version":1,"nodes":%d,"port_offset":%d}`, n, c.Offset)
 	if err := os.WriteFile(filepath.Join(c.Dir, "cluster.json"), []byte(layout), 0o600); err != nil {
 		t.Fatalf("prepare a cluster: %v", err)
@@ -201,35 +201,6 @@ func (c *Cluster) Up(i int) bool {
 
 // Runs says whether node i's process is there.
 func (c *Cluster) Runs(i int) bool { _, err := c.pid(i); return err == nil }
-
-// taken has the offsets of this process's clusters: one that is stopped for a moment keeps its ports.
-var taken sync.Map
-
-// freeOffset finds an offset whose ports are free, below the range that the system hands out by itself.
-func freeOffset(t testing.TB, n int) int {
-	t.Helper()
-	for range 200 {
-		offset := 1000 + 10*rand.IntN(500)
-		if _, used := taken.LoadOrStore(offset, true); !used && portsFree(offset, n) {
-			return offset
-		}
-	}
-	t.Fatal("no free ports for a local cluster")
-	return 0
-}
-
-func portsFree(offset, n int) bool {
-	for i := range n {
-		for _, base := range []int{amqpPort, managementPort, prometheusPort, internodePort} {
-			ln, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base+offset+i)))
-			if err != nil {
-				return false
-			}
-			_ = ln.Close()
-		}
-	}
-	return true
-}
 
 func (c *Cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.bin, args...)

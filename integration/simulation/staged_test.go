@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -236,8 +237,11 @@ func TestStagedDeliveredInAbsence(t *testing.T) {
 func TestStagedRingIsBrokenInTheMiddle(t *testing.T) {
 	stageOn(t, 5, func(t *testing.T, c *Cluster) {
 		leader, master, middle := c.roles()
-		must(t, setPolicy(leader, placed(master, middle)))
+		// They join one by one, since members of the same age stand in the order of their names.
+		must(t, setPolicy(leader, placed(master)))
 		c.fill(master, "q", 1)
+		must(t, setPolicy(leader, placed(master, middle)))
+		leader.seesInSync(1)
 		// The queue needs all three, or the master would mend the ring at once by leaving the silent mirror out.
 		must(t, setPolicy(leader, strings.Replace(placed(master, middle, leader), "{", `{"ha-min-in-sync":3,`, 1)))
 		leader.seesInSync(2)
@@ -330,8 +334,14 @@ func TestStagedMemberEntersAgain(t *testing.T) {
 		leader, _, _ := c.roles()
 		askMember(leader, Change{Name: "new", Verb: Set})
 		var all sync.WaitGroup
-		all.Go(func() { askMember(leader, Change{Name: "new", Verb: Set}) })
-		for range 10 {
+		var entered atomic.Bool
+		all.Go(func() {
+			defer entered.Store(true)
+			if askMember(leader, Change{Name: "new", Verb: Set}) != Done {
+				t.Error("the member is not let in again")
+			}
+		})
+		for !entered.Load() {
 			time.Sleep(time.Millisecond / 2)
 			all.Go(func() {
 				if askMember(leader, Change{Name: "new", Verb: Find}) != Done {

@@ -29,14 +29,14 @@ func (c *Cluster) stallMessages() (mend func()) {
 	}
 }
 
-// running waits until so many queues run, and returns them with their figures.
+// running waits until so many queues run and their masters answer, and returns them with their figures.
 func (n *Node) running(count int) (queues []info.Queue) {
 	n.c.t.Helper()
 	n.c.await(recovery, "all queues run", func() error {
 		return n.Ask(func(ctx context.Context, a admin.Node) (err error) {
 			queues, err = admin.ListQueues.All(ctx, a, admin.QueueQuery{VHost: "/", Figures: true})
 			for _, q := range queues {
-				if q.State != "running" && q.State != "idle" {
+				if q.State != "running" && q.State != "idle" || !q.Known {
 					return lacking(&q)
 				}
 			}

@@ -111,6 +111,7 @@ func (a *adapter) featureFlags() []admin.FeatureFlag {
 		state.FeatureEncryptedLinks: "Links between hosts must be encrypted",
 		state.FeatureIncarnations:   "A node can take the name of a forgotten one, whatever its clock shows",
 		state.FeatureUnwritten:      "A new queue runs again when its nodes fail before they have stored it, even if one loses its disk",
+		state.FeatureRelease3:       "Everything that version 0.3 stores or sends and older versions cannot read",
 		state.FeatureBackup:         "Backups can be restored",
 		state.FeatureImport:         "Definitions are imported as a whole or not at all",
 		state.FeaturePatterns:       "Permissions and policies may have patterns that older versions misread, such as [[:digit:]]",

@@ -46,11 +46,14 @@ const (
 	FeatureIncarnations = "warren_incarnations"
 	// FeatureUnwritten: the record of a queue that is down says which of its copies were never written.
 	FeatureUnwritten = "warren_unwritten"
+	// FeatureRelease3: everything that version 0.3 adds to disk and wire. From this version on, a release has one flag.
+	FeatureRelease3 = "warren_0_3"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
 func SupportedFeatures() []string {
 	return []string{
+		FeatureRelease3,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

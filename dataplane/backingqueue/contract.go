@@ -79,8 +79,8 @@ type Queue interface {
 	// SetMeta replaces the owner's small opaque state (epoch table, floor, baseline, marks), at most 64 KiB.
 	SetMeta(meta []byte) (LSN, error)
 
-	// Get reads the entry at seq; ok is false if it is not held. ErrDamaged if the disk has lost it: then it is not held any more, and
-	// the position is one of Lost.
+	// Get reads the entry at seq; ok is false if it is not held. ErrDamaged if the disk has lost it: then it is not held any more,
+	// the position is one of Lost, and Options.OnDamage has been called. The same holds for the Get of a Cursor.
 	Get(seq uint64) (e Entry, ok bool, err error)
 	Has(seq uint64) bool
 	// Delivered says whether seq is held and marked (SetDelivered). It reads nothing from the disk.

@@ -78,6 +78,9 @@ func (h *memHandle) Get(seq uint64) (Entry, bool, error) {
 		for _, s := range []*memState{h.q.cur, h.q.dur} {
 			s.lose(Range{First: seq, Last: seq})
 		}
+		if tell := h.q.opts.OnDamage; tell != nil {
+			tell()
+		}
 		return Entry{}, false, fmt.Errorf("get %d from queue %d: %w", seq, h.q.id, ErrDamaged)
 	}
 	e, ok := h.q.cur.entries[seq]

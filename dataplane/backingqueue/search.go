@@ -10,13 +10,14 @@ func Since(c Cursor, end uint64, millis int64) (position uint64, err error) {
 		return end, nil
 	}
 	older := sort.Search(int(end-first), func(i int) bool {
-		seq, held := c.Next(first + uint64(i))
-		if !held || err != nil {
-			return true
+		// A message that was removed or lost meanwhile says nothing of the age of those before it.
+		for seq, held := c.Next(first + uint64(i)); held && err == nil; seq, held = c.Next(seq + 1) {
+			var e Entry
+			if e, held, err = c.Get(seq); held {
+				return e.Message.Expiry >= millis
+			}
 		}
-		var e Entry
-		e, held, err = c.Get(seq)
-		return held && e.Message.Expiry >= millis // it may have been removed meanwhile
+		return true
 	})
 	return first + uint64(older), err
 }

@@ -220,3 +220,14 @@ func describe(rs []backingqueue.Range) string {
 	}
 	return s
 }
+
+// Wants reports whether the queue has lost a message between two positions, the second excluded, that another copy may
+// still have.
+func (r *Replica) Wants(from, to uint64) bool {
+	return from < to && slices.ContainsFunc(r.meta.lost.wanted, func(g backingqueue.Range) bool {
+		return g.First < to && g.Last >= from
+	})
+}
+
+// Retrieving reports whether this master is fetching lost messages from a mirror.
+func (r *Replica) Retrieving() bool { return len(r.retrievals) > 0 }

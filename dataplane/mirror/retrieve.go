@@ -88,7 +88,7 @@ func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
 		if err != nil {
-			break // DiskDamaged follows
+			break // the store is closed
 		}
 		if f.count > 0 && len(entries) >= batchBytes {
 			f.to = e.Seq - 1

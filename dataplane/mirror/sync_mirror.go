@@ -303,13 +303,13 @@ func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error
 	return err
 }
 
-// entries are what this copy holds in the ranges.
+// entries are what this copy holds in the ranges. It passes over what the disk has lost: DiskDamaged follows for that.
 func (r *Replica) entries(rs []backingqueue.Range) iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
 		for _, g := range rs {
 			for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
 				e, held, err := r.q.Get(seq)
-				if held || err != nil {
+				if held || err != nil && !errors.Is(err, backingqueue.ErrDamaged) {
 					if !yield(e, err) || err != nil {
 						return
 					}

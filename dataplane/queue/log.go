@@ -140,7 +140,11 @@ func (p *Process) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
 	excess := stats.Bytes + int64(stats.Messages)*retainedOverhead - most.Value
 	for most.Set && excess > 0 && end < limit {
 		excess -= p.log.BodySize(end) + retainedOverhead
-		end, _ = p.b.Next(end + 1) // there is one: limit is not beyond the newest
+		next, held := p.b.Next(end + 1)
+		if !held { // the disk has lost the newest
+			break
+		}
+		end = next
 	}
 	return min(end, max(limit, stats.FirstSeq))
 }

@@ -106,11 +106,15 @@ func (q *queue) losses() []any {
 	return []any{"messages_lost", q.lostCount(), "perhaps_more", q.more, "positions", strings.Join(named, " ")}
 }
 
-// condemn drops a message that is held and cannot be read, and logs that it is lost. The queue's lock is held.
+// condemn drops messages that are held and cannot be read, records that they are lost, and tells the queue's owner. All
+// damage that is met while the store runs comes here, whoever meets it. The queue's lock is held.
 func (q *queue) condemn(seqs []uint64) error {
 	for _, seq := range seqs {
 		q.release(seq, seq)
 		q.addLost(seq, seq+1)
+	}
+	if q.onDamage != nil {
+		q.onDamage()
 	}
 	if !q.durable {
 		return nil
@@ -131,23 +135,18 @@ func (s *Store) condemnIn(file uint32, holes []record.Hole, queues []*queue) err
 		return nil
 	}
 	for _, q := range queues {
-		tell, err := q.condemnIn(file, holes)
-		if err != nil {
+		if err := q.condemnIn(file, holes); err != nil {
 			return err
-		}
-		if tell != nil {
-			tell()
 		}
 	}
 	return nil
 }
 
-// condemnIn returns whom to tell of a loss, without the queue's lock.
-func (q *queue) condemnIn(file uint32, holes []record.Hole) (tell func(), err error) {
+func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.gone {
-		return nil, nil
+		return nil
 	}
 	var gone []uint64
 	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
@@ -158,15 +157,15 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) (tell func(), err er
 		if it.ram == nil || !q.durable {
 			gone = append(gone, seq)
 		} else if err := q.again(seq, it); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if len(gone) == 0 {
-		return nil, nil
+		return nil
 	}
-	err = q.condemn(gone)
+	err := q.condemn(gone)
 	q.st.log.Error("messages have become unreadable", append([]any{"queue", uint64(q.id), "file", q.path(file)}, q.losses()...)...)
-	return q.onDamage, err
+	return err
 }
 
 // again logs a message that is in memory once more.

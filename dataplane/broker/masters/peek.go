@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/stream"
@@ -12,6 +13,9 @@ import (
 
 // mostPeekedBytes limits the bodies and properties of one answer.
 const mostPeekedBytes = 32 << 20
+
+// successorTimeout is how long a peek waits for the successor of a master that has met damage.
+const successorTimeout = 20 * time.Second
 
 // ErrPeekTooLarge means that the messages asked for are too large for one answer.
 var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is the limit; lower count or truncate")
@@ -29,7 +33,11 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 		next, skip = stream.Position(int64(skip)), 0
 	}
 	for len(out) < count { // a long queue is walked through in steps, and serves its clients between them
-		a, err := m.copies.Peek(ctx, q.Master, queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate})
+		step := queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate}
+		a, err := m.copies.Peek(ctx, q.Master, step)
+		if err == nil && a.Damaged {
+			q, a, err = m.peekAtSuccessor(ctx, q, step)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
 		}
@@ -45,4 +53,28 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 		}
 	}
 	return out, nil
+}
+
+// peekAtSuccessor repeats a step at which the master met damage, until a whole copy has taken over. It also returns
+// the queue's new record.
+func (m *Masters) peekAtSuccessor(
+	ctx context.Context, q *state.Queue, step queuehost.PeekRequest,
+) (*state.Queue, queuehost.PeekAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+	defer cancel()
+	for {
+		select {
+		case <-time.After(syncPoll):
+		case <-ctx.Done():
+			return q, queuehost.PeekAnswer{}, fmt.Errorf("a message is damaged, and no other copy took over: %w", ctx.Err())
+		}
+		m.metadata.View(func(s *state.State) {
+			if now, exists := s.QueueByID(q.ID); exists {
+				q = now
+			}
+		})
+		if a, err := m.copies.Peek(ctx, q.Master, step); err == nil && !a.Damaged {
+			return q, a, nil
+		}
+	}
 }

@@ -85,6 +85,7 @@ type queueCopy struct {
 	asked      bool            // for its figures
 	restored   []queue.Barrier // behind the steps of a restore that are under way
 
+	damage  damage
 	failure failure
 	leases  leases
 	entry   entry
@@ -227,7 +228,7 @@ func (c *queueCopy) EndBatch() {
 	if c.replica == nil || c.failed {
 		return
 	}
-	if !c.check(c.syncing.step()) {
+	if !c.check(c.heedDamage()) || !c.check(c.syncing.step()) {
 		return
 	}
 	// Not before the synchronisation, which reads from the disk and may be held up there for longer than a lease lasts.

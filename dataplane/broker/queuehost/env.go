@@ -187,6 +187,7 @@ func (e env) Report(ev mirror.Event) {
 
 // lost tells operators that messages are lost; messages < 0: nobody knows how many.
 func (e env) lost(messages int) {
+	e.c.damage.lostAt = time.Now()
 	if tell := e.c.host.cfg.Event; tell != nil {
 		tell("queue.messages.lost", "name", e.c.q.Name, "vhost", e.c.q.Vhost, "node", e.c.host.cfg.Self.Name, "messages", int64(messages))
 	}
@@ -205,14 +206,4 @@ func (e env) onDurable(backingqueue.LSN) {
 	if !e.c.durable.Swap(true) {
 		e.c.post(evDurable{})
 	}
-}
-
-// onDamage is called by the store when it finds that the disk has lost messages.
-func (e env) onDamage() {
-	e.c.do(func() error {
-		if e.c.replica == nil {
-			return nil
-		}
-		return e.c.replica.DiskDamaged()
-	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
 )
@@ -24,6 +25,8 @@ type PeekAnswer struct {
 	Messages []Peeked `msgpack:"m"`
 	Next     uint64   `msgpack:"n"`
 	Skip     int      `msgpack:"s"`
+	// Damaged: the master has met a damaged message and leaves the queue to another copy. Ask its successor.
+	Damaged bool `msgpack:"d,omitempty"`
 }
 
 // Peeked is one message. Properties are those of message.Message. Size is that of the whole body.
@@ -57,6 +60,9 @@ func peek(p *queue.Process, r PeekRequest) (a PeekAnswer, err error) {
 		return a, fmt.Errorf("request for messages has a negative number: %+v", r)
 	}
 	messages, next, skip, err := p.Peek(r.From, r.Skip, r.Count)
+	if errors.Is(err, backingqueue.ErrDamaged) {
+		return PeekAnswer{Next: max(r.From, 1), Skip: r.Skip, Damaged: true}, nil
+	}
 	a.Next, a.Skip = next, skip
 	for _, m := range messages {
 		body := m.Message.Body

@@ -176,7 +176,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 
 func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	opened, recovery, err := c.host.cfg.Store.Open(c.id, backingqueue.Options{
-		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: env{c}.onDamage,
+		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: c.onDamage,
 	})
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)

@@ -58,7 +58,7 @@ type logView struct {
 // viewLog passes over what retention has removed. Only the actor can tell that from what the disk has lost.
 func (c *queueCopy) viewLog(ctx context.Context, from uint64) (logView, error) {
 	return ask(ctx, c, func() (v logView, _ error) {
-		if c.replica == nil || !c.replica.Complete() {
+		if c.replica == nil {
 			return v, errIncomplete
 		}
 		v.cursor, v.from = c.replica.Store().Cursor(), from
@@ -67,6 +67,10 @@ func (c *queueCopy) viewLog(ctx context.Context, from uint64) (logView, error) {
 			v.from = next
 		} else {
 			v.safe = min(v.safe, from)
+		}
+		// This is asked last: another reader may meet damage at any time, and leave a gap.
+		if !c.replica.Complete() || !c.mayPass(from, v.from) {
+			return logView{}, errIncomplete
 		}
 		return v, nil
 	})

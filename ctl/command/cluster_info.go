@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
+	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
@@ -51,7 +53,7 @@ func environmentCommand() command {
 func reportCommand() command {
 	return command{
 		name: "report", tools: readOnly(), group: groupMonitoring, guides: []string{"monitoring"}, running: true,
-		summary: "Prints the output of all status commands, for a support request",
+		summary: "Prints the output of all status commands, without secrets, for a support request",
 		banner:  line(func(c *call) string { return fmt.Sprintf("Reporting server status of node %s ...\n", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			sub := func(vhost, name string, args ...string) error {
@@ -62,8 +64,10 @@ func reportCommand() command {
 				one := *c
 				one.command, one.vhost, one.args = cmd, vhost, args
 				one.set = map[string]bool{}
+				shown := redact.NewWriter(c.env.Stdout)
+				one.env.Stdout = shown
 				one.printBanner()
-				err := cmd.run(ctx, &one)
+				err := cmp.Or(cmd.run(ctx, &one), shown.Flush())
 				print(c.env.Stdout, "\n")
 				return err
 			}

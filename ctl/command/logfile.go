@@ -12,6 +12,7 @@ import (
 
 	"warren/ctl/launch"
 	"warren/ctl/logtail"
+	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
 )
 
@@ -48,7 +49,7 @@ func openLog(s *launch.Config, format string, env Env) error {
 }
 
 func newHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {
-	options := &slog.HandlerOptions{Level: level}
+	options := &slog.HandlerOptions{Level: level, ReplaceAttr: redact.Attr}
 	if json {
 		return slog.NewJSONHandler(w, options)
 	}

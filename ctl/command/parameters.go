@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/ctl/redact"
 	"warren/dataplane/info"
 )
 
@@ -81,10 +82,19 @@ func listParametersCommand() command {
 				return err
 			}
 			return table(c, all, fixed("component", func(p info.Parameter) any { return p.Component }),
-				fixed("name", func(p info.Parameter) any { return p.Name }),
-				fixed("value", func(p info.Parameter) any { return string(p.Value) }))
+				fixed("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
 		}),
 	}
+}
+
+// parameterValue is the column with the values of parameters. Scripts read them whole; a report has them without secrets.
+func parameterValue(c *call) column[info.Parameter] {
+	return fixed("value", func(p info.Parameter) any {
+		if _, inReport := c.env.Stdout.(*redact.Writer); inReport {
+			return redact.JSON(string(p.Value))
+		}
+		return string(p.Value)
+	})
 }
 
 func setGlobalParameterCommand() command {
@@ -124,8 +134,7 @@ func listGlobalParametersCommand() command {
 			if err != nil {
 				return err
 			}
-			return table(c, all, fixed("name", func(p info.Parameter) any { return p.Name }),
-				fixed("value", func(p info.Parameter) any { return string(p.Value) }))
+			return table(c, all, fixed("name", func(p info.Parameter) any { return p.Name }), parameterValue(c))
 		}),
 	}
 }

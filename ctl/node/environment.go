@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"warren/ctl/admin"
+	"warren/ctl/redact"
 )
 
 func (a *adapter) environment(context.Context, admin.None) (out []admin.Setting, _ error) {
@@ -11,7 +12,7 @@ func (a *adapter) environment(context.Context, admin.None) (out []admin.Setting,
 	c.MemoryLimit, c.DiskFree = a.n.Alarms.Limits()
 	c.LogLevel = a.cfg.LogLevel.Level()
 	for _, s := range c.Settings() {
-		out = append(out, admin.Setting{Name: s.Key, Value: s.Value})
+		out = append(out, admin.Setting{Name: s.Key, Value: redact.Setting(s.Key, s.Value)})
 	}
 	return out, nil
 }

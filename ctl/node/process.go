@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
@@ -27,8 +28,8 @@ func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error
 		cookie = p.cfg.Cookies()[0]
 	}
 	out := admin.ProcessInfo{
-		Arguments: os.Args, Environment: environment(os.Environ()), CookieHash: cookieHash(cookie), Resolver: resolver(),
-		Certificates: p.certificates(), CPU: threads(), Waiting: stuck(),
+		Arguments: redact.Arguments(os.Args), Environment: environment(os.Environ()), CookieHash: cookieHash(cookie),
+		Resolver: resolver(), Certificates: p.certificates(), CPU: threads(), Waiting: stuck(),
 	}
 	var err error
 	out.Interfaces, err = interfaces()
@@ -42,10 +43,8 @@ func environment(all []string) (out []string) {
 		switch {
 		case !strings.HasPrefix(name, "RABBITMQ_") && !strings.HasPrefix(name, "WARREN_") &&
 			!slices.Contains([]string{"GOMAXPROCS", "GOGC", "GOMEMLIMIT", "GODEBUG", "XDG_RUNTIME_DIR", "HOME"}, name):
-		case strings.Contains(name, "COOKIE") || strings.Contains(name, "PASS") || strings.Contains(name, "SECRET"):
-			out = append(out, name+"=(hidden)")
 		default:
-			out = append(out, v)
+			out = append(out, redact.Variable(v))
 		}
 	}
 	slices.Sort(out)

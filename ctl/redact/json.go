@@ -1,0 +1,64 @@
+package redact
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// JSON hides the secrets in a JSON document, such as the value of a parameter or exported definitions. Order and layout stay as they
+// are. A list or an object with the name of a secret is hidden whole. What is not JSON is treated as Text.
+func JSON(document string) string {
+	if !json.Valid([]byte(document)) {
+		return Text(document)
+	}
+	var out strings.Builder
+	name := "" // of the value that comes next
+	for rest := document; rest != ""; {
+		if strings.IndexByte(" \t\r\n:,]}", rest[0]) >= 0 || !IsSecret(name) && (rest[0] == '{' || rest[0] == '[') {
+			out.WriteByte(rest[0])
+			rest = rest[1:]
+			continue
+		}
+		var raw json.RawMessage
+		if err := json.NewDecoder(strings.NewReader(rest)).Decode(&raw); err != nil {
+			return quote(Hidden)
+		}
+		rest = rest[len(raw):]
+		if strings.HasPrefix(strings.TrimLeft(rest, " \t\r\n"), ":") {
+			name = unquote(raw)
+			out.Write(raw)
+			continue
+		}
+		out.WriteString(jsonValue(name, raw))
+		name = ""
+	}
+	return out.String()
+}
+
+func jsonValue(name string, raw json.RawMessage) string {
+	switch text := string(raw); {
+	case text == "null", text == "true", text == "false", text == `""`:
+		return text
+	case IsSecret(name):
+		return quote(Hidden)
+	}
+	value := unquote(raw)
+	if shown := Setting(name, value); shown != value {
+		return quote(shown)
+	}
+	return string(raw)
+}
+
+// unquote is the text of a JSON string, and empty for other values.
+func unquote(raw json.RawMessage) (text string) {
+	_ = json.Unmarshal(raw, &text)
+	return text
+}
+
+func quote(text string) string {
+	var out strings.Builder
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(text) // every string can be encoded
+	return strings.TrimSuffix(out.String(), "\n")
+}

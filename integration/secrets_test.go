@@ -1,0 +1,94 @@
+package integration
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// Every secret of TestSecretsStayHome begins like this, and goes on with the name of its place.
+var plantedSecret = regexp.MustCompile(`.{0,80}hunter2.{0,40}`)
+
+// A secret is put into every place that can hold one. None is in what an operator sends away.
+func TestSecretsStayHome(t *testing.T) {
+	t.Parallel()
+	// The service hangs up, so that the node logs the URL that it asked.
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer service.Close()
+	url := strings.Replace(service.URL, "://", "://warren:hunter2-service@", 1) + "/user?api_key=hunter2-key"
+	c := cluster.StartConfigured(t, 1, "log.level = debug\ndefault_pass = hunter2-default\n"+
+		"auth_backends.1 = internal\nauth_backends.2.authn = http\nauth_backends.2.authz = internal\nauth_http.user_path = "+url+"\n"+
+		"auth_ldap.other_bind.user_dn = cn=warren\nauth_ldap.other_bind.password = hunter2-ldap\n")
+	cookie, err := os.ReadFile(c.CookieFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	hash := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("salt", 9)))
+	c.Ctl(1, "change_password", "guest", "guest")
+	c.Ctl(1, "add_user", "hashed", hash, "--pre-hashed-password")
+	plantSecrets(t, c)
+	cluster.Eventually(t, 30*time.Second, "the shovel and the link have failed", func() bool {
+		return strings.Contains(c.Ctl(1, "shovel_status"), "ACCESS_REFUSED") && strings.Contains(c.Ctl(1, "federation_status"), "ACCESS_REFUSED")
+	})
+	sent := map[string]string{
+		"report": c.Ctl(1, "report"), "report as JSON": c.Ctl(1, "report", "--formatter", "json"), "environment": c.Ctl(1, "environment"),
+		"shovel_status": c.Ctl(1, "shovel_status"), "federation_status": c.Ctl(1, "federation_status"), "log": c.Log(1),
+	}
+	for name, text := range sent {
+		for _, found := range plantedSecret.FindAllString(text, 5) {
+			t.Errorf("%s has a secret: %s", name, found)
+		}
+		if strings.Contains(text, strings.TrimSpace(string(cookie))) || strings.Contains(text, hash) {
+			t.Errorf("%s has the cookie or a password's hash", name)
+		}
+	}
+	if want := "amqp://mover:(hidden)@" + c.Address(1); !strings.Contains(sent["report"], want) {
+		t.Errorf("the report lacks %s", want)
+	}
+	if !strings.Contains(c.Ctl(1, "list_parameters"), "hunter2-shovel") {
+		t.Error("list_parameters, which scripts compare with what they set, hides the password")
+	}
+}
+
+// plantSecrets gives secrets to a running node in every way there is, also in requests that it refuses.
+func plantSecrets(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	uri := func(place string) string { return fmt.Sprintf("amqp://mover:hunter2-%s@%s", place, c.Address(1)) }
+	c.Ctl(1, "add_user", "app", "hunter2-user")
+	c.Ctl(1, "change_password", "app", "hunter2-changed")
+	c.Ctl(1, "set_parameter", "shovel", "s", `{"src-uri":"amqp://","src-queue":"a","dest-uri":["`+uri("shovel")+`"],"dest-queue":"b"}`)
+	c.Ctl(1, "set_parameter", "federation-upstream", "u", `{"uri":"`+strings.ReplaceAll(uri("upstream"), "/", `\/`)+`"}`)
+	c.Ctl(1, "set_parameter", "federation-upstream", "unused", `{"uri":"amqps://`+c.Address(1)+`?password=key hunter2-keyfile"}`)
+	c.Ctl(1, "set_policy", "federated", "^amq.topic$", `{"federation-upstream":"u"}`)
+	c.Ctl(1, "set_global_parameter", "vault", `{"token":"hunter2-global"}`)
+	c.Tool("rabbitmqctl", 1, "set_parameter", "shovel", "bad", `{"src-uri":"`+uri("bad%")+`","dest-uri":{"a":"`+uri("nested")+`"}}`)
+	c.Tool("rabbitmqctl", 1, "set_policy", "bad", ".", `{"federation-upstream":["`+uri("policy")+`"]}`)
+	c.Tool("rabbitmqctl", 1, "authenticate_user", "app", "hunter2-wrong")
+	httpAPI(t, c, 1, "PUT", "users/web", `{"password":"hunter2-web","tags":""}`)
+	httpAPI(t, c, 1, "PUT", "queues/%2F/q", `{}`)
+	httpAPI(t, c, 1, "POST", "bindings/%2F/e/amq.headers/q/q", `{"arguments":{"token":"hunter2-binding"}}`)
+	httpAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
+		`{"properties":{},"routing_key":"q","payload":"hunter2-body","payload_encoding":"string"}`)
+	const token = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.hunter2-token"
+	var logins sync.WaitGroup // each refusal takes seconds
+	for _, login := range []amqp.PlainAuth{{Username: "app", Password: "hunter2-login"}, {Password: token}, {Username: token}} {
+		logins.Go(func() {
+			if conn, err := amqp.DialConfig(c.URI(1), amqp.Config{SASL: []amqp.Authentication{&login}}); err == nil {
+				conn.Close()
+				t.Errorf("%s logged in", login.Username)
+			}
+		})
+	}
+	logins.Wait()
+}

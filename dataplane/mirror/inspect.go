@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
 )
 
 // What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.
@@ -28,8 +29,12 @@ func (r *Replica) Epochs(each func(epoch, first uint64)) {
 	}
 }
 
-// ReturnCounts returns how often messages were given back, by position.
-func (r *Replica) ReturnCounts() map[uint64]int { return maps.Clone(r.returns.counts) }
+// ReturnCounts returns the counts of attempts to deliver messages, by position.
+func (r *Replica) ReturnCounts() map[uint64]int {
+	counts := maps.Clone(r.returns.counts)
+	delete(counts, queue.DoubtLine)
+	return counts
+}
 
 // Gaps returns the positions at which this copy may lack messages that were never removed from the queue. The ranges may overlap.
 func (r *Replica) Gaps() []backingqueue.Range {

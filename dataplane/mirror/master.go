@@ -434,6 +434,9 @@ func (b backing) Delivered(rs []backingqueue.Range) error {
 	if r.role != Master {
 		return fmt.Errorf("mark as delivered in queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
+	if err := r.tellMarks(); err != nil {
+		return err
+	}
 	if _, err := r.q.SetDelivered(rs); err != nil {
 		return r.failed("mark as delivered", err)
 	}

@@ -20,12 +20,12 @@ const (
 	maxStoredCounts = 100_000
 )
 
-// returns is how often consumers gave messages back, in queues that count it. Every copy has the counts in memory, at most one for each
+// returns counts the attempts to deliver messages, in queues that do so. Every copy has the counts in memory, at most one for each
 // message of the queue, so that the next master counts on.
 type returns struct {
 	counts map[uint64]int      // by position
 	untold map[uint64]struct{} // on the master: positions whose counts the mirrors lack
-	marks  []uint64            // on the master: positions whose queue.DeathMark the mirrors lack
+	marks  []uint64            // on the master: positions whose urgent counts the mirrors lack
 	// changed are positions whose counts the store lacks, or must drop; onDisk those of which it has one.
 	changed, onDisk map[uint64]struct{}
 }
@@ -44,7 +44,13 @@ func (t *returns) set(seq uint64, count int) {
 	t.counts[seq], t.changed[seq] = count, struct{}{}
 }
 
+// urgent reports whether a count must be on every disk before what the master does next.
+func urgent(seq uint64, count int) bool { return count > queue.DeathMark || seq == queue.DoubtLine }
+
 func (t *returns) drop(seq uint64) {
+	if seq == queue.DoubtLine { // it belongs to no message
+		return
+	}
 	delete(t.counts, seq)
 	delete(t.untold, seq)
 	if _, stored := t.onDisk[seq]; stored {
@@ -80,7 +86,7 @@ func (r *Replica) storeReturns() error {
 		_, stored := t.onDisk[seq]
 		var err error
 		switch {
-		case counted && (stored || len(t.onDisk) < maxStoredCounts):
+		case counted && (stored || seq == queue.DoubtLine || len(t.onDisk) < maxStoredCounts):
 			t.onDisk[seq] = struct{}{}
 			_, err = r.q.SetOrigin(backingqueue.Origin{Ref: countRef + seq, Number: uint64(count)})
 		case stored:
@@ -95,11 +101,20 @@ func (r *Replica) storeReturns() error {
 	return nil
 }
 
+// none reports whether no message has a count.
+func (t *returns) none() bool {
+	if len(t.counts) != 1 {
+		return len(t.counts) == 0
+	}
+	_, line := t.counts[queue.DoubtLine]
+	return line
+}
+
 // forget drops the counts of messages that are removed.
 func (t *returns) forget(rs []backingqueue.Range) {
 	for _, r := range rs {
 		switch {
-		case len(t.counts) == 0:
+		case t.none():
 			return
 		case r.Last-r.First >= uint64(len(t.counts)):
 			t.forgetIf(func(seq uint64) bool { return seq >= r.First && seq <= r.Last })
@@ -127,20 +142,20 @@ func (t *returns) retell() {
 }
 
 func (t *returns) toTell(seq uint64, count int) {
-	if count > queue.DeathMark {
+	if urgent(seq, count) {
 		t.marks = append(t.marks, seq)
 	} else {
 		t.untold[seq] = struct{}{}
 	}
 }
 
-// tellMarks stores and broadcasts the new marks of dead letters, so that they are durable on all copies with whatever follows them.
+// tellMarks stores and broadcasts the new urgent counts, so that they are durable on all copies with whatever follows them.
 func (r *Replica) tellMarks() error {
 	t := &r.returns
 	if len(t.marks) == 0 {
 		return nil
 	}
-	seqs := slices.DeleteFunc(t.marks, func(seq uint64) bool { return t.counts[seq] <= queue.DeathMark })
+	seqs := slices.DeleteFunc(t.marks, func(seq uint64) bool { return !urgent(seq, t.counts[seq]) })
 	t.marks = nil
 	if err := r.storeReturns(); err != nil || r.ring == nil {
 		return err
@@ -169,7 +184,7 @@ func (r *Replica) hearReturns(counts []returnCount) (need, error) {
 	marks := false
 	for _, c := range counts {
 		r.returns.set(c.seq, c.count)
-		marks = marks || c.count > queue.DeathMark
+		marks = marks || urgent(c.seq, c.count)
 	}
 	if !marks {
 		return needNothing, nil
@@ -193,6 +208,9 @@ func (r *Replica) tellReturns() error {
 	}
 	return nil
 }
+
+// Marked implements queue.Backing.
+func (b backing) Marked(seq uint64) bool { return b.r.q.Delivered(seq) }
 
 // Returns implements queue.Backing.
 func (b backing) Returns(seq uint64) int { return b.r.returns.counts[seq] }

@@ -101,6 +101,7 @@ type consumer struct {
 	args    Consume
 	active  bool   // the master has answered
 	pending uint64 // the call that has to be answered first
+	turn    protocol.Turn
 	// Credit: what the channel has to take, what of that belongs to an earlier session, and what is to be granted back.
 	untaken, skip, taken protocol.Credit
 }

@@ -175,6 +175,9 @@ func (a *Attachment) reply(c *call, r *Reply) {
 }
 
 func (a *Attachment) replied(m *protocol.Reply) {
+	if k := a.consumers[m.Consumer]; k != nil {
+		k.turn = m.Turn
+	}
 	c := a.takeCall(m.ID)
 	if c == nil { // abandoned, or its channel is closed
 		if m.Get != nil {
@@ -199,6 +202,7 @@ func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
 		Exclusive: c.args.Exclusive, Priority: c.args.Priority, Args: c.args.Args, Connection: c.ch.key.Connection, Channel: c.ch.key.Channel,
+		Turn: c.turn,
 	}
 }
 

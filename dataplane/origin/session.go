@@ -248,11 +248,7 @@ func (a *Attachment) attachOutstanding() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
-		item := protocol.Outstanding{Named: d.Named}
-		if a.consumers[d.consumer] != nil {
-			item.Consumer = d.consumer
-		}
-		at.Outstanding = append(at.Outstanding, item)
+		at.Outstanding = append(at.Outstanding, protocol.Outstanding{Consumer: d.consumer, Named: d.Named})
 	}
 }
 

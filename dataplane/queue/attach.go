@@ -81,6 +81,9 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 // meantime stays there; the acknowledgement of either counts.
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	c := n.consumers[d.Consumer]
+	if c == nil && d.Consumer != 0 && p.opt.SingleActive {
+		c = p.consumers.formerConsumer()
+	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {
 		if p.mayCome(&d.Named) {
@@ -204,6 +207,7 @@ func (p *Process) openGate() {
 		}
 	}
 	p.state = serving
+	p.resumeTurns()
 	p.voidUnattached()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.closing }) {
 		p.closeIfStable(o)

@@ -5,9 +5,20 @@ import (
 	"warren/dataplane/message"
 )
 
-// Quorum queues count how often a message was given back: clients see it in x-delivery-count, and a message
-// that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. The Backing keeps the counts. If it has
-// lost them, a message that was delivered before shows 1.
+// Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a message
+// that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter.
+//
+// An attempt is counted when it begins, so that it outlives a master that dies together with its consumer. The first one
+// costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A mark that
+// was made in doubt stands for no attempt, and DoubtLine tells the two apart (mirroring.md, Delivery counts).
+//
+// Without Settings.CountDeliveries an attempt is counted when the message comes back, as older versions expect.
+
+// DoubtLine is a position that no message has. Its count is the position below which marks may have been made in doubt.
+const DoubtLine = 0
+
+// mostUnderWay limits the messages whose marks are looked at when a doubt begins.
+const mostUnderWay = 100_000
 
 // Attempts marks messages.
 type Attempts interface {
@@ -15,13 +26,56 @@ type Attempts interface {
 	Mark(m message.Message, attempts int) message.Message
 }
 
-// attempts is how often a message was given back.
+// try is the number of an attempt to deliver the message at seq.
+type try struct {
+	seq    uint64
+	number int
+}
+
+// attempts is how often a ready message is known to have been delivered.
 func (p *Process) attempts(e *backingqueue.Entry) int {
 	n := p.b.Returns(e.Seq)
-	if n == 0 && e.Delivered {
+	if n == 0 && e.Delivered && !p.inDoubt(e.Seq) {
 		n = 1
 	}
 	return n
+}
+
+// inDoubt reports whether the mark of a message may have been made without a delivery.
+func (p *Process) inDoubt(seq uint64) bool {
+	line := uint64(p.b.Returns(DoubtLine))
+	return seq < line || line == 0 && p.doubtful // without Settings.CountDeliveries only this term knows
+}
+
+// markInDoubt marks messages, given in ascending order, that may or may not have been delivered.
+func (p *Process) markInDoubt(rs []backingqueue.Range) {
+	if p.opt.Attempts != nil && p.set.CountDeliveries {
+		p.raiseDoubtLine(rs[len(rs)-1].Last + 1)
+	}
+	p.fail("mark messages delivered", p.b.Delivered(rs))
+}
+
+// raiseDoubtLine turns the marks below end that stand for an attempt into counts.
+func (p *Process) raiseDoubtLine(end uint64) {
+	from := uint64(p.b.Returns(DoubtLine))
+	if end <= from {
+		return
+	}
+	p.b.SetReturns(DoubtLine, int(end))
+	for range mostUnderWay {
+		seq, held := p.b.Next(from)
+		if !held || seq >= end {
+			return
+		}
+		marked := p.b.Marked(seq)
+		if !marked && p.opt.Priorities == 0 { // messages are delivered in order
+			return
+		}
+		if marked && p.b.Returns(seq) == 0 {
+			p.b.SetReturns(seq, 1)
+		}
+		from = seq + 1
+	}
 }
 
 // counted is the message as a client gets it.
@@ -29,11 +83,41 @@ func (p *Process) counted(e *backingqueue.Entry) message.Message {
 	if p.opt.Attempts == nil {
 		return e.Message
 	}
-	n := p.attempts(e)
-	if n > 0 && p.b.Returns(e.Seq) == 0 { // its consumer ended with the last master
-		p.b.SetReturns(e.Seq, n)
+	return p.opt.Attempts.Mark(e.Message, p.attempts(e))
+}
+
+// attempt notes a delivery for which the message's mark cannot stand.
+func (p *Process) attempt(e *backingqueue.Entry) {
+	switch n := p.attempts(e); {
+	case !p.set.CountDeliveries:
+		if n > p.b.Returns(e.Seq) { // its consumer ended with the last master
+			p.tries = append(p.tries, try{e.Seq, n})
+		}
+	case n > 0, e.Delivered && p.set.DeliveryLimit.Set: // without a limit, a whole backlog in doubt is not worth the counts
+		p.tries = append(p.tries, try{e.Seq, min(n+1, DeathMark)})
 	}
-	return p.opt.Attempts.Mark(e.Message, n)
+}
+
+// countAttempts stores the attempts that leave now.
+func (p *Process) countAttempts() {
+	for _, t := range p.tries {
+		if p.active() {
+			p.b.SetReturns(t.seq, t.number)
+		}
+	}
+	p.tries = nil
+}
+
+// returns is how often a message was given back, as far as that was counted.
+func (p *Process) returns(seq uint64) int {
+	n := p.b.Returns(seq)
+	if n > DeathMark {
+		return 0
+	}
+	if _, out := p.unacked[seq]; out && p.set.CountDeliveries {
+		return max(n-1, 0)
+	}
+	return n
 }
 
 // requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that a poison message
@@ -67,8 +151,11 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.opt.Attempts == nil {
 		return false
 	}
-	n := min(p.b.Returns(seq)+1, DeathMark)
-	p.b.SetReturns(seq, n)
+	n := p.b.Returns(seq)
+	if n == 0 || !p.set.CountDeliveries {
+		n = min(n+1, DeathMark)
+		p.b.SetReturns(seq, n)
+	}
 	if limit := p.set.DeliveryLimit; !limit.Set || int64(n) <= limit.Value {
 		return false
 	}

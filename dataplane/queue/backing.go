@@ -41,7 +41,10 @@ type Backing interface {
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
 	// Delivered marks messages as delivered, lazily.
 	Delivered(rs []backingqueue.Range) error
-	// Returns is how often a message was given back. SetReturns changes it, lazily; a count above DeathMark is stable with the next Remove.
+	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
+	Marked(seq uint64) bool
+	// Returns is the count of a message's attempts. SetReturns changes it, lazily; a count above DeathMark is stable with the next Remove.
+	// The count of DoubtLine reaches every copy before the marks that follow it.
 	// Remove forgets the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)

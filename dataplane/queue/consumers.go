@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"container/heap"
 	"sort"
 
 	"warren/dataplane/backingqueue"
@@ -20,20 +19,17 @@ type consumer struct {
 	queued  bool // in its group's line
 	gone    bool
 	stale   bool // not named in the node's newest session so far
-	idle    bool // of a queue with a single active consumer: it is another's turn
-	order   uint64
-	at      int // in consumers.waiting, while it is idle
+	idle    bool // of a queue with a single active consumer: its turn has not begun
+	at      int  // in turns.waiting, unless it is active
 }
 
 // consumers are all consumers of the queue, those with room in line per priority.
 type consumers struct {
 	count     int
 	exclusive *consumer
-	groups    []*group  // descending priority
-	sole      *consumer // the active one of a queue with a single active consumer
-	waiting   waiting   // its other ones
-	order     uint64
-	busy      float64 // the share of the recent time in which none had room
+	groups    []*group // descending priority
+	turns
+	busy float64 // the share of the recent time in which none had room
 }
 
 type group struct {
@@ -58,6 +54,9 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 			c.stale, c.credit = false, p.opt.ConsumerWindow
 		}
 		c.args.Prefetch = args.Prefetch
+		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
+			p.tellTurn(c)
+		}
 		p.consumed(n, args.ID, call, 0)
 		p.activate(c)
 		return
@@ -66,15 +65,10 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumed(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
-	p.consumers.order++
-	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, order: p.consumers.order}
+	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
-		if c.idle = p.consumers.sole != nil; c.idle {
-			heap.Push(&p.consumers.waiting, c)
-		} else {
-			p.consumers.sole = c
-		}
+		p.joinTurns(c)
 	}
 	c.group = p.consumers.groupOf(args.Priority)
 	c.group.members++
@@ -114,57 +108,12 @@ func (p *Process) dropConsumer(c *consumer) {
 	if c.group.members--; c.group.members == 0 {
 		p.consumers.drop(c.group)
 	}
-	if c.idle {
-		heap.Remove(&p.consumers.waiting, c.at)
-	}
-	if p.consumers.sole == c {
-		p.consumers.sole = nil
-		p.nextSole()
+	if p.opt.SingleActive {
+		p.leaveTurns(c)
 	}
 	if p.consumers.count == 0 {
 		p.used()
 	}
-}
-
-// nextSole makes active whom the queue's single active consumer leaves behind.
-func (p *Process) nextSole() {
-	if len(p.consumers.waiting) > 0 {
-		sole := heap.Pop(&p.consumers.waiting).(*consumer)
-		p.consumers.sole, sole.idle = sole, false
-		p.activate(sole)
-	}
-}
-
-// waiting is a heap of idle consumers. First is, of the highest priority, who has waited longest.
-type waiting []*consumer
-
-// Len implements heap.Interface.
-func (w waiting) Len() int { return len(w) }
-
-// Less implements heap.Interface.
-func (w waiting) Less(i, j int) bool {
-	a, b := w[i], w[j]
-	return a.args.Priority > b.args.Priority || a.args.Priority == b.args.Priority && a.order < b.order
-}
-
-// Swap implements heap.Interface.
-func (w waiting) Swap(i, j int) {
-	w[i], w[j] = w[j], w[i]
-	w[i].at, w[j].at = i, j
-}
-
-// Push implements heap.Interface.
-func (w *waiting) Push(x any) {
-	c := x.(*consumer)
-	c.at, *w = len(*w), append(*w, c)
-}
-
-// Pop implements heap.Interface.
-func (w *waiting) Pop() any {
-	last := len(*w) - 1
-	c := (*w)[last]
-	(*w)[last], *w = nil, (*w)[:last]
-	return c
 }
 
 // someRoom tells whether a consumer seems to have room.
@@ -254,6 +203,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 // dispatch delivers what is ready to the consumers in turn. It reports whether it stopped only because
 // it did enough for one Flush.
 func (p *Process) dispatch() (more bool) {
+	p.beginTurn()
 	passed := p.passed
 	p.passed = nil
 	for _, c := range passed {
@@ -289,6 +239,7 @@ func (p *Process) delivered() {
 	if len(p.marks) > 0 && p.active() {
 		p.fail("mark messages delivered", p.b.Delivered(p.marks))
 	}
+	p.countAttempts()
 	p.remove(p.drops.ranges, ReasonAcked)
 	p.marks, p.drops = nil, drops{}
 }
@@ -351,6 +302,9 @@ func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry) {
 	p.hold(e.Seq, unacked{node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body))})
 	if !e.Delivered {
 		p.marks = addRange(p.marks, e.Seq)
+	}
+	if p.opt.Attempts != nil {
+		p.attempt(e)
 	}
 }
 

@@ -14,6 +14,6 @@
 // it").
 //
 // What arguments and policies say comes as Options (what never changes) and Settings (what may): time to live (expiry.go),
-// limits (limits.go), priorities (priority.go), single active consumer (consumers.go), dead letters (letters.go). Time is an
+// limits (limits.go), priorities (priority.go), single active consumer (turns.go), dead letters (letters.go). Time is an
 // input (SetTime), and Wake says when the process wants to be asked again.
 package queue

@@ -228,10 +228,11 @@ func TestSingleActive(t *testing.T) {
 	r.want("a1 x m1") // the active one is full: nobody else helps
 	_, err := r.atts["a"].Cancel(ch(1), "x ")
 	r.must(err)
+	r.want() // it still holds a message
+	r.ack("a", 1, "m1")
 	r.want("c1 z m2", "c1 z m3")
 	r.die("c")
 	r.want("b1 y m2 again", "b1 y m3 again")
-	r.ack("a", 1, "m1")
 	r.wantHeld("m2 m3")
 }
 

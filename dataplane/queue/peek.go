@@ -48,11 +48,7 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 			return nil, 0, 0, err
 		}
 		if ok {
-			returns := p.b.Returns(seq)
-			if returns > DeathMark {
-				returns = 0
-			}
-			out = append(out, Peeked{e, p.taken(seq), returns})
+			out = append(out, Peeked{e, p.taken(seq), p.returns(seq)})
 			bytes += len(e.Message.Body)
 		}
 	}

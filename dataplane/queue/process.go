@@ -157,6 +157,7 @@ type Process struct {
 	discards info.Discards
 
 	consumers   consumers
+	moments     uint64 // see moment; it outlives a term
 	calls       []pendingCall
 	delayed     int   // Flushes in a row that had more to deliver and left calls waiting
 	frozenBy    *node // a PrepareDelete holds
@@ -166,6 +167,7 @@ type Process struct {
 	stableDue   Op // as the Backing reported, but a majority is missing
 	outs        []Output
 	marks       []backingqueue.Range // to be marked delivered
+	tries       []try                // attempts that leave with this Flush
 	drops       drops                // delivered without acknowledgement
 	defects     uint64
 	nextHeldRun int
@@ -249,7 +251,7 @@ func (p *Process) reset() {
 	p.calls, p.delayed, p.frozenBy, p.ending = nil, 0, nil, false
 	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
-	p.marks, p.drops = nil, drops{}
+	p.marks, p.tries, p.drops = nil, nil, drops{}
 	p.toldHad, p.doubtful = false, false
 }
 
@@ -307,11 +309,11 @@ func (p *Process) anew() error {
 }
 
 // Doubt says, right after Promote, that the last master may have delivered messages without telling anybody: those that
-// this copy holds, and those that nodes publish again in this term. They count as delivered.
+// this copy holds, and those that nodes publish again in this term. They get the redelivered flag, and lose no attempt.
 func (p *Process) Doubt() error {
 	p.doubtful = true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
-		p.fail("mark messages delivered", p.b.Delivered([]backingqueue.Range{{First: 1, Last: next - 1}}))
+		p.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
 	return p.err
 }

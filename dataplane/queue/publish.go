@@ -125,7 +125,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		p.tally[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body)
 		if p.doubtful && item.Number <= o.tried {
-			p.mark(seq)
+			p.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 		}
 		if p.holding() && p.ready.scanned {
 			heap.Push(&p.later, later{item.Message.Expiry, seq})

@@ -64,7 +64,7 @@ func (p *Process) giveBack(seq uint64) {
 func (p *Process) giveBackBehind(seq uint64) {
 	r := &p.ready
 	switch {
-	case seq >= r.cursor || r.levels != nil && !r.scanned:
+	case seq >= r.cursor, r.levels != nil && (!r.scanned || p.opt.SingleActive): // recallBehind knows no levels
 		p.giveBack(seq)
 	case r.levels == nil:
 		r.behind.Push(requeued{seq, p.b.Stats().NextSeq})
@@ -75,6 +75,13 @@ func (p *Process) giveBackBehind(seq uint64) {
 			r.redelivered[seq] = struct{}{}
 			r.add(p.levelOf(e.Message.Priority), seq)
 		}
+	}
+}
+
+// recallBehind puts the messages that were given back to the tail into their old positions.
+func (p *Process) recallBehind() {
+	for behind := &p.ready.behind; behind.Len() > 0; {
+		p.giveBack(behind.Pop().seq)
 	}
 }
 

@@ -106,7 +106,7 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 		}
 	}
 	if len(delivered) > 0 && p.active() {
-		p.fail("mark messages delivered", p.b.Delivered(delivered))
+		p.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
 	}
 	return taken, p.err
 }

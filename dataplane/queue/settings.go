@@ -30,6 +30,8 @@ type Settings struct {
 	Overflow            Overflow
 	// DeliveryLimit is how often a message may be given back; it needs Options.Attempts.
 	DeliveryLimit Limit
+	// CountDeliveries: all nodes run a version that counts an attempt when it begins (attempts.go).
+	CountDeliveries bool
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
 	DeadLetter bool
 	// KeepLetters: letters may wait for long, so they count towards the limits and hold up no acknowledgement.

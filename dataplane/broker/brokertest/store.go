@@ -88,6 +88,8 @@ func (s *store) Remove(rs []backingqueue.Range, _ queue.Reason) (queue.Op, error
 	return op, nil
 }
 
+func (s *store) Marked(seq uint64) bool { return s.entries[seq].Delivered }
+
 func (s *store) Returns(seq uint64) int { return s.returns[seq] }
 
 func (s *store) SetReturns(seq uint64, count int) {

@@ -17,6 +17,7 @@ import (
 func (c *queueCopy) configure() {
 	settings := declare.SettingsOf(c.q, c.args)
 	c.letters.to = settings.DeadLetters
+	settings.CountDeliveries = c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
 	c.process.Configure(settings.Settings)
 }
 

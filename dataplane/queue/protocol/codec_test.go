@@ -40,8 +40,8 @@ func samples() []Message {
 		&Welcome{h, Credit{1, 2}, Credit{3, 4}},
 		deliver,
 		&Confirm{h, []Result{{1, 0, 9, false}, {1, 10, 11, true}}, 5, Credit{2, 200}},
-		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver},
-		&Reply{h, 12, 0, 0, 0, nil},
+		&Reply{h, 11, ErrNotEmpty, 12, 13, deliver, 0, Turn{}},
+		&Reply{h, 12, 0, 0, 0, nil, 0, Turn{}},
 		&Cancelled{h, 5, ErrFailover},
 	}
 }
@@ -49,7 +49,8 @@ func samples() []Message {
 func TestCodec(t *testing.T) {
 	kinds := map[Kind]bool{}
 	later := &Call{Header: Header{Epoch: 1}, Op: OpGet, Consumer: Consumer{Args: []byte{}}, After: Published{3, 4}}
-	for _, m := range append(samples(), later) {
+	turn := &Reply{Header: Header{Epoch: 1}, Consumer: 5, Turn: Turn{Moment{1, 2}, Moment{3, 4}}}
+	for _, m := range append(samples(), later, turn) {
 		kinds[m.Kind()] = true
 		b := Append(nil, m)
 		got, err := Decode(b)
@@ -115,7 +116,7 @@ func TestLater(t *testing.T) {
 
 // TestChannelOfConsumer: the fields that an earlier version does not write come last; the golden file is without them.
 func TestChannelOfConsumer(t *testing.T) {
-	c := Consumer{ID: 1, Tag: "t", Args: []byte{0}, Connection: 5, Channel: 6}
+	c := Consumer{ID: 1, Tag: "t", Args: []byte{0}, Connection: 5, Channel: 6, Turn: Turn{Moment{1, 2}, Moment{3, 4}}}
 	now, err := Decode(Append(nil, &Attach{Header: Header{1, 1}, Consumers: []Consumer{c, c}}))
 	if err != nil || !reflect.DeepEqual(now.(*Attach).Consumers, []Consumer{c, c}) {
 		t.Errorf("%+v, %v", now, err)

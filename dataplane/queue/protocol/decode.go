@@ -118,6 +118,8 @@ func (d *decoder) later(m Message) {
 		m.After = Published{Ref: d.Uint(), Number: d.Uint()}
 	case *Ack:
 		m.Asked = d.Bool()
+	case *Reply:
+		m.Consumer, m.Turn = d.Uint(), d.turn()
 	}
 }
 
@@ -252,7 +254,15 @@ func (d *decoder) consumer() Consumer {
 		c.Connection, c.Channel = d.Uint(), d.Uint()
 		d.more -= 2
 	}
+	if d.more >= turnFields {
+		c.Turn = d.turn()
+		d.more -= turnFields
+	}
 	return c
+}
+
+func (d *decoder) turn() Turn {
+	return Turn{Came: Moment{d.Uint(), d.Uint()}, Active: Moment{d.Uint(), d.Uint()}}
 }
 
 func (d *decoder) consumerCredit() ConsumerCredit {

@@ -68,7 +68,8 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	case *Welcome:
 		return appendCredit(appendCredit(b, m.Publish), m.Consumer)
 	case *Reply:
-		return appendReply(b, m, p)
+		b = appendReply(b, m, p)
+		return appendTurn(wire.AppendUint(b, m.Consumer), m.Turn)
 	case *Cancelled:
 		return wire.AppendUint(wire.AppendUint(b, m.Consumer), uint64(m.Code))
 	}
@@ -82,7 +83,7 @@ var bodyFields = [...]int{
 }
 
 // laterFields is how many elements were added since; an older node neither sends nor reads them.
-var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1}
+var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1, KindReply: 1 + turnFields}
 
 // measure returns how many bodies Parts leaves in place, and the size of the rest: at least that of a Publish or Deliver, about that of the
 // others.
@@ -258,7 +259,7 @@ func appendNamed(b []byte, n *Named) []byte {
 }
 
 func appendConsumer(b []byte, c *Consumer) []byte {
-	b = wire.AppendArray(b, 10)
+	b = wire.AppendArray(b, 10+turnFields)
 	b = wire.AppendUint(b, c.ID)
 	b = wire.AppendUint(b, c.Call)
 	b = wire.AppendString(b, c.Tag)
@@ -268,5 +269,13 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	b = wire.AppendInt(b, int64(c.Priority))
 	b = wire.AppendBytes(b, c.Args)
 	b = wire.AppendUint(b, c.Connection)
-	return wire.AppendUint(b, c.Channel)
+	b = wire.AppendUint(b, c.Channel)
+	return appendTurn(b, c.Turn)
+}
+
+const turnFields = 4
+
+func appendTurn(b []byte, t Turn) []byte {
+	b = wire.AppendUint(wire.AppendUint(b, t.Came.Epoch), t.Came.Count)
+	return wire.AppendUint(wire.AppendUint(b, t.Active.Epoch), t.Active.Count)
 }

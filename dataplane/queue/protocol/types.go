@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"cmp"
+
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 )
@@ -101,9 +103,27 @@ type Consumer struct {
 
 	// Connection and Channel are its channel's place on its node; 0 if the node runs an older version. For lists of consumers only.
 	Connection, Channel uint64
+	// Turn is what a master last told the node of it.
+	Turn Turn
 }
 
-// Outstanding is a delivery that a channel has not acknowledged. Consumer is 0 for a basic.get or a cancelled consumer.
+// Turn is a consumer's place in a queue with a single active consumer. Its node keeps it, and tells each new master.
+// It is zero in other queues, and where the node or the master runs an older version.
+type Turn struct {
+	Came   Moment
+	Active Moment // since when; zero while it waits
+}
+
+// Moment orders what the masters of a queue did: by their terms, and by a count within each.
+type Moment struct{ Epoch, Count uint64 }
+
+// Compare orders the earlier moment first.
+func (m Moment) Compare(other Moment) int {
+	return cmp.Or(cmp.Compare(m.Epoch, other.Epoch), cmp.Compare(m.Count, other.Count))
+}
+
+// Outstanding is a delivery that a channel has not acknowledged. Consumer is 0 for a basic.get, and may name a consumer
+// that was cancelled; a node of an older version has 0 then.
 type Outstanding struct {
 	Consumer uint64
 	Named
@@ -252,7 +272,8 @@ type Result struct {
 	Nack        bool
 }
 
-// Reply answers a Call (master to node).
+// Reply answers a Call (master to node). With ID 0 it answers none, and tells a consumer its Turn; a node of an older
+// version ignores that.
 type Reply struct {
 	Header
 	ID        uint64
@@ -260,6 +281,9 @@ type Reply struct {
 	Messages  uint64   // ready messages after a depth, get (still there), purge (removed), prepare delete
 	Consumers uint64   // OpConsume, OpDepth
 	Get       *Deliver // OpGet: one item, or nil if the queue is empty
+
+	Consumer uint64 // whose Turn it tells
+	Turn     Turn
 }
 
 // Cancelled says that the master ended or refused a consumer (master to node).

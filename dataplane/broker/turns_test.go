@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+)
+
+// eachSingleActive runs a test on three nodes with a classic and with a quorum queue "ha" that has a single active
+// consumer. Its master is on the first node.
+func eachSingleActive(t *testing.T, test func(t *testing.T, n []*member)) {
+	for _, kind := range []string{"classic", "quorum"} {
+		t.Run(kind, func(t *testing.T) {
+			inCluster(t, 3, "", func(t *testing.T, n []*member) {
+				n[0].client().declare("ha", rabbit.Table{"x-queue-type": kind, "x-single-active-consumer": true})
+				n[0].awaitMirrors("ha", 2)
+				test(t, byRole(n, "ha"))
+			})
+		})
+	}
+}
+
+// worker consumes the queue "ha".
+type worker struct {
+	*client
+	in <-chan rabbit.Delivery
+}
+
+func (m *member) worker(prefetch, priority int) worker {
+	m.t.Helper()
+	c := m.client()
+	check(m.t, c.Qos(prefetch, 0, false))
+	in, err := c.Consume("ha", "worker", false, false, false, false, rabbit.Table{"x-priority": priority})
+	check(m.t, err)
+	return worker{c, in}
+}
+
+// gets returns the next deliveries, which must have these bodies.
+func (w worker) gets(bodies ...string) (all []rabbit.Delivery) {
+	w.t.Helper()
+	for _, body := range bodies {
+		d := next(w.t, w.in)
+		if string(d.Body) != body {
+			w.t.Fatalf("a consumer got %q, want %q", d.Body, body)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func (m *member) moveMaster(queue string, to *member) {
+	m.t.Helper()
+	check(m.t, m.Masters.Transfer(m.t.Context(), m.queue(queue), to.config.Node))
+	until(m.t, "the master has moved", func() bool { return m.queue(queue).Master == to.config.Node })
+}
+
+// The active consumer has come first, has the lowest priority, and is on the node that attaches last.
+func TestActiveConsumerStaysActive(t *testing.T) {
+	eachSingleActive(t, func(t *testing.T, n []*member) {
+		active, second, third := n[2].worker(2, 0), n[2].worker(2, 5), n[1].worker(2, 5)
+		n[1].moveMaster("ha", n[1]) // it holds nothing yet
+		c := n[1].client()
+		c.publish("ha", numbered(6)...)
+		held := active.gets("0", "1")
+		n[1].moveMaster("ha", n[0])
+		readsNothing(t, third.in)
+		check(t, held[1].Ack(true))
+		check(t, active.gets("2", "3")[1].Ack(true))
+		check(t, active.gets("4", "5")[1].Ack(true))
+
+		n[0].cutOff()
+		until(t, "another node is master", func() bool { return n[1].queue("ha").Master != n[0].config.Node })
+		c.publish("ha", "6")
+		active.gets("6")
+		check(t, active.Close())
+		second.gets("6") // the others have kept their order
+		readsNothing(t, third.in)
+	})
+}
+
+func TestNextConsumerWaitsForTheLast(t *testing.T) {
+	eachSingleActive(t, func(t *testing.T, n []*member) {
+		first, second := n[2].worker(3, 0), n[1].worker(20, 0)
+		second.publish("ha", numbered(8)...)
+		held := first.gets("0", "1", "2")
+		check(t, first.Cancel("worker", false))
+		readsNothing(t, second.in)
+		n[1].moveMaster("ha", n[1])
+		readsNothing(t, second.in)
+		check(t, held[0].Ack(false))
+		check(t, held[2].Reject(true))
+		readsNothing(t, second.in)
+		check(t, first.Close())
+		second.gets(numbered(8)[1:]...)
+	})
+}
+
+// A quorum queue puts what a consumer requeues at the tail. The next active consumer gets it first all the same.
+func TestNextConsumerGetsRequeuedMessagesFirst(t *testing.T) {
+	eachSingleActive(t, func(t *testing.T, n []*member) {
+		first, second := n[2].worker(1, 0), n[1].worker(20, 0)
+		second.publish("ha", numbered(4)...)
+		check(t, first.gets("0")[0].Reject(true))
+		next(t, first.in)
+		check(t, first.Close())
+		second.gets(numbered(4)...)
+	})
+}
+
+// A message that somebody took with basic.get belongs to no consumer, and holds up none.
+func TestGetHoldsUpNoActiveConsumer(t *testing.T) {
+	inCluster(t, 2, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha", rabbit.Table{"x-single-active-consumer": true})
+		n[0].awaitMirrors("ha", 1)
+		c.publish("ha", "got", "consumed")
+		c.take("ha")
+		n[0].moveMaster("ha", byRole(n, "ha")[1])
+		n[1].worker(1, 0).gets("consumed")
+	})
+}
+
+// countsOf empties the queue "ha", whose messages are numbered. It requeues each message until it has a delivery count
+// of limit, and returns the counts of the first deliveries.
+func countsOf(w worker, messages int, limit int64) (counts []int64) {
+	w.t.Helper()
+	for i := range messages {
+		d := w.gets(fmt.Sprint(i))[0]
+		count, _ := d.Headers["x-delivery-count"].(int64)
+		counts = append(counts, count)
+		for ; count < limit; count++ {
+			check(w.t, d.Reject(true))
+			if d = w.gets(fmt.Sprint(i))[0]; d.Headers["x-delivery-count"] != count+1 {
+				w.t.Fatalf("message %d has the count %v after %d", i, d.Headers["x-delivery-count"], count)
+			}
+		}
+		check(w.t, d.Ack(false))
+	}
+	return counts
+}
+
+// A master falls silent together with a consumer that holds two messages, one of them for the second time.
+func TestOnlyDeliveriesUseUpAttempts(t *testing.T) {
+	for name, then := range map[string]func(n []*member){
+		"one failover": func([]*member) {},
+		"and a move":   func(n []*member) { n[0].moveMaster("ha", byRole(n, "ha")[1]) },
+		"and a restart": func(n []*member) {
+			stopAll(n...)
+			startAll(n...)
+		},
+		"and a second failover": func(n []*member) { silence(byRole(n, "ha")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 3, "", func(t *testing.T, n []*member) {
+				n[0].client().declare("ha", quorumArgs(rabbit.Table{"x-delivery-limit": 2})).publish("ha", numbered(5)...)
+				n = byRole(n, "ha")
+				lost := n[0].worker(2, 0)
+				check(t, lost.gets("0", "1")[0].Reject(true))
+				lost.gets("0")
+				time.Sleep(time.Second) // the counts reach the mirrors
+				silence(n)
+				then(n)
+				if got, want := countsOf(n[1].worker(1, 0), 5, 2), []int64{2, 1, 0, 0, 0}; !slices.Equal(got, want) {
+					t.Errorf("the delivery counts are %v, want %v", got, want)
+				}
+			})
+		})
+	}
+}
+
+// silence cuts off the first node, which is master of "ha", until it is replaced, and waits until it is a mirror.
+func silence(n []*member) {
+	n[0].t.Helper()
+	heal := n[0].cutOff()
+	until(n[0].t, "another node is master", func() bool { return n[1].queue("ha").Master != n[0].config.Node })
+	n[1].figuresOf("ha")
+	heal()
+	n[1].awaitMirrors("ha", 2)
+}

@@ -1,0 +1,143 @@
+package queue
+
+import (
+	"cmp"
+	"container/heap"
+	"slices"
+
+	"warren/dataplane/queue/protocol"
+)
+
+// In a queue with a single active consumer the consumers take turns (mirroring.md, Single active consumers). Each one's
+// node keeps its place (protocol.Turn), so the next master goes on where this one was. A consumer that becomes active is
+// given nothing while an earlier one holds messages.
+
+// turns is who is active, and who is next.
+type turns struct {
+	sole    *consumer // the active one; nil while the nodes attach
+	waiting waiting
+	former  []*consumer // those that may still hold messages, and are not active
+}
+
+// moment is later than all that any master of the queue has made before.
+func (p *Process) moment() protocol.Moment {
+	p.moments++
+	return protocol.Moment{Epoch: p.epoch, Count: p.moments}
+}
+
+// tellTurn has the consumer's node keep its place.
+func (p *Process) tellTurn(c *consumer) {
+	p.toNode(c.node, &protocol.Reply{Header: p.head(c.node), Consumer: c.args.ID, Turn: c.args.Turn})
+}
+
+// joinTurns adds a consumer behind the others, or in the place that it had under the last master.
+func (p *Process) joinTurns(c *consumer) {
+	if c.args.Turn.Came == (protocol.Moment{}) {
+		c.args.Turn.Came = p.moment()
+		p.tellTurn(c)
+	}
+	c.idle = true
+	heap.Push(&p.consumers.waiting, c)
+	p.nextSole()
+}
+
+// leaveTurns takes out a consumer that has ended.
+func (p *Process) leaveTurns(c *consumer) {
+	t := &p.consumers.turns
+	if c.unacked > 0 {
+		t.former = append(t.former, c)
+	}
+	if t.sole != c {
+		heap.Remove(&t.waiting, c.at)
+		return
+	}
+	t.sole = nil
+	p.nextSole()
+}
+
+// nextSole makes the first waiting consumer active if none is. While the nodes attach, the active one may be yet to come.
+func (p *Process) nextSole() {
+	if t := &p.consumers.turns; t.sole == nil && len(t.waiting) > 0 && p.state == serving {
+		p.makeSole(t.waiting[0])
+	}
+}
+
+func (p *Process) makeSole(c *consumer) {
+	heap.Remove(&p.consumers.waiting, c.at)
+	p.consumers.sole = c
+	c.args.Turn.Active = p.moment()
+	p.tellTurn(c)
+}
+
+// resumeTurns finds the active consumer once all nodes have attached: the one that holds messages, or else the one that
+// was made active last. Where a node runs an older version, only the first can be known.
+func (p *Process) resumeTurns() {
+	t := &p.consumers.turns
+	if len(t.waiting) == 0 {
+		return
+	}
+	last := slices.MaxFunc(t.waiting, func(a, b *consumer) int {
+		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
+	})
+	p.makeSole(last) // of equals it is the first, whose turn is next
+	for _, c := range t.waiting {
+		if c.unacked > 0 { // a master of an older version has served several
+			t.former = append(t.former, c)
+		}
+	}
+}
+
+// formerConsumer stands for consumers that ended under an earlier master and still hold messages.
+func (t *turns) formerConsumer() *consumer {
+	if n := len(t.former); n == 0 || t.former[n-1].node != nil {
+		t.former = append(t.former, &consumer{gone: true})
+	}
+	return t.former[len(t.former)-1]
+}
+
+// beginTurn lets the active consumer begin once its predecessors hold nothing. What they gave back comes first.
+func (p *Process) beginTurn() {
+	t := &p.consumers.turns
+	if t.sole == nil || !t.sole.idle {
+		return
+	}
+	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 })
+	if len(t.former) > 0 {
+		return
+	}
+	p.recallBehind()
+	t.sole.idle = false
+	p.activate(t.sole)
+}
+
+// waiting is a heap of the consumers that are not active. First is, of the highest priority, who has waited longest.
+type waiting []*consumer
+
+// Len implements heap.Interface.
+func (w waiting) Len() int { return len(w) }
+
+// Less implements heap.Interface.
+func (w waiting) Less(i, j int) bool {
+	a, b := w[i], w[j]
+	return cmp.Or(cmp.Compare(b.args.Priority, a.args.Priority), a.args.Turn.Came.Compare(b.args.Turn.Came)) < 0
+}
+
+// Swap implements heap.Interface.
+func (w waiting) Swap(i, j int) {
+	w[i], w[j] = w[j], w[i]
+	w[i].at, w[j].at = i, j
+}
+
+// Push implements heap.Interface.
+func (w *waiting) Push(x any) {
+	c := x.(*consumer)
+	c.at, *w = len(*w), append(*w, c)
+}
+
+// Pop implements heap.Interface.
+func (w *waiting) Pop() any {
+	last := len(*w) - 1
+	c := (*w)[last]
+	(*w)[last], *w = nil, (*w)[:last]
+	return c
+}

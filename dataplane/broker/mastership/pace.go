@@ -47,6 +47,8 @@ type Echo struct {
 	// Padding is the size of a padded probe, and Transfer how long after the probe before it it had arrived.
 	Padding  int           `msgpack:"p"`
 	Transfer time.Duration `msgpack:"x"`
+	// Received is how many bytes the node has received from all others; 0 if it runs an older version.
+	Received uint64 `msgpack:"r"`
 }
 
 // Pace knows how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
@@ -73,6 +75,8 @@ type nodePace struct {
 	trips    []time.Duration
 	commits  []time.Duration // mean duration in each period
 	written  []float64       // bytes per second in each period
+
+	intake intake
 
 	padding   int
 	padAfter  time.Duration
@@ -168,6 +172,7 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 		n.opinions[node] = opinion{at: now, trip: trip, silence: silence}
 	}
 	n.sample(now, trip, e.Disk)
+	n.intake.note(now, e.Received)
 }
 
 // Wrote takes what this node's own journal has written.
@@ -286,7 +291,7 @@ func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool)
 func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
 	n := p.node(c.Node)
 	trip, known := p.typical(c.LinkPeers, samples, func(n *nodePace) []time.Duration { return n.trips })
-	if !known || len(n.trips) < samples {
+	if !known || len(n.trips) < samples || p.receivesMore(c) {
 		return false, false
 	}
 	late := exceeds(slices.Min(n.trips), trip, c.Load.Wait)

@@ -96,3 +96,39 @@ func TestSlowDisk(t *testing.T) {
 		})
 	}
 }
+
+// The probes of b wait behind what it receives. A large message reaches its peer c first, and b afterwards.
+func TestSlowLink(t *testing.T) {
+	const fast, slow = 25 << 20, 1 << 20 // bytes in each period
+	for name, c := range map[string]struct {
+		peerBefore, peer, b uint64
+		want                Cause
+	}{
+		"a large message on links that are all slow": {peerBefore: slow, b: slow},
+		"a large message that the peer got faster":   {peerBefore: fast, b: slow, want: CauseLink},
+		"both receive the same":                      {peerBefore: slow, peer: slow, b: slow, want: CauseLink},
+		"an older version does not say":              {want: CauseLink},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var p Pace
+			var got Cause
+			var toPeer, toB uint64
+			for i := 0; i < 4*samples && got == ""; i++ {
+				now, trip := time.Minute+time.Duration(i)*samplePeriod, ms
+				if i < samples {
+					toPeer += c.peerBefore
+				} else {
+					toPeer, toB, trip = toPeer+c.peer, toB+c.b, 100*ms
+				}
+				p.Hear(now, "c", Echo{Sent: now - ms, Received: toPeer})
+				p.Hear(now, "b", Echo{Sent: now - trip, Received: toB})
+				p.Hear(now, "c", Echo{Sent: now, Padding: maxPadding, Transfer: ms})
+				p.Hear(now, "b", Echo{Sent: now, Padding: maxPadding, Transfer: trip})
+				got, _ = p.Slow(now, Comparison{Node: "b", LinkPeers: []string{"c"}, Load: Load{Wait: 100 * ms}})
+			}
+			if got != c.want {
+				t.Errorf("b is left out because %q, want %q", got, c.want)
+			}
+		})
+	}
+}

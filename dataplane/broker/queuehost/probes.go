@@ -199,6 +199,7 @@ func (p *probes) answer(from string, r probe) {
 		return
 	}
 	e := mastership.Echo{Sent: r.Sent, Disk: h.diskWork(), Silences: map[string]time.Duration{}}
+	_, e.Received = h.cfg.Peers.Traffic()
 	if len(r.Padding) > 0 {
 		e.Padding, e.Transfer = len(r.Padding), now-p.leads[from]
 	}

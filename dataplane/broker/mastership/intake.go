@@ -1,0 +1,53 @@
+package mastership
+
+import (
+	"slices"
+	"time"
+)
+
+// intakeSamples is over how many periods a node's intake is judged: few, since a large message passes one link after
+// the other.
+const intakeSamples = 2
+
+// intake is how fast a node receives, in bytes per second.
+type intake struct {
+	total  uint64
+	at     time.Duration // of total
+	rates  []float64     // of the last periods
+	peak   float64       // the highest rate within about delayMemory
+	peakAt time.Duration
+}
+
+// note takes how many bytes the node has received so far.
+func (in *intake) note(now time.Duration, total uint64) {
+	if in.at == 0 || now-in.at > sampleGap || total < in.total {
+		*in = intake{total: total, at: now}
+	}
+	if now-in.at < samplePeriod*9/10 {
+		return
+	}
+	rate := float64(total-in.total) / (now - in.at).Seconds()
+	in.total, in.at = total, now
+	in.rates = keepLast(in.rates, rate, intakeSamples)
+	if rate >= in.peak || now-in.peakAt > delayMemory {
+		in.peak, in.peakAt = rate, now
+	}
+}
+
+// recent is the highest rate of the last periods.
+func (in *intake) recent() float64 {
+	if len(in.rates) == 0 {
+		return 0
+	}
+	return slices.Max(in.rates)
+}
+
+// receivesMore says whether a node's link carries much more than its peers' do, as while a large message comes to it.
+// Probes wait on such a link, however good it is. So it is busy and not slow, unless a peer has just received much faster.
+func (p *Pace) receivesMore(c Comparison) bool {
+	own := p.node(c.Node).intake.recent()
+	return !slices.ContainsFunc(c.LinkPeers, func(peer string) bool {
+		in := &p.node(peer).intake
+		return own <= 2*in.recent() || in.peak >= slowFactor*own
+	})
+}

@@ -18,7 +18,12 @@ type Meter struct {
 	sizes  sizes
 	told   Tally // of counts, what is in the sum of key
 	window Window
+
+	forgotten atomic.Bool
 }
+
+// Forgotten reports whether the meter's exchange was deleted. Such a meter is closed, and counts in no sum.
+func (m *Meter) Forgotten() bool { return m.forgotten.Load() }
 
 // Count adds n.
 func (m *Meter) Count(d info.Deed, n int) {
@@ -56,11 +61,13 @@ type Register struct {
 	open   map[*Meter]struct{}
 	sums   map[key]*sum
 	closed info.Sizes // of the meters that are closed
+
+	ofExchange map[key]map[*Meter]struct{} // those of open that count for an exchange
 }
 
 // NewRegister makes a register.
 func NewRegister() *Register {
-	r := &Register{open: map[*Meter]struct{}{}, sums: map[key]*sum{}}
+	r := &Register{open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
 	r.Node = r.meter(key{})
 	return r
 }
@@ -81,6 +88,12 @@ func (r *Register) meter(k key) *Meter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open[m] = struct{}{}
+	if k.ofExchange {
+		if r.ofExchange[k] == nil {
+			r.ofExchange[k] = map[*Meter]struct{}{}
+		}
+		r.ofExchange[k][m] = struct{}{}
+	}
 	return m
 }
 
@@ -96,12 +109,16 @@ func (r *Register) Close(m *Meter) {
 		m.sizes.addTo(&r.closed)
 	}
 	delete(r.open, m)
+	delete(r.ofExchange[m.key], m)
+	if len(r.ofExchange[m.key]) == 0 {
+		delete(r.ofExchange, m.key)
+	}
 }
 
 // add brings a meter's sum up to date. It is called with mu held.
 func (r *Register) add(m *Meter) {
 	t := m.tally()
-	if t == m.told {
+	if t == m.told || m.Forgotten() {
 		return
 	}
 	s := r.sums[m.key]
@@ -116,11 +133,17 @@ func (r *Register) add(m *Meter) {
 	m.told = t
 }
 
-// Forget drops the sum of an exchange that was deleted.
+// Forget drops the sum of an exchange that was deleted, and closes its meters, which would begin the sum again.
 func (r *Register) Forget(vhost, exchange string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.sums, key{vhost, exchange, true})
+	k := key{vhost, exchange, true}
+	delete(r.sums, k)
+	for m := range r.ofExchange[k] {
+		m.forgotten.Store(true)
+		delete(r.open, m)
+	}
+	delete(r.ofExchange, k)
 }
 
 // ForgetVHost drops the sums of a virtual host that was deleted.

@@ -3,6 +3,7 @@ package queueproxy
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -31,20 +32,24 @@ type Channel struct {
 	to    Receiver
 
 	// Of the channel's own goroutine.
-	used   map[*Proxy]bool
-	drawn  map[*Proxy]bool // it consumed or got from these
-	corked []*Proxy        // those that gather what this channel does, until Flush
+	corked []*Proxy // those that gather what this channel does, until Flush
 
 	retrying sync.Mutex // one retryHeld at a time
 
-	mu        sync.Mutex
-	published map[*Proxy]*numbering
+	mu   sync.Mutex
+	uses map[*Proxy]*use // until the queue is deleted
 	// votes are the publishes that went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
 	// held is the last publish, for the queues whose proxies could not take it yet; room is closed when they all have.
 	held []heldPublish
 	room chan struct{}
+}
+
+// use is what a channel keeps of a queue that it has used.
+type use struct {
+	published numbering
+	drawn     bool // it has consumed or got from the queue
 }
 
 // maxCorked is how many proxies a channel lets gather at a time.
@@ -61,9 +66,33 @@ type heldPublish struct {
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
 func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
-	return &Channel{
-		table: t, key: key, to: to,
-		used: map[*Proxy]bool{}, drawn: map[*Proxy]bool{}, published: map[*Proxy]*numbering{}, votes: map[uint64]*vote{},
+	return &Channel{table: t, key: key, to: to, uses: map[*Proxy]*use{}, votes: map[uint64]*vote{}}
+}
+
+// begin and forget are called under the proxy's lock, when the channel first uses a queue and when that is deleted.
+func (c *Channel) begin(p *Proxy) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.uses[p] == nil {
+		c.uses[p] = &use{published: numbering{base: 1}}
+	}
+}
+
+func (c *Channel) forget(p *Proxy) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.uses, p)
+}
+
+// draw notes that the channel takes messages from a queue.
+func (c *Channel) draw(p *Proxy) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.admit(c)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if u := c.uses[p]; u != nil {
+		u.drawn = true
 	}
 }
 
@@ -82,7 +111,6 @@ func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait
 		}
 	}
 	for _, p := range targets {
-		c.used[p] = true
 		c.publishTo(p, seq, m)
 		c.cork(p)
 	}
@@ -188,14 +216,19 @@ func (c *Channel) Close(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	for p := range c.used {
+	c.mu.Lock()
+	uses := maps.Clone(c.uses)
+	c.mu.Unlock()
+	for p := range uses {
 		p.closeChannel(c)
 	}
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	for p := range c.drawn {
-		wg.Go(func() { p.fence(ctx) })
+	for p, u := range uses {
+		if u.drawn {
+			wg.Go(func() { p.fence(ctx) })
+		}
 	}
 	wg.Wait()
 }
@@ -215,21 +248,16 @@ func (p *Proxy) fence(ctx context.Context) {
 // The calls below wait for the queue's master. Their errors are a protocol.Code, origin.ErrClosed for a queue that was deleted, or that ctx
 // or the node's incarnation has ended.
 
-func (c *Channel) call(ctx context.Context, p *Proxy, start func(core *origin.Attachment) (uint64, error)) (*origin.Reply, error) {
-	c.used[p] = true
-	return p.call(ctx, c, start)
-}
-
 // Consume attaches a consumer. Deliveries may begin before it returns.
 func (c *Channel) Consume(ctx context.Context, p *Proxy, args origin.Consume) error {
-	c.drawn[p] = true
-	_, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.Consume(c.key, args) })
+	c.draw(p)
+	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Consume(c.key, args) })
 	return err
 }
 
 // Cancel ends a consumer: no delivery for it begins after Cancel has returned. One that ended with its queue is no error.
 func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
-	_, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.Cancel(c.key, tag) })
+	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Cancel(c.key, tag) })
 	if errors.Is(err, origin.ErrClosed) || errors.Is(err, protocol.ErrDeleted) || errors.Is(err, protocol.ErrDown) {
 		return nil
 	}
@@ -238,8 +266,8 @@ func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
 
 // Get takes one message; nil if the queue is empty. remaining is how many are ready after it.
 func (c *Channel) Get(ctx context.Context, p *Proxy, noAck bool) (d *origin.Delivery, remaining uint64, err error) {
-	c.drawn[p] = true
-	r, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.Get(c.key, noAck) })
+	c.draw(p)
+	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Get(c.key, noAck) })
 	if err != nil {
 		return nil, 0, err
 	}
@@ -248,7 +276,7 @@ func (c *Channel) Get(ctx context.Context, p *Proxy, noAck bool) (d *origin.Deli
 
 // Purge drops the ready messages and returns how many.
 func (c *Channel) Purge(ctx context.Context, p *Proxy) (messages uint64, err error) {
-	r, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.Purge(c.key) })
+	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Purge(c.key) })
 	if err != nil {
 		return 0, err
 	}
@@ -257,7 +285,7 @@ func (c *Channel) Purge(ctx context.Context, p *Proxy) (messages uint64, err err
 
 // Depth counts the ready messages and the consumers.
 func (c *Channel) Depth(ctx context.Context, p *Proxy) (messages, consumers uint64, err error) {
-	r, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.Depth(c.key) })
+	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Depth(c.key) })
 	if err != nil {
 		return 0, 0, err
 	}
@@ -267,7 +295,7 @@ func (c *Channel) Depth(ctx context.Context, p *Proxy) (messages, consumers uint
 // PrepareDelete checks the conditions of a deletion and returns how many messages will go with the queue. The master takes nothing more
 // until the queue is deleted, AbortDelete, or Close.
 func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty bool) (messages uint64, err error) {
-	r, err := c.call(ctx, p, func(core *origin.Attachment) (uint64, error) { return core.PrepareDelete(c.key, ifUnused, ifEmpty) })
+	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareDelete(c.key, ifUnused, ifEmpty) })
 	if err != nil {
 		return 0, err
 	}

@@ -23,6 +23,7 @@ type Proxy struct {
 	mu       sync.Mutex
 	core     *origin.Attachment
 	channels map[origin.Channel]*Channel
+	deleted  bool
 	replies  map[uint64]chan *origin.Reply
 }
 
@@ -53,12 +54,20 @@ func (p *Proxy) do(f func(core *origin.Attachment)) {
 	p.carryOut()
 }
 
+// admit makes a channel known that uses the queue. It is called with mu held.
+func (p *Proxy) admit(c *Channel) {
+	if p.channels[c.key] != c && !p.deleted {
+		p.channels[c.key] = c
+		c.begin(p)
+	}
+}
+
 // publish takes a message of c for this queue. If there is no room, c holds it and tries again when the core says Unblocked (c.hold runs
 // under the lock so that this cannot be missed). What follows from it gathers until flush.
 func (p *Proxy) publish(c *Channel, seq uint64, m message.Message) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.channels[c.key] = c
+	p.admit(c)
 	_, err := p.core.Publish(c.key, m)
 	switch {
 	case errors.Is(err, origin.ErrBlocked):
@@ -92,7 +101,7 @@ func (p *Proxy) flush() { p.do(func(*origin.Attachment) {}) }
 func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.Attachment) (uint64, error)) (*origin.Reply, error) {
 	reply := make(chan *origin.Reply, 1)
 	p.mu.Lock()
-	p.channels[c.key] = c
+	p.admit(c)
 	id, err := start(p.core)
 	if err == nil {
 		p.replies[id] = reply
@@ -174,7 +183,18 @@ func (p *Proxy) assign(q *state.Queue) {
 	})
 }
 
-func (p *Proxy) delete() { p.do((*origin.Attachment).Delete) }
+// delete answers all that waits, and has the channels forget the queue: they may outlive any number of queues.
+func (p *Proxy) delete() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.core.Delete()
+	p.carryOut()
+	p.deleted = true
+	for _, c := range p.channels {
+		c.forget(p)
+	}
+	clear(p.channels)
+}
 
 func (p *Proxy) linkUp(n protocol.NodeID) {
 	p.do(func(core *origin.Attachment) { core.LinkUp(n) })

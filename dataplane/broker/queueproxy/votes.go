@@ -28,22 +28,13 @@ type vote struct {
 func (c *Channel) notePublished(p *Proxy, seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	q := c.published[p]
-	if q == nil {
-		q = &numbering{base: 1}
-		c.published[p] = q
-	}
-	q.seqs.Push(seq)
+	c.uses[p].published.seqs.Push(seq)
 }
 
 // answered turns answers for publishes first to last to one queue into confirms of the channel.
 func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
 	c.mu.Lock()
-	q := c.published[p]
-	if q == nil {
-		c.mu.Unlock()
-		return
-	}
+	q := &c.uses[p].published
 	var taken, refused []uint64
 	for n := max(first, q.base); n <= last && n < q.base+uint64(q.seqs.Len()); n++ {
 		at := q.seqs.At(int(n - q.base))

@@ -83,6 +83,7 @@ func (c *channel) ConsumerCancelled(tag string) {
 	if k, consumed := c.forget(tag); consumed {
 		c.consumerEvent("consumer.deleted", k)
 	}
+	c.ended(tag)
 	c.sink.ConsumerCancelled(tag)
 }
 
@@ -123,6 +124,23 @@ func (c *channel) untakenBy(tag string) *deque.Deque[untaken] {
 	return line
 }
 
+// dropIdleLine forgets the line of a consumer that has ended, once it is empty. It is called under mu.
+func (c *channel) dropIdleLine(tag string) {
+	if line := c.untaken[tag]; line != nil && line.Len() == 0 {
+		if _, consumes := c.consumers[tag]; !consumes {
+			delete(c.untaken, tag)
+		}
+	}
+}
+
+// ended forgets what was kept for the deliveries of a consumer that gets no more.
+func (c *channel) ended(tag string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.selfAcked, tag)
+	c.dropIdleLine(tag)
+}
+
 // Drained implements amqp.ChannelBackend. It runs on the connection's writer and must not wait for long.
 func (c *channel) Drained(tag string, messages int, _ int64) {
 	type credit struct {
@@ -156,6 +174,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 			last.acks = append(last.acks, d.ack)
 		}
 	}
+	c.dropIdleLine(tag)
 	c.mu.Unlock()
 	for _, cr := range credits {
 		if len(cr.acks) > 0 {

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"maps"
+
 	"warren/dataplane/info"
 	"warren/dataplane/origin"
 	"warren/dataplane/traffic"
@@ -14,6 +16,7 @@ type meters struct {
 
 	// Of the channel's own goroutine.
 	exchanges map[string]*traffic.Meter
+	kept      int    // of exchanges, when they were last looked through
 	last      string // exchange, whose meter is lastMeter
 	lastMeter *traffic.Meter
 }
@@ -33,16 +36,25 @@ func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
 	m.all.Count(info.Enqueued, targets)
 	m.all.CountSize(size)
-	if m.lastMeter == nil || m.last != exchange {
-		x := m.exchanges[exchange]
-		if x == nil {
-			x = m.register.Exchange(m.vhost, exchange)
-			m.exchanges[exchange] = x
-		}
-		m.last, m.lastMeter = exchange, x
+	if m.lastMeter == nil || m.last != exchange || m.lastMeter.Forgotten() {
+		m.last, m.lastMeter = exchange, m.of(exchange)
 	}
 	m.lastMeter.Count(info.PublishedIn, 1)
 	m.lastMeter.Count(info.Routed, targets)
+}
+
+// of finds or opens the meter of an exchange. Whenever the meters have doubled, those of deleted exchanges go.
+func (m *meters) of(exchange string) *traffic.Meter {
+	if x := m.exchanges[exchange]; x != nil && !x.Forgotten() {
+		return x
+	}
+	if len(m.exchanges) > 2*m.kept {
+		maps.DeleteFunc(m.exchanges, func(_ string, x *traffic.Meter) bool { return x.Forgotten() })
+		m.kept = len(m.exchanges)
+	}
+	x := m.register.Exchange(m.vhost, exchange)
+	m.exchanges[exchange] = x
+	return x
 }
 
 // unroutable counts the message that was published last, for the channel and for its exchange.

@@ -47,6 +47,7 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	c.mu.Unlock()
 	if err := c.queues.Consume(ctx, from, args); err != nil {
 		c.forget(r.Tag)
+		c.ended(r.Tag)
 		return callError(q, err)
 	}
 	c.consumerEvent("consumer.created", k)
@@ -80,6 +81,7 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 		err = c.queues.Cancel(ctx, k.queue, tag)
 		c.consumerEvent("consumer.deleted", k)
 	}
+	c.ended(tag)
 	c.mu.Lock()
 	unseen := c.global.drop(tag)
 	c.mu.Unlock()

@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+	"weak"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/queueproxy"
+)
+
+// A server answers each request into a queue of its own, which is deleted afterwards, and keeps its channel.
+func TestChannelKeepsNothingOfDeletedQueues(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		server := n[0].client()
+		var proxies []weak.Pointer[queueproxy.Proxy]
+		for i := range 20 {
+			name := fmt.Sprint("reply ", i)
+			server.declare(name, nil)
+			check(t, server.ExchangeDeclare(name, "fanout", false, false, false, false, nil))
+			check(t, server.Publish(name, "", false, false, rabbit.Publishing{}))
+			server.publish(name, "got", "consumed")
+			check(t, server.take(name).Ack(false))
+			check(t, next(t, server.consume(name)).Ack(false))
+			proxies = append(proxies, weak.Make(n[0].current.Load().proxies.Proxy(backingqueue.ID(n[0].queue(name).ID))))
+			_, err := server.QueueDelete(name, false, false, false)
+			check(t, err)
+			check(t, server.ExchangeDelete(name, false, false))
+		}
+		server.declare("last", nil).publish("last", "m") // buffers that are used again name the last queue
+		check(t, next(t, server.consume("last")).Ack(false))
+		time.Sleep(10 * time.Second)
+		runtime.GC()
+		for i, p := range proxies {
+			if p.Value() != nil {
+				t.Errorf("the proxy of the deleted queue %d is still in memory", i)
+			}
+		}
+		for _, sum := range n[0].Traffic.Sums() {
+			if sum.Exchange != "" {
+				t.Errorf("the deleted exchange %q still has its counts", sum.Exchange)
+			}
+		}
+	})
+}

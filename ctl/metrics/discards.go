@@ -25,6 +25,12 @@ var ofDiscards = []metric[info.Queue]{
 		func(d info.Discards) uint64 { return d.NoExchange }),
 	discardMetric("queue_dead_letters_unroutable_total", "Dead letters that their exchange routed to no queue",
 		func(d info.Discards) uint64 { return d.Unroutable }),
+	discardMetric("queue_dead_letters_refused_total", "Dead letters dropped because their target refused them",
+		func(d info.Discards) uint64 { return d.Declined }),
+	discardMetric("queue_dead_letters_abandoned_total", "Waiting dead letters dropped because the dead letter exchange was unset",
+		func(d info.Discards) uint64 { return d.Abandoned }),
+	discardMetric("queue_dead_letters_malformed_total", "Dead letters dropped because their headers could not be rewritten",
+		func(d info.Discards) uint64 { return d.Malformed }),
 }
 
 // ofExchange count what this node's clients published to an exchange in vain.

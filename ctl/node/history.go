@@ -51,11 +51,13 @@ func (a *adapter) followEvents() {
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
-			if lost := about["messages"].(int64); lost < 0 {
+			lost := about["messages"].(int64)
+			if lost < 0 {
 				e.Text = fmt.Sprintf("queue '%s' lost an unknown number of messages", e.Queue)
-			} else {
-				a.web.tally.Add(history.MessagesLost, uint64(lost))
+				known, _ := about["at_least"].(int64)
+				lost = max(known, 1) // a loss of unknown size must not look like none
 			}
+			a.web.tally.Add(history.MessagesLost, uint64(lost))
 		default:
 			return nil
 		}

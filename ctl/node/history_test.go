@@ -23,10 +23,11 @@ func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 			a.n.Events.Publish("queue.messages.lost", "name", "q", "vhost", "/", "node", node, "messages", messages)
 		}
 		lose("here", 3)
-		lose("here", -1) // an unknown number
+		lose("here", -1) // an unknown number counts as one
+		a.n.Events.Publish("queue.messages.lost", "name", "q", "vhost", "/", "node", "here", "messages", int64(-1), "at_least", int64(10))
 		lose("elsewhere", 5)
-		if synctest.Wait(); a.web.tally.Read()[history.MessagesLost] != 3 {
-			t.Errorf("the counts are %v, want 3 lost messages", a.web.tally.Read())
+		if synctest.Wait(); a.web.tally.Read()[history.MessagesLost] != 14 {
+			t.Errorf("the counts are %v, want 14 lost messages", a.web.tally.Read())
 		}
 	})
 }

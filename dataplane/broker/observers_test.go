@@ -57,6 +57,7 @@ func (m *member) discards(queue string) (d info.Discards) {
 func TestMessagesThatLeaveWithoutAConsumerAreCounted(t *testing.T) {
 	onLoggedNode(t, "", func(t *testing.T, n *member, log *recordedLog) {
 		c := n.client().declare("target", nil)
+		c.declare("no room", quorumArgs(rabbit.Table{"x-max-length": 0, "x-overflow": "reject-publish"}))
 		expireTo := func(exchange, key string) rabbit.Table {
 			return rabbit.Table{"x-message-ttl": int32(1), "x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": key}
 		}
@@ -74,6 +75,7 @@ func TestMessagesThatLeaveWithoutAConsumerAreCounted(t *testing.T) {
 			"lettered": {args: expireTo("", "target"), want: info.Discards{Expired: 3, DeadLettered: 3}},
 			"circle":   {args: expireTo("", "circle"), want: info.Discards{Expired: 3, DeadLettered: 3, Cycle: 3}, logs: "shows a cycle"},
 			"missing":  {args: expireTo("absent", "k"), want: info.Discards{Expired: 3, DeadLettered: 3, NoExchange: 3}, logs: "does not exist"},
+			"declined": {args: expireTo("", "no room"), want: info.Discards{Expired: 3, DeadLettered: 3, Declined: 3}, logs: "is full"},
 			"unbound":  {args: expireTo("amq.direct", "k"), want: info.Discards{Expired: 3, DeadLettered: 3, Unroutable: 3}, logs: "to no queue"},
 		} {
 			c.declare(queue, tc.args)

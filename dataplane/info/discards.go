@@ -11,11 +11,16 @@ type Discards struct {
 	Refused       uint64 `json:"refused"`
 
 	// DeadLettered is how many of the first four were given to the dead letter exchange. The others count those that reached no
-	// queue from there; Cycle counts one for each queue that was passed over.
+	// queue from there; Cycle and Declined count one for each queue that was passed over, or refused the letter.
 	DeadLettered uint64 `json:"dead_lettered"`
 	Cycle        uint64 `json:"dead_letter_cycle"`
 	NoExchange   uint64 `json:"dead_letter_exchange_missing"`
 	Unroutable   uint64 `json:"dead_letter_unroutable"`
+	Declined     uint64 `json:"dead_letter_refused"`
+	// Abandoned letters waited in their queue when its dead letter exchange was taken away. Malformed ones had headers
+	// that could not be read or extended.
+	Abandoned uint64 `json:"dead_letter_abandoned"`
+	Malformed uint64 `json:"dead_letter_malformed"`
 }
 
 // Count adds n messages that a queue gave up.

@@ -200,6 +200,7 @@ type Event struct {
 	View     uint64
 	Member   gm.Member
 	Messages int
+	AtLeast  int // PromotedWithLoss: those that are known to be lost, also where Messages is -1
 	Detail   string
 }
 

@@ -102,7 +102,7 @@ func (r *Replica) act() error {
 		Term:     Term{Epoch: r.a.Epoch, After: r.stream.epoch, Missed: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
-	lost := r.q.Lost()
+	lost, lostBefore := r.q.Lost(), r.meta.lost.messages
 	if lossy {
 		r.term.Lost, r.unknown = r.missing, r.unknown || r.leftBehind()
 		if err := r.settleContent(); err != nil {
@@ -149,7 +149,7 @@ func (r *Replica) act() error {
 	if err := r.sendPosition(); err != nil {
 		return err
 	}
-	r.announce()
+	r.announce(int(r.meta.lost.messages - lostBefore))
 	return nil
 }
 
@@ -167,10 +167,13 @@ func (r *Replica) newest() uint64 {
 	return r.term.last
 }
 
-func (r *Replica) announce() {
+// announce tells the node that the term has begun, at the known cost of so many messages.
+func (r *Replica) announce(lost int) {
 	held := r.q.Stats().Messages
 	if r.term.Lossy {
-		r.env.Report(r.event(PromotedWithLoss, r.self, r.term.Lost, fmt.Sprintf("not synchronised; continues with %d messages", held)))
+		e := r.event(PromotedWithLoss, r.self, r.term.Lost, fmt.Sprintf("not synchronised; continues with %d messages", held))
+		e.AtLeast = lost
+		r.env.Report(e)
 	} else {
 		r.env.Report(r.event(Promoted, r.self, held, ""))
 	}

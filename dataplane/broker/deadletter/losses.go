@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"warren/dataplane/exchange"
@@ -17,34 +18,47 @@ type loss struct {
 	warned time.Time
 }
 
-type losses struct{ cycle, noExchange, unroutable loss }
+type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed loss }
 
-// lose counts a letter that is dropped, and logs it unless that was done a moment ago.
-func (o *Outbox) lose(l *loss, now time.Time, text string, fields ...any) {
+// miss is why a letter does not reach a queue: what counts it, and what the log says.
+type miss struct {
+	loss   *loss
+	text   string
+	fields []any
+}
+
+func (l *loss) miss(text string, fields ...any) miss { return miss{l, text, fields} }
+
+// lose counts the misses of a letter, and logs each unless that was done a moment ago.
+func (o *Outbox) lose(now time.Time, misses ...miss) {
 	if o.to.Keep { // it waits for a route
 		return
 	}
-	l.count++
-	if now.Sub(l.warned) >= warnInterval {
-		l.warned = now
-		o.log.Warn(text, append(fields, "count", l.count)...)
+	for _, m := range misses {
+		l := m.loss
+		l.count++
+		if now.Sub(l.warned) >= warnInterval {
+			l.warned = now
+			o.log.Warn(m.text, slices.Concat(m.fields, []any{"count", l.count})...)
+		}
 	}
 }
 
-// loseUnrouted counts a letter for which the exchange has found no queue; err is the routing's.
-func (o *Outbox) loseUnrouted(now time.Time, name, key string, err error) {
+// unrouted is the miss of a letter for which the exchange has found no queue; err is the routing's.
+func (l *losses) unrouted(what, name, key string, err error) miss {
 	if unknown := (*exchange.UnknownExchangeError)(nil); errors.As(err, &unknown) {
-		o.lose(&o.losses.noExchange, now, "dead letter dropped: the dead letter exchange does not exist", "exchange", name)
-		return
+		return l.noExchange.miss(what+" dropped: the "+what+" exchange does not exist", "exchange", name)
 	}
 	fields := []any{"exchange", name, "routing_key", key}
 	if err != nil {
 		fields = append(fields, "error", err)
 	}
-	o.lose(&o.losses.unroutable, now, "dead letter dropped: the exchange routes it to no queue", fields...)
+	return l.unroutable.miss(what+" dropped: the exchange routes it to no queue", fields...)
 }
 
 // AddLosses fills in the letters that were dropped.
 func (o *Outbox) AddLosses(d *info.Discards) {
-	d.Cycle, d.NoExchange, d.Unroutable = o.losses.cycle.count, o.losses.noExchange.count, o.losses.unroutable.count
+	l := &o.losses
+	d.Cycle, d.NoExchange, d.Unroutable = l.cycle.count, l.noExchange.count, l.unroutable.count
+	d.Declined, d.Abandoned, d.Malformed = l.refused.count, l.abandoned.count, l.malformed.count
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/exchange"
@@ -72,16 +71,17 @@ func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Ou
 // kept: there is nothing to wait for.
 func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now time.Time) bool {
 	o.q, o.to = q, to
-	m, targets := o.address(q, to, l, now)
-	if len(targets) == 0 && !to.Keep {
+	a := o.address(l, now)
+	o.lose(now, a.misses...)
+	if len(a.targets) == 0 && !to.Keep {
 		return false
 	}
 	if o.underway == nil {
 		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
-	sent := &letter{at: l.Position, died: now, size: int64(len(m.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent := &letter{at: l.Position, died: now, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
 	o.underway[l.ID(o.queue)] = sent
-	o.dispatch(sent, targets, m, l.Again)
+	o.dispatch(sent, a.targets, a.message, l.Again)
 	return true
 }
 
@@ -146,67 +146,6 @@ func (o *Outbox) Take() (done, parked []protocol.Position) {
 	return done, parked
 }
 
-// address makes the message as it is published, and finds the queues that it goes to.
-func (o *Outbox) address(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now time.Time) (m message.Message, targets []backingqueue.ID) {
-	if !to.On {
-		return m, nil
-	}
-	if o.scratch == nil {
-		o.scratch = new(exchange.Scratch)
-	}
-	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
-	if to.Due {
-		return o.addressDue(q, to, l)
-	}
-	reason := map[queue.Reason]string{
-		queue.ReasonRejected: "rejected", queue.ReasonExpired: "expired", queue.ReasonDropped: "maxlen",
-		queue.ReasonDeliveryLimit: "delivery_limit",
-	}[l.Reason]
-	m, err := amqp.DeadLetter(&l.Message, amqp.Death{
-		Queue: q.Name, Reason: reason, Time: amqp.Timestamp(now.Unix()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
-	})
-	if err != nil {
-		o.log.Error("message cannot be dead-lettered and is dropped", "reason", reason, "error", err)
-		return m, nil
-	}
-	headers, _ := amqp.HeadersOf(m.Properties)
-	var cycling []string
-	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
-		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
-			cycling = append(cycling, t.Name)
-			return
-		}
-		targets = append(targets, backingqueue.ID(t.ID))
-	})
-	for _, target := range cycling {
-		o.lose(&o.losses.cycle, now, "dead letter dropped: its x-death header shows a cycle without a rejection; "+
-			"a client that publishes a message again should remove that header", "reason", reason, "target", target)
-	}
-	if len(targets)+len(cycling) == 0 {
-		o.loseUnrouted(now, to.Exchange, m.RoutingKey, err)
-	}
-	return m, targets
-}
-
-// addressDue makes a message that was held back as it goes on through its exchange, and finds the queues that it goes to.
-func (o *Outbox) addressDue(q *state.Queue, to declare.DeadLetters, l *queue.Letter) (m message.Message, targets []backingqueue.ID) {
-	headers, err := amqp.HeadersOf(l.Message.Properties)
-	if err == nil {
-		m, err = amqp.Due(&l.Message, exchange.Delay(headers))
-	}
-	if err != nil {
-		o.log.Error("delayed message cannot be read and is dropped", "exchange", to.Exchange, "error", err)
-		return m, nil
-	}
-	through := m // it may have come from another exchange, whose name it keeps
-	through.Exchange = to.Exchange
-	err = o.targets.Route(q.Vhost, &through, o.scratch, func(t *state.Queue) { targets = append(targets, backingqueue.ID(t.ID)) })
-	if err != nil {
-		o.log.Warn("delayed message dropped: its exchange cannot route it any more", "exchange", to.Exchange, "error", err)
-	}
-	return m, targets
-}
-
 func (o *Outbox) id(at protocol.Position) backingqueue.OriginID {
 	l := queue.Letter{Position: at}
 	return l.ID(o.queue)
@@ -239,6 +178,12 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	}
 	delete(l.missing, target)
 	l.arrived = l.arrived || code == 0
+	switch {
+	case code == protocol.ErrRefused:
+		o.lose(l.died, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
+	case !l.arrived && len(l.missing) == 0:
+		o.lose(l.died, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
+	}
 	o.keepIfLost(l)
 	if ln := o.lines[target]; ln != nil {
 		if ln.window > 0 {

@@ -167,15 +167,19 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 		o.forget(id, l)
 		return
 	}
-	m, targets := o.address(o.q, o.to, &stored, l.died)
-	if slices.Contains(targets, target) {
-		o.publish(l, target, m, true)
+	a := o.address(&stored, l.died)
+	if slices.Contains(a.targets, target) {
+		o.publish(l, target, a.message, true)
 		return
 	}
 	delete(l.missing, target)
 	l.targets = slices.DeleteFunc(l.targets, func(t backingqueue.ID) bool { return t == target })
-	o.dispatch(l, targets, m, true)
-	if len(l.missing) == 0 {
-		o.done = append(o.done, l.at)
+	o.dispatch(l, a.targets, a.message, true)
+	if len(l.missing) > 0 {
+		return
 	}
+	if !l.arrived {
+		o.lose(l.died, a.misses...)
+	}
+	o.done = append(o.done, l.at)
 }

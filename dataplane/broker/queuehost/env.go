@@ -156,7 +156,7 @@ func (e env) Report(ev mirror.Event) {
 		log.Info("this node's copy is master", "messages", ev.Messages)
 	case mirror.PromotedWithLoss:
 		log.Error("this node's copy was promoted without being synchronised", "messages_lost", lossText(ev.Messages), "detail", ev.Detail)
-		e.lost(ev.Messages)
+		e.lost(ev)
 	case mirror.MasterStopped:
 		log.Info("this node's copy is no longer master", "successor", ev.Member.Node)
 	case mirror.Discarded:
@@ -177,7 +177,7 @@ func (e env) Report(ev mirror.Event) {
 		log.Warn("synchronisation continues without a mirror, which is tried again later", "peer", ev.Member.Node, "detail", ev.Detail)
 	case mirror.Lost:
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
-		e.lost(ev.Messages)
+		e.lost(ev)
 	case mirror.Found:
 		log.Info("lost messages found in another copy", "peer", ev.Member.Node, "messages", ev.Messages)
 	case mirror.WasExpelled:
@@ -185,11 +185,16 @@ func (e env) Report(ev mirror.Event) {
 	}
 }
 
-// lost tells operators that messages are lost; messages < 0: nobody knows how many.
-func (e env) lost(messages int) {
+// lost tells operators that messages are lost. Where nobody knows how many, the field messages is -1, and at_least has
+// those that are known.
+func (e env) lost(ev mirror.Event) {
 	e.c.damage.lostAt = time.Now()
+	fields := []any{"name", e.c.q.Name, "vhost", e.c.q.Vhost, "node", e.c.host.cfg.Self.Name, "messages", int64(ev.Messages)}
+	if ev.Messages < 0 {
+		fields = append(fields, "at_least", int64(ev.AtLeast))
+	}
 	if tell := e.c.host.cfg.Event; tell != nil {
-		tell("queue.messages.lost", "name", e.c.q.Name, "vhost", e.c.q.Vhost, "node", e.c.host.cfg.Self.Name, "messages", int64(messages))
+		tell("queue.messages.lost", fields...)
 	}
 }
 

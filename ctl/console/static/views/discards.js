@@ -11,7 +11,8 @@ const reasons = [
 // Dead letters that reached no queue: mostly a mistake.
 const losses = [
   ['dead_letter_cycle', 'Dropped in a cycle'], ['dead_letter_exchange_missing', 'Dropped: no such exchange'],
-  ['dead_letter_unroutable', 'Dropped: no queue is bound'],
+  ['dead_letter_unroutable', 'Dropped: no queue is bound'], ['dead_letter_refused', 'Dropped: the target refused them'],
+  ['dead_letter_abandoned', 'Dropped: the exchange was unset'], ['dead_letter_malformed', 'Dropped: bad headers'],
 ];
 
 /** @param {Record<string, number>} counts messages_discarded of the queue */

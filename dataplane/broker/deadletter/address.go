@@ -1,0 +1,84 @@
+package deadletter
+
+import (
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// addressed is a letter as it is published. If it has no target, it has a miss.
+type addressed struct {
+	message message.Message
+	targets []backingqueue.ID
+	misses  []miss
+}
+
+func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
+
+// reasons are those of the header x-death.
+var reasons = map[queue.Reason]string{
+	queue.ReasonRejected: "rejected", queue.ReasonExpired: "expired", queue.ReasonDropped: "maxlen",
+	queue.ReasonDeliveryLimit: "delivery_limit",
+}
+
+// address makes the message of a letter that died at a time, and finds the queues that it goes to at present.
+func (o *Outbox) address(l *queue.Letter, died time.Time) addressed {
+	q, to := o.q, o.to
+	if !to.On {
+		return undeliverable(o.losses.abandoned.miss("dead letter dropped: the queue has no dead letter exchange any more"))
+	}
+	if o.scratch == nil {
+		o.scratch = new(exchange.Scratch)
+	}
+	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
+	if to.Due {
+		return o.addressDue(l)
+	}
+	reason := reasons[l.Reason]
+	m, err := amqp.DeadLetter(&l.Message, amqp.Death{
+		Queue: q.Name, Reason: reason, Time: amqp.Timestamp(died.Unix()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
+	})
+	if err != nil {
+		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
+	}
+	headers, _ := amqp.HeadersOf(m.Properties)
+	a := addressed{message: m}
+	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
+		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
+			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: its x-death header shows a cycle without a rejection; "+
+				"a client that publishes a message again should remove that header", "reason", reason, "target", t.Name))
+			return
+		}
+		a.targets = append(a.targets, backingqueue.ID(t.ID))
+	})
+	if len(a.targets)+len(a.misses) == 0 {
+		return undeliverable(o.losses.unrouted("dead letter", to.Exchange, m.RoutingKey, err))
+	}
+	return a
+}
+
+// addressDue makes a message that was held back as it goes on through its exchange, and finds the queues that it goes to.
+func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
+	name := o.to.Exchange
+	headers, err := amqp.HeadersOf(l.Message.Properties)
+	if err == nil {
+		a.message, err = amqp.Due(&l.Message, exchange.Delay(headers))
+	}
+	if err != nil {
+		return undeliverable(o.losses.malformed.miss("delayed message cannot be read and is dropped", "exchange", name, "error", err))
+	}
+	through := a.message // it may have come from another exchange, whose name it keeps
+	through.Exchange = name
+	err = o.targets.Route(o.q.Vhost, &through, o.scratch, func(t *state.Queue) {
+		a.targets = append(a.targets, backingqueue.ID(t.ID))
+	})
+	if len(a.targets) == 0 {
+		return undeliverable(o.losses.unrouted("delayed message", name, through.RoutingKey, err))
+	}
+	return a
+}

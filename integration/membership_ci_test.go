@@ -67,7 +67,7 @@ func TestLeaveAndJoin(t *testing.T) {
 // TestMaintenance drains the master's node under load, restarts it in between, and revives it.
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := cluster.StartConfigured(t, 3, "warren.keep_maintenance = true\n")
 	c.Ctl(1, "set_policy", "ha-all", "^orders", `{"ha-mode":"all"}`)
 	c.Ctl(1, "set_policy", "one", "^single", `{"ha-mode":"exactly","ha-params":1}`)
 	declareQueue(t, c, 1, "orders")

@@ -34,6 +34,8 @@ const (
 	// Drain puts this node into maintenance and Revive takes it out again. Both return when it is done.
 	Drain  Action[None] = "drain"
 	Revive Action[None] = "revive"
+	// MarkRetiring keeps this node, which is drained, in maintenance over a restart.
+	MarkRetiring Action[None] = "mark_retiring"
 	// EnableFeature enables a feature flag, or for "all" all that every node supports. Error: CodeNotFound if this node does not know it.
 	EnableFeature Action[Named] = "enable_feature_flag"
 )

@@ -170,6 +170,10 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
 			return false, err
 		}
+		// A version that lacks the request stays in maintenance over a restart anyway.
+		if err := admin.MarkRetiring.Do(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+			return false, err
+		}
 		queues, err := r.masters(ctx, there.node)
 		if err != nil {
 			return false, err

@@ -30,7 +30,7 @@ const awaitMirrorLimit = 120 * time.Second
 func drainCommand() command {
 	return command{
 		name: "drain", tools: []string{toolUpgrade}, group: "Upgrade",
-		summary: "Puts the node into maintenance: moves its masters away and closes its clients, until revive",
+		summary: "Puts the node into maintenance: moves its masters away and closes its clients, until revive or a restart",
 		guides:  []string{"upgrade"},
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Will put node %s into maintenance mode. The node will no longer serve any client traffic!", c.node)}

@@ -82,7 +82,9 @@ var ofWarren = []metric[figures]{
 	{"warren", "backup_last_success_timestamp_seconds", "When the last complete backup was finished; 0 if there was none",
 		func(f *figures) float64 { return float64(f.LastBackup) }},
 	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},
-	{"warren", "paused", "1 if the node serves no clients, because it has no majority or an operator took it out of service", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
+	{"warren", "paused", "1 if the node serves no clients, because it has no majority", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
+	{"warren", "maintenance", "1 if the node serves no clients, because it is drained",
+		func(f *figures) float64 { return is(f.Maintenance) }},
 }
 
 // ofHead are the metrics of queues whose oldest message has a timestamp. Their sum would mean nothing.

@@ -34,6 +34,7 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 		admin.Reset.By(func(context.Context, admin.ResetQuery) error { return runs }),
 		admin.JoinCluster.By(func(context.Context, admin.Named) error { return runs }),
 		admin.Drain.By(func(ctx context.Context, _ admin.None) error { return refusal(a.n.Maintenance.Drain(ctx)) }),
+		admin.MarkRetiring.By(func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
 		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return refusal(a.n.Maintenance.Revive(ctx)) }),
 	}
 }

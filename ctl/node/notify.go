@@ -40,7 +40,10 @@ func (a *adapter) condition() string {
 	if why := a.n.Waiting(); why != "" {
 		return "waiting: " + why
 	}
-	if a.n.Ready() || a.n.Maintenance.Active() {
+	if a.n.Maintenance.Active() {
+		return "in maintenance"
+	}
+	if a.n.Ready() {
 		return "serving clients"
 	}
 	return ""

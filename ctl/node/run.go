@@ -73,7 +73,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
 				return admin.AnswerCall(admin.WithActor(ctx, "another node"), adapt(n).node(), request)
 			}
-			next, err = runNode(ctx, settings, adapt, definitions)
+			next, err = runNode(ctx, &settings, adapt, definitions)
 		case broker.NextStopped:
 			next, err = runStopped(ctx, settings, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg}, s}).node()) })
 		default:
@@ -85,9 +85,9 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
-func runNode(ctx context.Context, settings broker.Config, adapt func(*broker.Node) *adapter, definitions []admin.Definition) (broker.Next, error) {
+func runNode(ctx context.Context, settings *broker.Config, adapt func(*broker.Node) *adapter, definitions []admin.Definition) (broker.Next, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness
-	n, err := broker.Start(settings)
+	n, err := broker.Start(*settings)
 	if err != nil {
 		return broker.NextNothing, err
 	}
@@ -120,6 +120,7 @@ func runNode(ctx context.Context, settings broker.Config, adapt func(*broker.Nod
 	if err = errors.Join(<-loaded, err); err != nil {
 		return broker.NextNothing, err
 	}
+	settings.Resumed = n.Next() == broker.NextNode && (settings.Resumed || n.CaughtUp())
 	return n.Next(), nil
 }
 

@@ -152,7 +152,7 @@ func TestStopWithAFailedDisk(t *testing.T) {
 
 // Maintenance moves the masters and lasts over a restart; the node's mirrors go on.
 func TestDrainedNode(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+	inCluster(t, 3, "warren.keep_maintenance = true", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha", nil).declare("single", nil)
 		n[0].awaitMirrors("ha", 2)
 		check(t, n[0].Maintenance.Drain(t.Context()))

@@ -132,6 +132,11 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		}
 		inc.log.Info(witnessText)
 	}
+	if err := inc.endMaintenance(starting); starting.Err() != nil {
+		return interrupted(ctx, inc.ctx)
+	} else if err != nil {
+		return err
+	}
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
 	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
 	if err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation)); err != nil {

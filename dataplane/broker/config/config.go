@@ -101,6 +101,8 @@ type Config struct {
 	EventVhost    string
 	// Witness: the node votes, and carries no queues and serves no clients (metadata.md, reads and writes).
 	Witness bool
+	// KeepMaintenance: a node that was drained stays in maintenance over a restart, until it is revived.
+	KeepMaintenance bool
 	// DebugListen is where net/http/pprof is served: a loopback address, or empty for nowhere.
 	DebugListen string
 }

@@ -42,6 +42,8 @@ type Identity struct {
 	Identified bool `json:"identified,omitempty"`
 	// Closed: the newest incarnation's process closed the message store before it ended.
 	Closed bool `json:"closed,omitempty"`
+	// Retiring: the node is in maintenance because it is about to leave its cluster, so a restart does not put it back into service.
+	Retiring bool `json:"retiring,omitempty"`
 	// Shunned are the nodes that its cluster was recovered without.
 	Shunned []string `json:"shunned,omitempty"`
 }
@@ -208,7 +210,16 @@ func (d *Dir) SetMember(identified bool) error {
 
 // SetRecovered remembers that the node is a cluster of its own, and which nodes that was recovered without.
 func (d *Dir) SetRecovered(cluster string, without []string) error {
-	_, err := d.update(func(id *Identity) { id.Cluster, id.Shunned = cluster, without })
+	_, err := d.update(func(id *Identity) { id.Cluster, id.Shunned, id.Retiring = cluster, without, false })
+	return err
+}
+
+// Retiring is Identity's.
+func (d *Dir) Retiring() bool { return d.Identity().Retiring }
+
+// SetRetiring remembers whether the node is about to leave its cluster.
+func (d *Dir) SetRetiring(retiring bool) error {
+	_, err := d.update(func(id *Identity) { id.Retiring = retiring })
 	return err
 }
 

@@ -62,6 +62,6 @@ func (d *Dir) Wipe() error {
 			return fmt.Errorf("empty the data directory: %w", err)
 		}
 	}
-	_, err := d.update(func(id *Identity) { id.Joining, id.Identified, id.Cluster = false, false, "" })
+	_, err := d.update(func(id *Identity) { id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, "" })
 	return err
 }

@@ -52,6 +52,7 @@ type Maintenance struct {
 	Metadata Metadata
 	Group    Group
 	Node     Node
+	Disk     Disk
 }
 
 // Forget takes a node that is not up out of the cluster, and out of every queue: those that waited for it are given to another copy
@@ -105,7 +106,7 @@ func (m *Maintenance) OnlyCopies(node string) (queues []*state.Queue) {
 }
 
 // Drain puts this node into maintenance (upgrades.md): clients are sent away and kept away, masters that have a synchronised mirror
-// elsewhere are handed over, and no new mirrors come. It lasts over a restart. It returns when the masters are gone.
+// elsewhere are handed over, and no new mirrors come. It returns when the masters are gone. AfterRestart says how long it lasts.
 func (m *Maintenance) Drain(ctx context.Context) error {
 	if _, err := m.Metadata.Propose(ctx, &state.SetDraining{Node: m.Self, On: true}); err != nil {
 		return err
@@ -119,6 +120,9 @@ func (m *Maintenance) Drain(ctx context.Context) error {
 // Revive takes this node out of maintenance and returns when it is ready again.
 func (m *Maintenance) Revive(ctx context.Context) error {
 	if _, err := m.Metadata.Propose(ctx, &state.SetDraining{Node: m.Self}); err != nil {
+		return err
+	}
+	if err := m.Disk.SetRetiring(false); err != nil {
 		return err
 	}
 	tick := time.NewTicker(readyPoll)

@@ -25,6 +25,8 @@ type cluster struct {
 	steps   []string
 }
 
+func (c *cluster) Retiring() bool                  { return false }
+func (c *cluster) SetRetiring(bool) error          { return nil }
 func (c *cluster) Up() bool                        { return !c.down }
 func (c *cluster) AwaitEverywhere(context.Context) { c.steps = append(c.steps, "await") }
 func (c *cluster) Ready() bool                     { return c.ready() }
@@ -44,7 +46,7 @@ func (c *cluster) RemoveMember(_ context.Context, name string) error {
 
 func newCluster(t *testing.T) (*Maintenance, *cluster) {
 	c := &cluster{Metadata: brokertest.NewMetadata(t, "b", "c"), members: []string{self, "b", "c", "new"}}
-	return &Maintenance{Self: self, Metadata: c, Group: c, Node: c}, c
+	return &Maintenance{Self: self, Metadata: c, Group: c, Node: c, Disk: c}, c
 }
 
 // A node that is down leaves the cluster with what it alone had; one that is up, or that nobody knows, does not.

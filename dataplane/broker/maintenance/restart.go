@@ -1,0 +1,33 @@
+package maintenance
+
+import "errors"
+
+// ErrInService: only a node in maintenance can be marked as retiring.
+var ErrInService = errors.New("the node is not in maintenance; drain it first")
+
+// Disk remembers over a restart that this node is being retired; see datadir.Dir. The mark is not in the metadata, so that it needs no
+// feature flag: only this node acts on it.
+type Disk interface {
+	Retiring() bool
+	SetRetiring(bool) error
+}
+
+// MarkRetiring makes this node's maintenance last until Revive, or until the node has left its cluster.
+func (m *Maintenance) MarkRetiring() error {
+	if !m.Active() {
+		return ErrInService
+	}
+	return m.Disk.SetRetiring(true)
+}
+
+// AfterRestart says why a node that was restarted in maintenance stays there. It is empty if the restart ends the maintenance, as in
+// RabbitMQ. keep is the setting warren.keep_maintenance.
+func AfterRestart(keep, retiring bool) (stays string) {
+	switch {
+	case retiring:
+		return "it is being retired (retire_nodes)"
+	case keep:
+		return "warren.keep_maintenance is set"
+	}
+	return ""
+}

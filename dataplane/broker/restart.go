@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"warren/dataplane/broker/maintenance"
+	"warren/dataplane/broker/storage"
+	"warren/metadata/state"
+)
+
+// endMaintenance ends the maintenance of a node that was restarted. It comes before NodeUp, so that the node is never seen up and drained,
+// and before operators can drain it anew. A new incarnation after a partition or a disk's failure is no restart.
+func (inc *incarnation) endMaintenance(ctx context.Context) error {
+	n := inc.node
+	if n.CaughtUp() || n.cfg.Resumed {
+		return nil
+	}
+	drained := false
+	n.meta.View(func(s *state.State) {
+		self, known := s.Node(inc.self.Name)
+		drained = known && self.Draining
+	})
+	if !drained {
+		if err := n.data.SetRetiring(false); err != nil { // left by a crash in the middle of revive
+			return &storage.DiskError{Err: err}
+		}
+		return nil
+	}
+	if why := maintenance.AfterRestart(n.cfg.KeepMaintenance, n.data.Retiring()); why != "" {
+		inc.log.Warn("node stays in maintenance and serves no clients until 'rabbitmq-upgrade revive'", "reason", why)
+		return nil
+	}
+	r, err := n.meta.Propose(ctx, &state.SetDraining{Node: inc.self.Name})
+	if err = cmp.Or(err, r.Refusal()); err != nil {
+		return fmt.Errorf("end the maintenance: %w", err)
+	}
+	inc.log.Info("the restart has ended this node's maintenance")
+	return nil
+}

@@ -162,7 +162,7 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 	case *SetGlobalParameter:
 		s.globals.put(c.Name, &Global{Name: c.Name, Value: c.Value})
 		if c.Name == ClusterNameParameter {
-			s.clusterName = c.Text
+			s.rename(c.Text)
 		}
 		return Result{}, true
 	case *ClearGlobalParameter:

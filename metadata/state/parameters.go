@@ -1,6 +1,9 @@
 package state
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Numbers of the commands about runtime parameters; see command.go.
 const (
@@ -24,6 +27,14 @@ type Parameter struct {
 	Term uint64 `msgpack:"t"`
 	// Doubt: the runner before may still run, until its leases have ended.
 	Doubt bool `msgpack:"d,omitempty"`
+	// Site is the name that the cluster had when the parameter was first set; "": it still has that name. See SiteOf.
+	Site string `msgpack:"s,omitempty"`
+	// Position is nil until a runner has noted one.
+	Position *Position `msgpack:"p,omitempty"`
+	// Crashes is how many runners in a row have died before they found the job steady.
+	Crashes int `msgpack:"k,omitempty"`
+	// OnTrial: the runner has begun the job after those crashes.
+	OnTrial bool `msgpack:"o,omitempty"`
 }
 
 // SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
@@ -32,6 +43,9 @@ type SetParameter struct {
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
+	// Site and Position, if set, are those that the parameter had in another cluster. See Recreation.
+	Site     string    `msgpack:"s,omitempty"`
+	Position *Position `msgpack:"p,omitempty"`
 }
 
 // ReplaceParameter is SetParameter for a parameter that still has a Version and a Term, or with both 0 does not exist: otherwise CodeStale.
@@ -56,7 +70,7 @@ func (*ReplaceParameter) number() uint16 { return numReplaceParameter }
 func (*ClearParameter) number() uint16   { return numClearParameter }
 
 func parameterCommands() []Command {
-	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}}
+	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}}
 }
 
 func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) {
@@ -67,6 +81,8 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 		return s.replaceParameter(index, c), true
 	case *ClearParameter:
 		return s.clearParameter(c), true
+	case *NoteProgress:
+		return s.noteProgress(c), true
 	}
 	return Result{}, false
 }
@@ -81,6 +97,12 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 		now = *was
 	}
 	now.Value, now.Version = c.Value, index
+	now.Crashes, now.OnTrial = 0, false
+	now.Site = cmp.Or(c.Site, now.Site)
+	if now.Position != nil {
+		now.Position = &Position{Source: now.Position.Source, Next: now.Position.Next}
+	}
+	now.Position = cmp.Or(c.Position, now.Position)
 	if now.Runner == (Place{}) {
 		s.nameRunner(index, &now, false)
 	}
@@ -151,6 +173,10 @@ func (s *State) reassignRunners(index uint64) {
 		}
 		now := *was
 		ended := was.Runner.Node == "" || known && (n.Fenced || n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation)
+		if s.crashed(was) && s.FeatureEnabled(FeatureRelease3) {
+			now.Crashes++
+		}
+		now.OnTrial = false
 		s.nameRunner(index, &now, !ended)
 		if now.Runner != was.Runner || now.Doubt != was.Doubt {
 			s.putParameter(&now)

@@ -123,6 +123,8 @@ func (q *Queue) setEffective(d policy.Definition) {
 		q.Effective = withGroup(withoutMirroring(d), max(q.GroupSize, int(min(target, maxGroupSize))))
 	case size > 0 && !mirrored: // before FeatureQueueTypes
 		q.Effective = withGroup(d, size)
+	case markedMirrored(q.Compared) && !mirrored:
+		q.Effective = withMirrors(d)
 	default:
 		q.Effective = d
 	}

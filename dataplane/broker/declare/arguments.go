@@ -73,6 +73,7 @@ var queueArguments = []queueArgument{
 	}},
 	{key: singleActive, types: classic | quorum, compared: true, check: boolean,
 		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
+	{key: state.ArgMirrored, types: classic, compared: true, check: boolean},
 	{key: "x-delivery-limit", types: quorum, compared: true, check: deliveryLimit,
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
 	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},

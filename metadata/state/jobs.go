@@ -1,0 +1,131 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"warren/metadata/policy"
+)
+
+// What the cluster remembers of the job that a parameter asks for, whichever node runs it (metadata.md, Jobs).
+
+const numNoteProgress = 115
+
+// Position is how far a shovel has come.
+type Position struct {
+	// Source names the stream in which Next is the first offset that has not been moved; "": the source is no stream.
+	Source string `msgpack:"s,omitempty"`
+	Next   int64  `msgpack:"n,omitempty"`
+	// Moved counts the messages towards src-delete-after. A new value of the parameter starts it again.
+	Moved int64 `msgpack:"m,omitempty"`
+}
+
+// NoteProgress is from a node that runs or ran the job of a parameter's Version, as the runner of a Term. The present
+// runner sets the position; an earlier one can only advance it. CodeNotFound: the parameter.
+type NoteProgress struct {
+	Vhost     string    `msgpack:"v"`
+	Component string    `msgpack:"c"`
+	Name      string    `msgpack:"n"`
+	Version   uint64    `msgpack:"x"`
+	Term      uint64    `msgpack:"t"`
+	Position  *Position `msgpack:"p,omitempty"`
+	// Began: the runner starts a job that has Crashes. Steady: the job has run for long enough to be no danger to its node.
+	Began  bool `msgpack:"b,omitempty"`
+	Steady bool `msgpack:"s,omitempty"`
+}
+
+func (*NoteProgress) number() uint16 { return numNoteProgress }
+
+func (s *State) noteProgress(c *NoteProgress) Result {
+	was, ok := s.Parameter(c.Vhost, c.Component, c.Name)
+	if !ok {
+		return refused(CodeNotFound, KindParameter, c.Vhost, c.Name)
+	}
+	now := *was
+	present := c.Version == was.Version && c.Term == was.Term
+	switch p := c.Position; {
+	case p == nil:
+	case present:
+		now.Position = p
+	case was.Position != nil && was.Position.Source == p.Source:
+		advanced := *was.Position
+		advanced.Next = max(advanced.Next, p.Next)
+		if c.Version == was.Version {
+			advanced.Moved = max(advanced.Moved, p.Moved)
+		}
+		now.Position = &advanced
+	}
+	if present && c.Began {
+		now.OnTrial = true
+	}
+	if present && c.Steady {
+		now.Crashes, now.OnTrial = 0, false
+	}
+	s.parameters.put(parameterKey(&now), &now) // no Change: the jobs of the nodes stay the same
+	return Result{}
+}
+
+// SiteOf is what stands for this cluster in the names of the queues that a parameter's job has at other brokers.
+func (s *State) SiteOf(p *Parameter) string { return cmp.Or(p.Site, s.clusterName) }
+
+// Recreation is the command that makes a parameter again in another cluster, with its queues and its position.
+func (s *State) Recreation(p *Parameter) *SetParameter {
+	return &SetParameter{
+		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position,
+	}
+}
+
+// rename gives the cluster another name. The parameters that exist keep the old one as their site.
+func (s *State) rename(name string) {
+	if name == s.clusterName {
+		return
+	}
+	for _, was := range s.parameters.all() {
+		now := *was
+		if s.FeatureEnabled(FeatureRelease3) {
+			now.Site = s.SiteOf(was)
+		}
+		s.putParameter(&now)
+	}
+	s.clusterName = name
+}
+
+// crashed reports whether the process of a parameter's runner has just ended without stopping in order. After the first
+// time, only runners count that had begun: when all nodes restart, each is named in turn before its death is known.
+func (s *State) crashed(p *Parameter) bool {
+	n, known := s.nodes.get(p.Runner.Node)
+	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation
+	return died && (p.Crashes == 0 || p.OnTrial)
+}
+
+// ArgMirrored marks a classic queue that is mirrored on all nodes unless a policy has an ha-mode for it. A shovel
+// declares its queue so: it must outlast any node, and must not make publishers wait for a majority.
+const ArgMirrored = "x-warren-mirrored"
+
+func markedMirrored(compared []Argument) bool {
+	a, ok := argument(compared, ArgMirrored)
+	return ok && a.Text == "true"
+}
+
+// withMirrors adds the keys for a mirror on every node to a policy that has no ha-mode.
+func withMirrors(d policy.Definition) policy.Definition {
+	out := append(withoutMirroring(d), mirroredForAll(nil)...)
+	slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}
+
+// remembersJobs reports whether a command needs the fields and rules of this file.
+func remembersJobs(cmd Command) bool {
+	switch c := cmd.(type) {
+	case *NoteProgress:
+		return true
+	case *SetParameter:
+		return c.Site != "" || c.Position != nil
+	case *ReplaceParameter:
+		return remembersJobs(&c.Set)
+	case *DeclareQueue:
+		return markedMirrored(c.Compared)
+	}
+	return false
+}

@@ -1,0 +1,82 @@
+package state
+
+import "testing"
+
+func withShovel(t *testing.T, nodes ...string) (*machine, func() *Parameter) {
+	m := newMachine(t, nodes...)
+	m.s.addFeatures([]string{FeatureRelease3})
+	m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s"})
+	return m, func() *Parameter {
+		p, _ := m.s.Parameter("/", "shovel", "s")
+		return p
+	}
+}
+
+func noteOf(p *Parameter, at *Position) *NoteProgress {
+	return &NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term, Position: at}
+}
+
+func TestSiteAndPositionOutlastTheClustersName(t *testing.T) {
+	m, shovel := withShovel(t, "a")
+	first := m.s.ClusterName()
+	m.ok(noteOf(shovel(), &Position{Source: "x", Next: 7, Moved: 2}))
+	for _, name := range []string{"second", "third"} {
+		m.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: name})
+	}
+	other, restored := withShovel(t, "b")
+	other.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: "elsewhere"})
+	other.ok(m.s.Recreation(shovel()))
+	if p := restored(); other.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Moved: 2}) {
+		t.Errorf("site %q, want %q; position %+v", other.s.SiteOf(p), first, p.Position)
+	}
+	m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: "edited"})
+	if p := shovel(); m.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7}) {
+		t.Errorf("after an edit: site %q, position %+v", m.s.SiteOf(p), p.Position)
+	}
+}
+
+func TestEarlierRunnerOnlyAdvancesThePosition(t *testing.T) {
+	m, shovel := withShovel(t, "a", "b")
+	before := shovel()
+	m.ok(noteOf(before, &Position{Source: "x", Next: 5}))
+	m.ok(&SetDraining{Node: "a", On: true})
+	for _, step := range []struct {
+		from *Parameter
+		at   Position
+		want int64
+	}{
+		{before, Position{Source: "x", Next: 8}, 8}, {before, Position{Source: "x", Next: 6}, 8},
+		{before, Position{Source: "y", Next: 9}, 8}, {shovel(), Position{Source: "x", Next: 0}, 0},
+	} {
+		if m.ok(noteOf(step.from, &step.at)); shovel().Position.Next != step.want {
+			t.Errorf("after %+v of term %d: %+v", step.at, step.from.Term, shovel().Position)
+		}
+	}
+}
+
+// Only deaths count, and after the first only those of a runner that had begun.
+func TestCrashesOfRunnersAreCounted(t *testing.T) {
+	m, shovel := withShovel(t, "a", "b", "c")
+	for i, step := range []struct {
+		began, fenced bool
+		reason        Reason
+		want          int
+	}{
+		{false, true, ReasonFailure, 1}, {false, true, ReasonFailure, 1}, {true, true, ReasonShutdown, 1},
+		{true, false, ReasonFailure, 1}, {true, true, ReasonFailure, 2},
+	} {
+		note, runner := noteOf(shovel(), nil), shovel().Runner
+		note.Began = step.began
+		m.ok(note)
+		m.ok(&NodesDown{Nodes: []DownNode{{Node: runner.Node, Incarnation: runner.Incarnation, Reason: step.reason, Fenced: step.fenced}}})
+		m.ok(&NodeUp{Node: runner.Node, Incarnation: runner.Incarnation + 1, Versions: Versions{Features: SupportedFeatures()}})
+		if got := shovel().Crashes; got != step.want {
+			t.Fatalf("step %d: %d crashes, want %d", i, got, step.want)
+		}
+	}
+	note := noteOf(shovel(), nil)
+	note.Steady = true
+	if m.ok(note); shovel().Crashes != 0 {
+		t.Error("a steady job keeps its crashes")
+	}
+}

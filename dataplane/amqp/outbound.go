@@ -42,6 +42,8 @@ type Login struct {
 	Local bool
 	// CallTimeout, if not 0, is how long a channel waits for an answer before it is given up.
 	CallTimeout time.Duration
+	// Budget, if not nil, is shared by the connection's windows and those of other connections.
+	Budget *Budget
 }
 
 // Outbound is a connection to a broker. Its methods may be called from any goroutine.
@@ -53,15 +55,17 @@ type Outbound struct {
 	fr        frameReader
 	tuned     connectionTuneOk
 	timeout   time.Duration
+	budget    *Budget
 	maxHeader int // the largest content header that the broker takes
 	workers   sync.WaitGroup
 	done      chan struct{}
 	pending   chan struct{} // has room for one: out is not empty
 
 	mu       sync.Mutex
-	drained  *sync.Cond // out has shrunk, or the connection or a channel has ended
+	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte
 	channels map[uint16]*OutboundChannel
+	awaited  int // answers
 	blocked  string
 	err      error
 }
@@ -69,7 +73,7 @@ type Outbound struct {
 // Connect logs in over nc, which it closes if it fails. The caller bounds the handshake with a deadline on nc. A refusal is an *Error.
 func Connect(nc net.Conn, l Login) (*Outbound, error) {
 	c := &Outbound{
-		nc: nc, timeout: l.CallTimeout, fr: frameReader{br: bufio.NewReaderSize(nc, readSize), max: maxOutboundFrame},
+		nc: nc, timeout: l.CallTimeout, budget: l.Budget, fr: frameReader{br: bufio.NewReaderSize(nc, readSize), max: maxOutboundFrame},
 		done: make(chan struct{}), pending: make(chan struct{}, 1), channels: map[uint16]*OutboundChannel{},
 	}
 	c.drained = sync.NewCond(&c.mu)
@@ -188,6 +192,7 @@ func (c *Outbound) Blocked() string {
 
 // Close ends the connection. The broker has read all that was sent when it returns, unless that took longer than limit.
 func (c *Outbound) Close(limit time.Duration) {
+	defer c.expectAnswer()()
 	c.mu.Lock()
 	c.send(0, &connectionClose{ReplyCode: ReplySuccess, ReplyText: "Goodbye"})
 	c.mu.Unlock()

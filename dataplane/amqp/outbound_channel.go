@@ -46,7 +46,7 @@ type unconfirmed struct {
 }
 
 // OutboundChannel is a channel of an Outbound. Its methods may be called from any goroutine. Deliveries and verdicts are kept until they are
-// read, so its user bounds them: by a prefetch count, and by how much it publishes.
+// read, so its user bounds them: by a prefetch count and a Window, and by how much it publishes.
 type OutboundChannel struct {
 	conn    *Outbound
 	id      uint16
@@ -60,6 +60,7 @@ type OutboundChannel struct {
 	closing    bool
 	arriving   *arriving
 	deliveries []Received
+	window     *Window
 	cancelled  bool
 	confirming bool
 	sent       []unconfirmed
@@ -75,7 +76,9 @@ type answer struct {
 // arriving is a message whose frames have begun to come.
 type arriving struct {
 	answer
-	size uint64
+	size    uint64
+	got     uint64 // bytes of the body
+	dropped bool   // by the window
 }
 
 // Channel opens a channel.
@@ -120,6 +123,7 @@ func (ch *OutboundChannel) Err() error {
 // Close ends the channel, and returns when the broker has taken back what was not acknowledged.
 func (ch *OutboundChannel) Close() {
 	if ch.beginClose() {
+		defer ch.conn.expectAnswer()()
 		select {
 		case <-ch.done:
 		case <-ch.conn.late():
@@ -180,6 +184,7 @@ func (ch *OutboundChannel) ask(m method) (answer, error) {
 	if err := ch.cast(m); err != nil {
 		return answer{}, err
 	}
+	defer ch.conn.expectAnswer()()
 	select {
 	case a := <-ch.answers:
 		return a, nil
@@ -251,17 +256,28 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 		if in.size = binary.BigEndian.Uint64(p.body[4:]); in.size > maxOutboundBody {
 			return fmt.Errorf("the broker announced a message of %d bytes", in.size)
 		}
-		// The announced size is not trusted with more memory than a large frame takes.
-		in.message.Properties, in.message.Body = slices.Clone(p.body[headerFixed:]), make([]byte, 0, min(in.size, maxOutboundFrame))
-	case in != nil && p.typ == frameBody && in.message.Properties != nil && uint64(len(in.message.Body)+len(p.body)) <= in.size:
-		in.message.Body = append(in.message.Body, p.body...)
+		in.message.Properties = slices.Clone(p.body[headerFixed:])
+		if _, delivery := in.method.(*basicDeliver); delivery && ch.window != nil {
+			in.dropped = !ch.window.admit(int64(in.size) + int64(len(in.message.Properties)))
+		}
+		if !in.dropped { // the announced size is not trusted with more memory than a large frame takes
+			in.message.Body = make([]byte, 0, min(in.size, maxOutboundFrame))
+		}
+	case in != nil && p.typ == frameBody && in.message.Properties != nil && in.got+uint64(len(p.body)) <= in.size:
+		in.got += uint64(len(p.body))
+		if !in.dropped {
+			in.message.Body = append(in.message.Body, p.body...)
+		}
 	default:
 		return errors.New("the broker sent a content frame out of turn")
 	}
-	if uint64(len(in.message.Body)) < in.size {
+	if in.got < in.size {
 		return nil
 	}
 	ch.arriving = nil
+	if in.dropped {
+		return nil
+	}
 	d := &in.message
 	switch m := in.method.(type) {
 	case *basicDeliver:

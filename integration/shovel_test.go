@@ -30,7 +30,7 @@ func TestShovel(t *testing.T) {
 	}
 	cluster.Eventually(t, hang, "the shovel says why it does not run", func() bool {
 		s, ok := shovelStatus(t, c, "far")
-		return ok && s.State == "starting" && strings.Contains(s.Reason, "connection refused")
+		return ok && s.State == "terminated" && strings.Contains(s.Reason, "connection refused")
 	})
 	s, _ := shovelStatus(t, c, "far")
 	runner := c.Index(s.Node)

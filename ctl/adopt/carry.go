@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -117,18 +116,12 @@ func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err er
 	}
 	holder, err := c.to.Channel()
 	if err == nil {
+		holder.DiscardDeliveries()
 		_, err = holder.Consume(t.Name, "", excess, nil)
 	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("make room in the old cluster: %w", err)
 	}
-	var discarding sync.WaitGroup
-	discarding.Go(func() {
-		for holder.Err() == nil {
-			<-holder.News()
-			holder.Deliveries()
-		}
-	})
 	// The limit is checked before the consumer is served, so a burst must not reach it.
-	return min(cmp.Or(length/2, 1), window), func() { holder.Close(); discarding.Wait() }, nil
+	return min(cmp.Or(length/2, 1), window), holder.Close, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
@@ -13,11 +12,6 @@ import (
 )
 
 // A stream is copied, not emptied. The copy goes on where the destination ends, so it can be repeated at any time (adoption.md, Streams).
-
-// streamPatience is how long a message of a stream is waited for that is known to be there.
-const streamPatience = 5 * time.Second
-
-var errSilentStream = errors.New("the stream has messages, and delivers none")
 
 func (q queue) isStream() bool { return q.Type == "stream" }
 
@@ -42,8 +36,8 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	var have int64
 	var errHave error
 	var asking sync.WaitGroup
-	asking.Go(func() { have, errHave = streamEnd(ctx, c.to, name) })
-	end, err := streamEnd(ctx, c.from, name)
+	asking.Go(func() { have, errHave = c.to.StreamEnd(ctx, name, idle) })
+	end, err := c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
 	if err = errors.Join(err, errHave); err != nil || end <= have {
 		return 0, err
@@ -60,63 +54,18 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	reach := sync.OnceFunc(func() { close(reached) })
 	flow := bridge.Flow{
 		Source: source, Queue: name, Arguments: amqp.Table{stream.OffsetHeader: have}, Window: window, Count: -1, Mode: transfer.OnConfirm,
-		Open: to.open, Prepare: to.prepare, Attempts: 1, Idle: streamPatience, Pause: reached, Refused: c.refused,
+		Open: to.open, Prepare: to.prepare, Attempts: 1, Idle: bridge.StreamPatience, Pause: reached, Refused: c.refused,
 		Moved: func(n int) {
 			c.ledger.update(name, func(t *tally) { t.found += uint64(n) })
 			c.ledger.moved(name, n)
 			c.moved(n)
 		},
 		Address: func(d *amqp.Received) bridge.Letter {
-			if offsetOf(d) >= end-1 {
+			if offset, _ := bridge.Offset(d); offset >= end-1 {
 				reach()
 			}
 			return to.address(d)
 		},
 	}
 	return end - have, flow.Run(ctx)
-}
-
-// streamEnd returns the offset behind a stream's last message.
-func streamEnd(ctx context.Context, conn *bridge.Connection, name string) (end int64, err error) {
-	l := looker{conn: conn}
-	defer l.close()
-	q, err := l.look(name)
-	if err != nil {
-		return 0, err
-	}
-	tag, err := l.ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: "last"})
-	if err != nil {
-		return 0, err
-	}
-	wait := idle // RabbitMQ's count may be old
-	if q.Messages > 0 {
-		wait = streamPatience
-	}
-	var got []amqp.Received
-	for late := time.After(wait); late != nil && len(got) == 0 && l.ch.Err() == nil; got, _ = l.ch.Deliveries() {
-		select {
-		case <-l.ch.News():
-		case <-late:
-			late = nil
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		}
-	}
-	// RabbitMQ sends its whole last chunk, whatever the prefetch, and before it answers this.
-	if err := l.ch.Cancel(tag); err != nil {
-		return 0, err
-	}
-	rest, _ := l.ch.Deliveries()
-	if got = append(got, rest...); len(got) > 0 {
-		return offsetOf(&got[len(got)-1]) + 1, nil
-	}
-	if q.Messages > 0 {
-		return 0, errSilentStream
-	}
-	return 0, nil
-}
-
-func offsetOf(d *amqp.Received) int64 {
-	offset, _ := amqp.Integer(amqp.Header(d.Properties, stream.OffsetHeader))
-	return offset
 }

@@ -56,9 +56,11 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	defer context.AfterFunc(a.ctx, cancel)()
 	t.request.Request = r.WithContext(ctx)
 	err := t.request.withChannel(func(ch *amqp.OutboundChannel) error {
+		window := ch.OpenWindow()
+		defer window.Close()
 		err := consumeTrace(ch)
 		if err == nil {
-			sendTrace(ctx, newEventStream(w, r), ch)
+			sendTrace(ctx, newEventStream(w, r), ch, window)
 		}
 		return err
 	})
@@ -80,7 +82,7 @@ func consumeTrace(ch *amqp.OutboundChannel) error {
 	return err
 }
 
-func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel) {
+func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel, window *amqp.Window) {
 	defer s.close()
 	heartbeat := time.NewTicker(liveHeartbeat)
 	defer heartbeat.Stop()
@@ -97,6 +99,7 @@ func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel) {
 			if text, err := json.Marshal(tracedMessage{time.Now().UnixMilli(), m}); err == nil {
 				s.write("data: %s\n\n", text)
 			}
+			window.Release(d.Size())
 			_ = ch.Ack(d.Tag, false) // Err tells
 		}
 		if cancelled || ch.Err() != nil {

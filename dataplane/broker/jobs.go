@@ -43,7 +43,7 @@ func (inc *incarnation) assignJobs() {
 func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
-		Find: inc.shovel, Buffered: s.FeatureEnabled(state.FeatureBridges),
+		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress,
 	}
 	for _, static := range inc.node.cfg.Shovels {
 		all = append(all, cfg.StaticJob(static))
@@ -58,7 +58,10 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	for _, err := range faults {
 		inc.log.Warn("federation upstream skipped", "error", err)
 	}
-	fed := federation.Config{Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: inc.node.meta.View, RabbitNames: cfg.Buffered}
+	fed := federation.Config{
+		Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note,
+		Demand: inc.queues.Demand, RabbitNames: s.FeatureEnabled(state.FeatureBridges),
+	}
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
@@ -70,11 +73,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 			all = slices.DeleteFunc(all, func(j bridge.Job) bool { return j.Key.VHost == p.Vhost })
 		}
 		if adopt := inc.node.cfg.Adopt; adopt != nil && p.Runner == self {
-			job := adopt(inc.node, p)
-			if p.Doubt {
-				job.Wait = cfg.Doubt
-			}
-			all = append(all, job)
+			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
 	return all
@@ -130,7 +129,7 @@ func (n *Node) Dialer() bridge.Dialer {
 		}
 		return nil, ErrNotUp
 	}
-	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial}
+	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial, Budget: n.transfers}
 }
 
 // dialerAfter connects to this node once all nodes know the metadata up to index. A master that has not heard of the death of a job's last
@@ -181,6 +180,20 @@ func (inc *incarnation) removeParameter(ctx context.Context, p *state.Parameter)
 	}
 	return err
 }
+
+// noteProgress has nothing to do for a parameter that was cleared meanwhile.
+func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgress) error {
+	_, err := inc.node.Propose(ctx, note)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// transferShare is the part of the memory limit that the messages of shovels, links, adoptions and traces may take.
+const transferShare = 0.2
+
+func (n *Node) transferBytes() int64 { return int64(transferShare * float64(n.Alarms.MemoryLimit())) }
 
 // changesJobs says whether a node may have other jobs after a change.
 func changesJobs(c state.Change) bool {

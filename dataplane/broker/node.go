@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
@@ -70,6 +71,8 @@ type Node struct {
 	files   *vfs.Watched // of the machine
 	data    *datadir.Dir
 	began   time.Time
+	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
+	transfers *amqp.Budget
 
 	links     *link.Transport
 	meta      *raftstore.Store

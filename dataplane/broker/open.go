@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/alarms"
@@ -174,6 +175,7 @@ func Start(cfg Config) (*Node, error) {
 		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
+	n.transfers = &amqp.Budget{Limit: n.transferBytes}
 	var err error
 	if n.listeners, err = clients.NewListeners(cfg.Config, n.machine, n.log); err != nil {
 		return nil, err

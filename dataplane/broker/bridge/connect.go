@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"time"
 
@@ -58,7 +57,7 @@ func TLSConfig(o parameter.Options) (*tls.Config, error) {
 	cfg := &tls.Config{ServerName: o.ServerName, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
 	var roots *x509.CertPool
 	if o.CACertFile != "" {
-		pem, err := os.ReadFile(o.CACertFile)
+		pem, err := clienttls.ReadFile(o.CACertFile)
 		if err != nil {
 			return nil, fmt.Errorf("read cacertfile: %w", err)
 		}

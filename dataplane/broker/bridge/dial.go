@@ -28,6 +28,8 @@ type Dialer struct {
 	Properties map[string]any
 	// CallTimeout, if not 0, is how long a channel waits for an answer.
 	CallTimeout time.Duration
+	// Budget, if not nil, is the memory that the messages under way on all connections may take.
+	Budget *amqp.Budget
 	// Opened, if not nil, may wrap each connection to another broker before the handshake.
 	Opened func(net.Conn) net.Conn
 }
@@ -96,6 +98,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	login := amqp.Login{
 		VHost: c.VHost, Mechanisms: o.Mechanisms, Heartbeat: o.Heartbeat, FrameMax: uint32(o.FrameMax), ChannelMax: uint16(o.ChannelMax),
 		Properties: amqp.Table{"product": d.Product, "version": d.Version, "connection_name": name, amqp.Resends: true}, CallTimeout: d.CallTimeout,
+		Budget: d.Budget,
 	}
 	maps.Copy(login.Properties, d.Properties)
 	var nc net.Conn

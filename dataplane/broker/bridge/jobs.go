@@ -13,7 +13,7 @@ import (
 // Key names a job: a shovel, or a link of federation.
 type Key struct{ Kind, VHost, Name string }
 
-// States of jobs, as RabbitMQ names them.
+// States of jobs, as RabbitMQ names them. A job that has failed is Terminated until an attempt has opened both ends.
 const (
 	Starting   = "starting"
 	Running    = "running"
@@ -39,6 +39,10 @@ type Job struct {
 	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
 	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
 	Clean func(ctx context.Context) error
+
+	// Set by After.
+	crashes int
+	report  func(ctx context.Context, steady bool) error
 }
 
 // Status is what operators see of a job.
@@ -176,7 +180,7 @@ func (r *Runner) start(j Job) {
 		if before != nil {
 			<-before
 		}
-		if pause(ctx, j.Wait, nil) {
+		if pause(ctx, j.Wait, nil) && r.admit(ctx, now) {
 			r.work(ctx, now)
 		}
 		if j.Clean == nil {
@@ -250,7 +254,7 @@ func (r *Runner) work(ctx context.Context, now *running) {
 				anew <- false
 			}
 		}()
-		err := now.Run(attempt, &now.progress)
+		err := now.attempt(attempt)
 		cancel()
 		asked := <-anew
 		switch {
@@ -266,19 +270,14 @@ func (r *Runner) work(ctx context.Context, now *running) {
 			log.Warn("message transfer interrupted", "error", err, "retry_after", now.Retry)
 			last = text
 		}
-		state := Starting
-		if now.Retry == 0 {
-			state = Terminated
-		}
-		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = state, err.Error(), "", "" })
+		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, err.Error(), "", "" })
 		wait := now.Retry
 		if wait == 0 {
-			wait = 1 << 62 // until an operator has it begin anew
+			wait = forever // until an operator has it begin anew
 		}
 		if !pause(ctx, wait, now.again) {
 			return
 		}
-		now.progress.Set(Starting)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"warren/metadata/state"
 )
 
 var errAway = errors.New("the other broker is away")
@@ -61,7 +63,7 @@ func TestRetries(t *testing.T) {
 		defer r.Close()
 		r.Set([]Job{s.job("1", 10*time.Second)})
 		synctest.Wait()
-		if state, reason := r.stateOf(t); state != Starting || reason != errAway.Error() {
+		if state, reason := r.stateOf(t); state != Terminated || reason != errAway.Error() {
 			t.Errorf("after a failure: %s, %q", state, reason)
 		}
 		time.Sleep(10 * time.Second)
@@ -213,6 +215,50 @@ func TestStatusesOfSeveralJobs(t *testing.T) {
 		}
 		if want := []string{"va6", "vb4", "wa2"}; !slices.Equal(got, want) || strings.Count(log.String(), "\n") != 2 {
 			t.Errorf("%v, want %v; logged:\n%s", got, want, &log)
+		}
+	})
+}
+
+// A job whose nodes keep dying waits ever longer, and in the end for an operator. One that runs well is forgiven.
+func TestJobAfterCrashes(t *testing.T) {
+	for crashes, wait := range map[int]time.Duration{2: 0, 3: time.Minute, 5: 16 * time.Minute, 6: 24 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			r := NewRunner(slog.New(slog.DiscardHandler))
+			defer r.Close()
+			notes, began, start := make(chan *state.NoteProgress, 2), make(chan time.Duration, 1), time.Now()
+			j := Job{Key: Key{Kind: "k"}, Run: func(ctx context.Context, _ *Progress) error {
+				began <- time.Since(start)
+				<-ctx.Done()
+				return ctx.Err()
+			}}
+			note := func(_ context.Context, n *state.NoteProgress) error { notes <- n; return nil }
+			r.Set([]Job{j.After(&state.Parameter{Crashes: crashes}, time.Hour, note)})
+			synctest.Wait()
+			if s := r.Statuses("k")[0]; (s.State == Terminated && strings.Contains(s.Reason, "in a row died")) != (wait > 0) {
+				t.Errorf("after %d crashes it is %s (%s)", crashes, s.State, s.Reason)
+			}
+			if crashes == stopFrom {
+				time.Sleep(wait)
+				r.Restart(j.Key)
+			}
+			if got := <-began; got != wait {
+				t.Errorf("after %d crashes it began after %v, want %v", crashes, got, wait)
+			}
+			if first, second := <-notes, <-notes; !first.Began || !second.Steady || time.Since(start) != wait+steadyAfter {
+				t.Errorf("noted %+v, and after %v %+v", first, time.Since(start), second)
+			}
+		})
+	}
+}
+
+func TestPanicFailsOnlyTheJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRunner(slog.New(slog.DiscardHandler))
+		defer r.Close()
+		r.Set([]Job{{Key: Key{Kind: "k"}, Run: func(context.Context, *Progress) error { panic("a bug") }}})
+		synctest.Wait()
+		if s := r.Statuses("k")[0]; s.State != Terminated || s.Reason != "internal error: a bug" {
+			t.Errorf("it is %s (%s)", s.State, s.Reason)
 		}
 	})
 }

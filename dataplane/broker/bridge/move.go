@@ -32,15 +32,20 @@ type Letter struct {
 	Via string
 	// Err is why the message cannot be published.
 	Err error
+
+	size int64 // of its delivery in the run's window
 }
 
 // Flow is a run from a queue to a destination.
 type Flow struct {
 	// Source is an open channel. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
+	// An amqp.Window bounds their bytes.
 	Source     *amqp.OutboundChannel
 	Queue, Tag string
 	Arguments  amqp.Table
 	Window     int
+	// Sizes, if not nil, are those of the job's earlier messages.
+	Sizes *Sizes
 	// Got are messages that were taken on Source before the run. They come first.
 	Got []amqp.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
@@ -83,7 +88,9 @@ func (f *Flow) Run(ctx context.Context) error {
 		return err
 	}
 	defer func() { r.to.Close() }()
-	r.take(f.Got)
+	r.held = f.Source.OpenWindow()
+	defer r.held.Close()
+	r.take(f.Got, false)
 	if err := r.subscribe(); err != nil {
 		return err
 	}
@@ -107,13 +114,15 @@ func (f *Flow) Run(ctx context.Context) error {
 type run struct {
 	*Flow
 	retries
-	transfer *transfer.Transfer[Letter]
-	to       *amqp.OutboundChannel
-	consumer string // its tag; "" when there is none any more
-	prefetch int
-	acked    int64
-	ending   bool
-	alarm    string // for which the destination blocks publishers
+	transfer   *transfer.Transfer[Letter]
+	held       *amqp.Window
+	to         *amqp.OutboundChannel
+	consumer   string // its tag; "" when there is none any more
+	prefetch   int
+	acked      int64
+	ending     bool
+	overflowed bool   // the window has thrown away deliveries behind those that were taken
+	alarm      string // for which the destination blocks publishers
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
@@ -138,11 +147,11 @@ func (r *run) open() error {
 // without one.
 func (r *run) subscribe() error {
 	left := r.transfer.Left()
-	if left == 0 {
+	if left == 0 || r.overflowed {
 		return r.unsubscribe()
 	}
-	if r.prefetch = r.Window; left > 0 {
-		r.prefetch = int(min(int64(r.Window), left))
+	if r.prefetch = r.fitting(); left > 0 {
+		r.prefetch = int(min(int64(r.prefetch), left))
 	}
 	tag := r.Tag
 	if r.consumer == tag {
@@ -181,6 +190,9 @@ func (r *run) loop(ctx context.Context) error {
 		var err error
 		switch {
 		case r.consumer == "" && r.transfer.UnderWay() == 0:
+			if r.held.Overflowed() { // a later acknowledgement on the channel would include what was thrown away
+				return errOverflow
+			}
 			return nil
 		case r.refusal == nil || r.transfer.Unanswered() > 0:
 			err = r.await(ctx)
@@ -199,12 +211,15 @@ func (r *run) loop(ctx context.Context) error {
 // advance does all that needs no waiting.
 func (r *run) advance() error {
 	r.readVerdicts()
+	r.overflowed = r.held.Overflowed()
 	deliveries, cancelled := r.Source.Deliveries()
-	r.take(deliveries)
-	if r.transfer.Left() == 0 {
-		if err := r.unsubscribe(); err != nil {
-			return err
-		}
+	r.take(deliveries, true)
+	adjust := r.widen
+	if r.transfer.Left() == 0 || r.overflowed {
+		adjust = r.unsubscribe
+	}
+	if err := adjust(); err != nil {
+		return err
 	}
 	if err := r.acknowledge(); err != nil {
 		return err
@@ -232,12 +247,20 @@ func (r *run) advance() error {
 	return r.acknowledge()
 }
 
-func (r *run) take(deliveries []amqp.Received) {
+// take adds deliveries to the transfer. held: the window has counted them.
+func (r *run) take(deliveries []amqp.Received, held bool) {
 	for i := range deliveries {
-		if l := r.Address(&deliveries[i]); l.Drop {
-			r.transfer.Skip(deliveries[i].Tag)
+		d := &deliveries[i]
+		r.Sizes.note(d.Size())
+		l := r.Address(d)
+		if held {
+			l.size = d.Size()
+		}
+		if l.Drop {
+			r.transfer.Skip(d.Tag)
+			r.held.Release(l.size)
 		} else {
-			r.transfer.Take(deliveries[i].Tag, l)
+			r.transfer.Take(d.Tag, l)
 		}
 	}
 }
@@ -286,6 +309,8 @@ func (r *run) publish() error {
 		}
 		err := r.send(&l)
 		switch {
+		case err == nil && r.Mode != transfer.OnConfirm:
+			r.held.Release(l.size)
 		case err == nil:
 		case r.Mode != transfer.OnConfirm && errors.Is(err, amqp.ErrUnsendable):
 			return r.stuck(l, err)
@@ -334,7 +359,7 @@ func (r *run) send(l *Letter) error {
 // begin at its offset again for a new consumer.
 func (r *run) acknowledge() error {
 	most := int64(math.MaxInt32)
-	if _, stream := r.Arguments["x-stream-offset"]; r.Count >= 0 && r.consumer != "" && !stream {
+	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
 		most = min(most, r.Count-int64(r.prefetch)-r.acked)
 	}
 	tag, n := r.transfer.Acknowledge(int(most))

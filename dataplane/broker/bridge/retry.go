@@ -67,7 +67,8 @@ func (r *run) readVerdicts() {
 			r.transfer.Refused()
 			r.refusal, r.broken = closed("destination", ended), true
 		case v == amqp.Confirmed:
-			if r.transfer.Confirmed(); r.failures > 0 {
+			r.held.Release(r.transfer.Confirmed().size)
+			if r.failures > 0 {
 				r.failures = 0
 				r.Refused(nil)
 			}

@@ -2,16 +2,22 @@ package clienttls
 
 import (
 	"crypto/tls"
+	"fmt"
+	"io"
 	"os"
+	"syscall"
 )
+
+// MaxFileSize is the limit of a file of certificates or keys that a URI names. All public authorities take 250 kB.
+const MaxFileSize = 4 << 20
 
 // LoadKeyPair reads a certificate and its key, which may be encrypted with password.
 func LoadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
-	cert, err := os.ReadFile(certFile)
+	cert, err := ReadFile(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := os.ReadFile(keyFile)
+	key, err := ReadFile(keyFile)
 	if err == nil {
 		key, err = decipher(key, []byte(password))
 	}
@@ -19,4 +25,29 @@ func LoadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	return tls.X509KeyPair(cert, key)
+}
+
+// ReadFile reads a file of certificates or keys that a user has named. It must be a regular file: a device may have no
+// end, a FIFO may never answer, and merely opening either can have effects.
+func ReadFile(name string) ([]byte, error) {
+	about, err := os.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !about.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", name)
+	}
+	if about.Size() == 0 { // so are those of /proc, of which some never end
+		return nil, fmt.Errorf("%s is empty", name)
+	}
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have been replaced by a FIFO since
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, MaxFileSize+1))
+	if len(content) > MaxFileSize {
+		return nil, fmt.Errorf("%s is larger than %d MiB, the limit for certificates and keys", name, MaxFileSize>>20)
+	}
+	return content, err
 }

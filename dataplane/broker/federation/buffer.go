@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -23,9 +24,12 @@ type buffer struct {
 	bound   map[binding]bool
 }
 
+// site stands for this cluster in the buffer's name. It stays when the cluster gets another name.
+func (l *link) site() string { return cmp.Or(l.Record.Site, l.Cluster) }
+
 // bufferNames are the buffer's name, and those that it may have had: while it was replaced, and in earlier releases.
-func (l *link) bufferNames(upstreamVHost string) (name, interim, legacy string) {
-	name = fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), l.Cluster)
+func (l *link) bufferNames(site, upstreamVHost string) (name, interim, legacy string) {
+	name = fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
 	legacy = fmt.Sprintf("%s:%s:%s", name, l.VHost, l.Name)
 	switch {
 	case !l.RabbitNames || upstreamVHost != l.VHost:
@@ -39,7 +43,7 @@ func (l *link) bufferNames(upstreamVHost string) (name, interim, legacy string) 
 // openBuffer declares and binds the buffer, and takes the messages of its predecessors. A queue's arguments cannot be changed, so one with
 // other arguments is emptied and deleted while an interim queue stands in. Each step can be repeated after a failure.
 func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*buffer, error) {
-	name, interim, legacy := l.bufferNames(l.up.VHost)
+	name, interim, legacy := l.bufferNames(l.site(), l.up.VHost)
 	b, err := l.declareBuffer(name, control)
 	if inequivalent(err) {
 		if _, err = l.declareBuffer(interim, control); inequivalent(err) { // it is bound since an earlier attempt
@@ -56,7 +60,14 @@ func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*
 		return nil, err
 	}
 	l.dropInlets(name)
-	for _, earlier := range []string{legacy, interim} {
+	predecessors := []string{legacy, interim}
+	if renamed, _, _ := l.bufferNames(l.Cluster, l.up.VHost); renamed != name {
+		// The cluster may have taken the name of one that it replaces.
+		if q, err := l.up.Inspect(renamed); err == nil && q.Consumers == 0 {
+			predecessors = append(predecessors, renamed)
+		}
+	}
+	for _, earlier := range predecessors {
 		if earlier != name && err == nil {
 			err = l.retire(ctx, earlier, control)
 		}
@@ -93,32 +104,21 @@ func (l *link) retire(ctx context.Context, name string, control *amqp.OutboundCh
 		return err
 	}
 	l.dropInlets(name)
-	for {
-		q, err := l.up.Inspect(name)
-		switch {
-		case err != nil:
-			return err
-		case q.Consumers > 0: // it may hold messages
-			return fmt.Errorf("queue '%s' at the upstream is to be replaced, and still has a consumer", name)
-		case q.Messages == 0:
-			return l.up.DeleteQueue(name)
-		}
-		err = l.up.Do(func(in *amqp.OutboundChannel) error {
-			flow := l.flow(in, name, l.forward)
-			flow.Count, flow.Idle = int64(q.Messages), time.Second
-			return flow.Run(ctx)
-		})
-		if err != nil {
-			return err
-		}
-	}
+	return l.up.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
+		flow := l.flow(in, name, l.forward)
+		flow.Count, flow.Idle = ready, time.Second
+		return true, flow.Run(ctx)
+	})
 }
 
 // clean deletes the buffer unless a link on any node still needs it. Otherwise it would take a copy of every message for ever.
 func (l *link) clean(ctx context.Context) error {
 	var heirs []Link
 	l.View(func(s *state.State) { heirs = linksOfExchange(s, l.VHost, l.Name) })
-	heirs = slices.DeleteFunc(heirs, func(h Link) bool { return h.Source() != l.Source() })
+	heirs = slices.DeleteFunc(heirs, func(h Link) bool {
+		setAnew := l.Record.Site != "" && cmp.Or(h.Record.Site, l.Cluster) != l.Record.Site
+		return h.Source() != l.Source() || setAnew
+	})
 	if slices.ContainsFunc(heirs, func(h Link) bool { return reflect.DeepEqual(h.Upstream.URIs, l.Upstream.URIs) }) {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (l *link) clean(ctx context.Context) error {
 			return err
 		}
 	}
-	name, interim, legacy := l.bufferNames(up.VHost)
+	name, interim, legacy := l.bufferNames(l.site(), up.VHost)
 	for _, queue := range []string{name, interim, legacy} {
 		if err := up.DeleteQueue(queue); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
 			return err

@@ -71,7 +71,7 @@ func (l *link) ensureExchange() error {
 	var args []byte
 	l.View(func(s *state.State) {
 		if x, ok := s.Exchange(l.VHost, l.Name); ok {
-			d.Type, args = x.Type, x.Arguments
+			d.Type, d.Durable, d.AutoDelete, args = x.Type, x.Durable, x.AutoDelete, x.Arguments
 		}
 	})
 	send := func(ch *amqp.OutboundChannel) error { return ch.ExchangeDeclare(d) }

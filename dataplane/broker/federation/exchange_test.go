@@ -58,7 +58,7 @@ func TestUpstreamKeepsMessagesWhileTheLinkIsDown(t *testing.T) {
 		bt.Says(t, args, "x-expires:900000 x-internal-purpose:federation x-message-ttl:600000")
 		for _, end := range []*site{up, here} {
 			end.Disconnect()
-			here.is(bridge.Starting, "thrown out")
+			here.is(bridge.Terminated, "thrown out")
 			up.Publish("x", "k", "ab")
 			up.Holds(bufferName, "ab")
 			bt.Pass(retry)
@@ -123,7 +123,7 @@ func TestBufferNames(t *testing.T) {
 		"federation: x -> c:/:old": {Link: Link{VHost: "/", Name: "old"}},
 	} {
 		l.Kind, l.Cluster, l.Upstream.Exchange = state.KindExchange, "c", &source
-		if got, _, _ := l.bufferNames("/"); got != want {
+		if got, _, _ := l.bufferNames(l.Cluster, "/"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -171,7 +171,7 @@ func TestFailedBindingBeginsAnew(t *testing.T) {
 		up.Meta.Must(&state.DeleteExchange{Vhost: "/", Name: "x"})
 		here.Bind("q", "x", "two")
 		bt.Settle()
-		here.is(bridge.Starting, "bind with key 'two'")
+		here.is(bridge.Terminated, "bind with key 'two'")
 		bt.Pass(retry)
 		up.Publish("x", "one", "a")
 		up.Publish("x", "two", "b")
@@ -230,7 +230,7 @@ func TestUpstreamRefusesTheExchange(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.Bind("q", "x", "#")
 		here.federate("x", `,"exchange":"amq.reserved"`)
-		here.is(bridge.Starting, "upstream: declare exchange 'amq.reserved'")
+		here.is(bridge.Terminated, "upstream: declare exchange 'amq.reserved'")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/queue"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -27,6 +28,10 @@ type Config struct {
 	Doubt time.Duration
 	// View reads the metadata.
 	View func(func(*state.State))
+	// Note replicates how the links of an upstream fare.
+	Note bridge.Note
+	// Demand says what a queue whose master is on this node needs.
+	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
 	// RabbitNames: queues at upstreams have the names that RabbitMQ gives them. Earlier releases know only their own.
 	RabbitNames bool
 }
@@ -59,15 +64,15 @@ func (l Link) Source() string {
 // Job runs a link until it is not wanted any more.
 func (c Config) Job(l Link) bridge.Job {
 	j := bridge.Job{Key: l.key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
-	if l.Doubt {
-		j.Wait = c.Doubt
+	if l.Kind == state.KindExchange {
+		j = j.After(l.Record, c.Doubt, c.Note)
 	}
 	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
 		j.Clean = (&link{Config: c, Link: l}).clean
 	}
-	attempts := 0
+	attempts, sizes := 0, &bridge.Sizes{}
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
-		r := &link{Config: c, Link: l, progress: p}
+		r := &link{Config: c, Link: l, progress: p, sizes: sizes}
 		uri := l.Upstream.URIs[attempts%len(l.Upstream.URIs)]
 		attempts++
 		return r.run(ctx, uri)
@@ -80,6 +85,7 @@ type link struct {
 	Config
 	Link
 	progress *bridge.Progress
+	sizes    *bridge.Sizes
 	up, here *bridge.Connection
 }
 
@@ -103,9 +109,9 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 }
 
 // flow passes the messages of an upstream queue on.
-func (l *link) flow(in *amqp.OutboundChannel, queue string, address func(*amqp.Received) bridge.Letter) *bridge.Flow {
+func (l *link) flow(in *amqp.OutboundChannel, name string, address func(*amqp.Received) bridge.Letter) *bridge.Flow {
 	return &bridge.Flow{
-		Source: in, Queue: queue, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Open: l.here.Channel,
+		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
 		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: l.progress.Moved, Refused: l.progress.Refused,
 	}
 }

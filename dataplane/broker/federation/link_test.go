@@ -35,6 +35,7 @@ func withSites(t *testing.T, test func(t *testing.T, here, up *site)) {
 func newSite(t *testing.T, name string, own, other *bt.Broker) *site {
 	s := &site{Broker: own, t: t, jobs: bridge.NewRunner(slog.New(slog.DiscardHandler))}
 	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute, RabbitNames: true}
+	s.config.Demand = own.Queues.Demand
 	s.Declare("q", nil)
 	t.Cleanup(s.jobs.Close)
 	return s
@@ -92,7 +93,7 @@ func (s *site) consume(queue string, prefetch int) (deliveries <-chan amqp.Deliv
 func TestNextAddressAfterAFailure(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.run(here.plan("q", `{"uri":["amqp://dead@","amqp://up@"]}`, onlyU))
-		here.is(bridge.Starting, "connection refused")
+		here.is(bridge.Terminated, "connection refused")
 		bt.Pass(retry)
 		here.is(bridge.Running, "")
 	})
@@ -102,7 +103,7 @@ func TestWaitsForTheNodeBefore(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.Bind("q", "x", "#")
 		links, faults := here.plan("x", `{"uri":"amqp://up@"}`, onlyU)
-		links[0].Doubt = true
+		links[0].Record = &state.Parameter{Doubt: true}
 		here.run(links, faults)
 		here.is(bridge.Starting, "")
 		bt.Pass(here.config.Doubt)

@@ -14,8 +14,8 @@ type Link struct {
 	Upstream parameter.Upstream
 	// Version changes when the link has to begin anew.
 	Version string
-	// Doubt: another node may still run it, until its leases have ended.
-	Doubt bool
+	// Record is the upstream's parameter. Its runner runs the links of exchanges.
+	Record *state.Parameter
 }
 
 // Plan returns the links that a node's incarnation runs: of queues whose master it is, and of exchanges where it runs the upstream. Faults
@@ -86,7 +86,10 @@ func (p *planner) add(l Link, d policy.Definition) {
 			}
 			one := l
 			one.Upstream, one.Version = up, u.Value+m.Value
-			one.Doubt = l.Kind == state.KindExchange && u.Doubt
+			one.Record = u
+			if u.Site != "" { // messages that return are recognised by the cluster's present name
+				one.Version += p.state.ClusterName()
+			}
 			p.links = append(p.links, one)
 		}
 	}

@@ -2,6 +2,9 @@ package federation
 
 import (
 	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
@@ -31,19 +34,68 @@ func TestConsumersAtTheUpstreamComeFirst(t *testing.T) {
 	})
 }
 
-// The link pauses when more than its prefetch waits here, until the queue is empty.
+// The link pauses when no consumer has room, until the queue is empty and one has.
 func TestSlowConsumer(t *testing.T) {
 	withSites(t, func(t *testing.T, here, up *site) {
-		here.federate("q", `,"prefetch-count":2`)
-		here.consume("q", 1)
+		here.federate("q", "")
+		deliveries, _ := here.consume("q", 1)
 		up.Publish("", "q", "abcd")
 		up.Publish("", "q", "ef")
-		for range 3 {
+		for range 4 {
 			up.Holds("q", "ef")
-			here.Get("q")
+			bt.Check(t, (<-deliveries).Ack(false))
 			bt.Settle()
 		}
-		here.Holds("q", "aef")
+		here.Holds("q", "ef")
+	})
+}
+
+// Neither the other site's link nor a consumer without room is a reason to fetch messages.
+func TestBothDirectionsComeToRest(t *testing.T) {
+	for _, workers := range []int{1, 2} {
+		withSites(t, func(t *testing.T, here, up *site) {
+			here.federate("q", "")
+			up.run(up.plan("q", `{"uri":"amqp://here@"}`, onlyU))
+			crossings := func() uint64 { return here.jobs.Statuses(QueueLink)[0].Moved + up.jobs.Statuses(QueueLink)[0].Moved }
+			up.Publish("", "q", "abcde")
+			for _, s := range []*site{here, up}[:workers] {
+				s.consume("q", 1)
+			}
+			bt.Pass(time.Minute)
+			if got, want := crossings(), []uint64{5, 9}[workers-1]; got != want {
+				t.Errorf("with %d workers, messages crossed %d times, want %d", workers, got, want)
+			}
+		})
+	}
+}
+
+// A message that crosses a link again keeps one entry for it.
+func TestVisitsAreCounted(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.federate("q", "")
+		up.run(up.plan("q", `{"uri":"amqp://here@","queue":"q"}`, onlyU))
+		up.Publish("", "q", "a")
+		for _, s := range []*site{here, up, here} {
+			_, leave := s.consume("q", 1)
+			leave()
+		}
+		visits, _ := here.Get("q").Headers[receivedFrom].([]any)
+		if len(visits) != 1 { // both links have the same address here
+			t.Fatalf("visits: %v", visits)
+		}
+		bt.Says(t, visits[0], "visit-count:3")
+	})
+}
+
+func TestUpstreamQueueIsDeclaredLikeTheOneHere(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		args := amqp.Table{"x-queue-type": "quorum", "x-dead-letter-exchange": "failed"}
+		here.Declare("orders", args)
+		here.federate("orders", "")
+		if up.ID("orders") == 0 {
+			t.Fatal("the link has not declared the queue")
+		}
+		up.Declare("orders", args)
 	})
 }
 
@@ -83,7 +135,7 @@ func TestQueueOfAnotherName(t *testing.T) {
 		up.Bind("there", "x", "#")
 		up.Publish("x", "k", "a")
 		leave()
-		bt.Says(t, here.Get("q").Headers, "x-original-exchange:x x-original-routing-key:k x-received-from:[map[queue:there redelivered:false uri:amqp://]]")
+		bt.Says(t, here.Get("q").Headers, "x-original-exchange:x x-original-routing-key:k x-received-from:[map[queue:there redelivered:false uri:amqp:// visit-count:1]]")
 	})
 }
 
@@ -95,7 +147,7 @@ func TestQueueLinkReconnects(t *testing.T) {
 				here.consume("q", 0)
 			}
 			up.Disconnect()
-			here.is(bridge.Starting, "thrown out")
+			here.is(bridge.Terminated, "thrown out")
 			up.Publish("", "q", "ab")
 			bt.Pass(retry)
 			here.consume("q", 0)
@@ -115,7 +167,7 @@ func TestDeletedQueues(t *testing.T) {
 		here.Delete("q")
 		up.Publish("", "q", "b")
 		bt.Pass(2 * retry)
-		here.is(bridge.Starting, "inspect queue 'q'")
+		here.is(bridge.Terminated, "inspect queue 'q'")
 		up.Holds("q", "b")
 	})
 }
@@ -123,6 +175,6 @@ func TestDeletedQueues(t *testing.T) {
 func TestUpstreamRefusesTheQueue(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.federate("q", `,"queue":"amq.reserved"`)
-		here.is(bridge.Starting, "upstream: declare queue 'amq.reserved'")
+		here.is(bridge.Terminated, "upstream: declare queue 'amq.reserved'")
 	})
 }

@@ -1,25 +1,43 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 // BufferPrefix begins the name of the queue in which a shovel from an exchange has its messages wait.
 const BufferPrefix = "shovel: "
 
-// bufferExpiry removes the buffer of a shovel that was cleared while its source could not be reached.
-const bufferExpiry = 7 * 24 * time.Hour
+const (
+	// localSite stands for the cluster in the name of a buffer that is in the shovel's own cluster.
+	localSite = "(local)"
+	// bufferExpiry removes the buffer of a shovel that was cleared while its source could not be reached.
+	bufferExpiry = 7 * 24 * time.Hour
+	// flagsEvery is how often a shovel looks whether a feature flag allows it a better buffer.
+	flagsEvery = time.Second
+)
 
-func (s *shovel) buffer() string {
-	return bridge.FitName(fmt.Sprintf("%s%s -> %s:%s", BufferPrefix, s.key.Name, s.Cluster, s.key.VHost))
+// buffer is the queue that is bound to the source exchange.
+type buffer struct {
+	name      string
+	exclusive bool
+	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
+	earlier []string
+}
+
+func (s *shovel) bufferName(site string) string {
+	return bridge.FitName(fmt.Sprintf("%s%s -> %s:%s", BufferPrefix, s.key.Name, site, s.key.VHost))
 }
 
 func bindingOf(source parameter.End, queue string) amqp.Binding {
@@ -30,39 +48,201 @@ func bindingOf(source parameter.End, queue string) amqp.Binding {
 	return b
 }
 
-// bindBuffer binds a queue to the source exchange. A user who may declare only queues that the broker names gets an exclusive one, as with
-// RabbitMQ's shovels.
-func (s *shovel) bindBuffer(ch *amqp.OutboundChannel) (q amqp.QueueInfo, err error) {
-	if s.Buffered {
-		q, err = s.declareBuffer()
-	}
-	if amqp.Refused(err, amqp.AccessRefused) {
-		s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
-	}
-	if !s.Buffered || amqp.Refused(err, amqp.AccessRefused) {
-		q, err = ch.QueueDeclare(amqp.QueueDeclare{Exclusive: true})
-	}
-	if err != nil {
-		return q, err
-	}
-	if err := ch.QueueBind(bindingOf(s.Source, q.Name), false); err != nil {
-		return q, fmt.Errorf("bind to exchange '%s': %w", *s.Source.Exchange, err)
-	}
-	return q, nil
+// flags are the feature flags by which a buffer is chosen.
+func (s *shovel) flags() [2]bool {
+	return [2]bool{s.enabled(state.FeatureBridges), s.enabled(state.FeatureRelease3)}
 }
 
-// declareBuffer makes a quorum queue in this cluster, where it has to outlast the shovel's own node, unless those are switched off.
-func (s *shovel) declareBuffer() (amqp.QueueInfo, error) {
-	args := map[string]any{"x-expires": bufferExpiry.Milliseconds()}
-	maps.Copy(args, s.Source.QueueArgs)
-	if s.from.URI.Local {
-		replicated := map[string]any{"x-queue-type": "quorum"}
-		maps.Copy(replicated, args)
-		if q, err := s.from.EnsureQueue(s.buffer(), false, replicated); !amqp.Refused(err, amqp.PreconditionFailed) {
+// followExchange moves what is published to the source exchange.
+func (s *shovel) followExchange(ctx context.Context) error {
+	flags := s.flags()
+	b, err := s.bindBuffer(buffer{})
+	for err == nil {
+		if err := s.retire(ctx, b.earlier); err != nil || s.count.reached() {
+			return err
+		}
+		var next *buffer
+		next, err = s.moveBuffer(ctx, b, &flags)
+		if err != nil || next == nil || s.count.reached() {
+			return err
+		}
+		b = *next
+	}
+	return s.atSource(err)
+}
+
+// moveBuffer moves the messages of a buffer until the shovel ends, or a feature flag has brought it a successor.
+func (s *shovel) moveBuffer(ctx context.Context, b buffer, flags *[2]bool) (next *buffer, err error) {
+	q, err := s.from.Inspect(b.name)
+	if err != nil {
+		return nil, s.atSource(err)
+	}
+	s.count.learn(q)
+	run, stop := context.WithCancel(ctx)
+	defer stop()
+	replaced, watched := make(chan struct{}), make(chan error, 1)
+	go func() {
+		var err error
+		if next, err = s.awaitSuccessor(run, b, flags); err != nil {
+			stop()
+		} else if next != nil {
+			close(replaced)
+		}
+		watched <- s.atSource(err)
+	}()
+	err = s.from.Do(func(in *amqp.OutboundChannel) error {
+		flow := s.flow(run, in, b.name)
+		flow.Pause = replaced
+		return flow.Run(run)
+	})
+	stop()
+	err = cmp.Or(<-watched, err)
+	return next, err
+}
+
+// awaitSuccessor binds the next buffer as soon as a feature flag allows one, also while the destination holds messages up.
+func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, flags *[2]bool) (*buffer, error) {
+	for *flags != [2]bool{true, true} {
+		select {
+		case <-time.After(flagsEvery):
+		case <-ctx.Done():
+			return nil, nil
+		}
+		if now := s.flags(); now != *flags {
+			*flags = now
+			if next, err := s.bindBuffer(b); err != nil || next.name != b.name {
+				return &next, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// bindBuffer binds the best buffer that the shovel can have to the source exchange, and unbinds those before it. present
+// is the one in use, if there is one.
+func (s *shovel) bindBuffer(present buffer) (b buffer, err error) {
+	if b, err = s.declareBuffer(present); err != nil {
+		return b, err
+	}
+	if !b.exclusive {
+		b.earlier = s.predecessors(b.name)
+	}
+	if present.name != "" && present.name != b.name && !slices.Contains(b.earlier, present.name) {
+		b.earlier = append(b.earlier, present.name)
+	}
+	return b, s.from.Do(func(ch *amqp.OutboundChannel) error {
+		if err := ch.QueueBind(bindingOf(s.Source, b.name), false); err != nil {
+			return fmt.Errorf("bind to exchange '%s': %w", *s.Source.Exchange, err)
+		}
+		for _, name := range b.earlier {
+			if err := ch.QueueUnbind(bindingOf(s.Source, name)); err != nil {
+				return fmt.Errorf("unbind queue '%s': %w", name, err)
+			}
+		}
+		return nil
+	})
+}
+
+// declareBuffer gives a user who may declare only queues that the broker names an exclusive one, as RabbitMQ's shovels
+// have. So it does before the feature flag for durable ones, which earlier releases would not find.
+func (s *shovel) declareBuffer(present buffer) (buffer, error) {
+	if s.enabled(state.FeatureBridges) {
+		q, err := s.declareDurable()
+		if !amqp.Refused(err, amqp.AccessRefused) {
+			return buffer{name: q.Name}, err
+		}
+		s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
+	}
+	if present.exclusive {
+		return buffer{name: present.name, exclusive: true}, nil
+	}
+	q, err := s.from.Declare(amqp.QueueDeclare{Exclusive: true})
+	return buffer{name: q.Name, exclusive: true}, err
+}
+
+// declareDurable makes a queue that, in this cluster, outlasts the shovel's own node. It is mirrored, because a quorum
+// queue without a majority would hold up all publishers of the exchange; nodes of the release before know only that.
+func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
+	ensure := func(site string, defaults map[string]any) (amqp.QueueInfo, error) {
+		args := map[string]any{"x-expires": bufferExpiry.Milliseconds()}
+		maps.Copy(args, defaults)
+		maps.Copy(args, s.Source.QueueArgs)
+		return s.from.EnsureQueue(s.bufferName(site), false, args)
+	}
+	if !s.from.URI.Local {
+		return ensure(s.site, nil)
+	}
+	if s.enabled(state.FeatureRelease3) {
+		q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
+		if amqp.Refused(err, amqp.PreconditionFailed) { // src-queue-args are those of another type
+			q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
+		}
+		if !amqp.Refused(err, amqp.AccessRefused) { // the user's permissions may spell the name out
 			return q, err
 		}
 	}
-	return s.from.EnsureQueue(s.buffer(), false, args)
+	q, err := ensure(s.site, map[string]any{state.ArgQueueType: "quorum"})
+	if amqp.Refused(err, amqp.PreconditionFailed) { // quorum queues are switched off
+		return ensure(s.site, nil)
+	}
+	return q, err
+}
+
+// predecessors are the queues that the shovel had before the one of this name.
+func (s *shovel) predecessors(name string) (found []string) {
+	if s.from.URI.Local {
+		s.View(func(st *state.State) { found = s.localBuffers(st, name) })
+	} else if renamed := s.bufferName(s.Cluster); renamed != name {
+		found = []string{renamed}
+	}
+	// A queue of the name that this cluster has here was the shovel's for sure. Any other that is in use is not.
+	return slices.DeleteFunc(found, func(other string) bool {
+		if s.from.URI.Local && other == s.bufferName(s.site) {
+			return false
+		}
+		q, err := s.from.Inspect(other)
+		return err != nil || q.Consumers > 0
+	})
+}
+
+// localBuffers finds the shovel's other queues in this cluster. Nothing records the names that the cluster had under
+// earlier releases, so a queue with any name in their place counts if it looks as they made it: a quorum queue. It might
+// still be that of another cluster's shovel of the same name. So it is taken only at the shovel's first start with this
+// buffer, or if it was unbound then.
+func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
+	bound := map[string]bool{}
+	for _, b := range st.BindingsFrom(s.from.VHost, *s.Source.Exchange) {
+		bound[b.Destination] = true
+	}
+	for _, q := range st.VhostQueues(s.from.VHost) {
+		site, begins := strings.CutPrefix(q.Name, BufferPrefix+s.key.Name+" -> ")
+		site, ends := strings.CutSuffix(site, ":"+s.key.VHost)
+		alike := begins && ends && !strings.Contains(site, " -> ") && q.DeclaredType() == state.Quorum
+		known := q.Name == s.bufferName(s.site) || q.Name == s.bufferName(s.Cluster)
+		if q.Name != name && (known || alike && bound[q.Name] != bound[name]) {
+			found = append(found, q.Name)
+		}
+	}
+	return found
+}
+
+// retire moves the messages of earlier buffers, and deletes them.
+func (s *shovel) retire(ctx context.Context, earlier []string) error {
+	for _, name := range earlier {
+		err := s.from.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
+			flow := s.flow(ctx, in, name)
+			flow.Count, flow.Idle = ready, time.Second
+			if s.count.known && s.count.left >= 0 {
+				flow.Count = min(ready, s.count.left)
+			}
+			err = flow.Run(ctx)
+			return !s.count.reached(), err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // clean deletes the buffer of a shovel that is gone or has another source, and removes the binding of one that has another key.
@@ -74,28 +254,37 @@ func (s *shovel) clean(ctx context.Context) error {
 			return nil
 		}
 	}
+	if !s.enabled(state.FeatureBridges) {
+		return nil
+	}
 	c, err := s.dial(ctx, s.Source.URIs)
 	if amqp.Refused(err, amqp.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
-		return fmt.Errorf("queue '%s': %w", s.buffer(), err)
+		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site), err)
 	}
 	defer c.Close()
 	used := now.Exchange != nil
 	if used {
 		if used, err = s.Dialer.LeadsTo(ctx, now.URIs, "/", c); err != nil {
-			return fmt.Errorf("queue '%s': %w", s.buffer(), err)
+			return fmt.Errorf("queue '%s': %w", s.bufferName(s.site), err)
 		}
 	}
-	switch was := bindingOf(s.Source, s.buffer()); {
-	case !used:
-		err = c.DeleteQueue(s.buffer())
-	case !reflect.DeepEqual(was, bindingOf(now, s.buffer())):
-		err = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
+	names := []string{s.bufferName(s.site)}
+	if c.URI.Local {
+		names = append(names, s.bufferName(localSite))
 	}
-	if amqp.Refused(err, amqp.AccessRefused) {
-		return nil // then it was never declared
+	for _, name := range names {
+		switch was := bindingOf(s.Source, name); {
+		case !used:
+			err = c.DeleteQueue(name)
+		case !reflect.DeepEqual(was, bindingOf(now, name)):
+			err = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
+		}
+		if err != nil && !amqp.Refused(err, amqp.AccessRefused) && !amqp.Refused(err, amqp.NotFound) { // then it was never declared
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -12,7 +12,7 @@ func TestBufferTakesItsArgumentsAndExpiresAfterAWeek(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(fromTopic + `"eu","src-queue-args":{"x-max-length":5}`)
 		var q *state.Queue
-		s.old.Meta.View(func(s *state.State) { q, _ = s.Queue("/", "shovel: s -> here:/") })
+		s.old.Meta.View(func(s *state.State) { q, _ = s.Queue("/", "shovel: s -> (local):/") })
 		if q == nil {
 			t.Fatal("the shovel has no buffer")
 		}

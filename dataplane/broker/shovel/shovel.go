@@ -25,8 +25,15 @@ type Config struct {
 	Doubt time.Duration
 	// Find returns the present parameter of a shovel; nil if there is none.
 	Find func(vhost, name string) *state.Parameter
-	// Buffered: a shovel from an exchange may have a durable queue, which the next node takes over. Earlier releases do not know that queue.
-	Buffered bool
+	// View reads the metadata: feature flags, and the queues of sources in this cluster.
+	View func(func(*state.State))
+	// Note replicates a shovel's progress.
+	Note bridge.Note
+}
+
+func (c Config) enabled(flag string) (on bool) {
+	c.View(func(s *state.State) { on = s.FeatureEnabled(flag) })
+	return on
 }
 
 // Types of shovels: of a runtime parameter, or of a node's configuration file.
@@ -47,9 +54,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
 		Done: func(ctx context.Context) error { return c.Remove(ctx, p) },
 	}
-	if p.Doubt {
-		j.Wait = c.Doubt
-	}
+	j = j.After(p, c.Doubt, c.Note)
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil { // a newer version may have accepted it
 		j.Run = func(context.Context, *bridge.Progress) error {
@@ -57,25 +62,34 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		}
 		return j
 	}
-	if settings.Source.Exchange != nil && c.Buffered {
-		j.Clean = (&shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key}).clean
+	s := shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key, site: cmp.Or(p.Site, c.Cluster)}
+	if settings.Source.Exchange != nil {
+		j.Clean = s.clean
 	}
-	return c.complete(j, Definition{settings, Dynamic}, p.Term > p.Version)
+	s.position = &position{note: func(ctx context.Context, at state.Position) error {
+		n := bridge.NoteOf(p)
+		n.Position = &at
+		return c.Note(ctx, n)
+	}}
+	return complete(j, s, p.Term > p.Version)
 }
 
 // StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
 func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
-	return c.complete(j, Definition{s.Shovel, Static}, false)
+	return complete(j, shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}, false)
 }
 
-// complete gives a job its attempts. takenOver: another node has run it before.
-func (c Config) complete(j bridge.Job, settings Definition, takenOver bool) bridge.Job {
+// complete gives a job its attempts, each of which begins as a copy of first. takenOver: another node has run it before.
+func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
+	settings := first.Definition
 	j.Retry, j.About = settings.ReconnectDelay, settings
 	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
+	first.count, first.sizes = counted, &bridge.Sizes{}
 	attempts := 0
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
-		s := &shovel{Config: c, Definition: settings, key: j.Key, progress: progress, attempt: attempts, count: counted}
+		s := first
+		s.progress, s.attempt = progress, attempts
 		attempts++
 		err := s.run(ctx)
 		if err == nil && settings.WholeQueue && counted.short {
@@ -98,14 +112,27 @@ type count struct {
 	short bool
 }
 
+// learn takes the count from the length of the source queue, if that is still to be done.
+func (c *count) learn(q amqp.QueueInfo) {
+	if !c.known {
+		c.left, c.known = min(int64(q.Messages), c.most), true
+	}
+}
+
+func (c *count) reached() bool { return c.known && c.left == 0 }
+
 // shovel is one attempt.
 type shovel struct {
 	Config
 	Definition
 	key        bridge.Key
+	site       string // stands for this cluster in the name of a buffer at another broker
 	progress   *bridge.Progress
 	attempt    int
 	count      *count
+	position   *position
+	sizes      *bridge.Sizes
+	cursor     *streamCursor // nil unless the source is a stream
 	from, to   *bridge.Connection
 	properties amqp.Properties // that replace those of the messages
 }
@@ -118,33 +145,77 @@ func (s *shovel) run(ctx context.Context) (err error) {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer s.from.Close()
-	in, queue, err := s.openSource()
-	if err != nil {
-		return fmt.Errorf("source %s: %w", s.from.URI.Redacted(), err)
-	}
-	defer in.Close()
 	defer func() {
 		if s.to != nil {
 			s.to.Close()
 		}
 	}()
-	flow := bridge.Flow{
-		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Mode: transfer.ModeOf(s.AckMode), Count: s.count.left,
-		Open: func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) }, Patient: s.ReconnectDelay > 0,
-		Started: func() { s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted()) },
-		Address: s.address, Moved: s.moved, Refused: s.progress.Refused,
+	s.loadPosition()
+	if s.Source.Queue == nil {
+		if s.countsMessages() {
+			defer s.keepReplicated(ctx)()
+		}
+		return s.followExchange(ctx)
+	}
+	return s.followQueue(ctx)
+}
+
+// atSource says where an error comes from.
+func (s *shovel) atSource(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("source %s: %w", s.from.URI.Redacted(), err)
+}
+
+// followQueue moves the messages of the source queue, or copies those of a stream.
+func (s *shovel) followQueue(ctx context.Context) error {
+	in, last, err := declared(s.from, s.Source.Declarations)
+	if err != nil {
+		return s.atSource(err)
+	}
+	defer in.Close()
+	q, err := s.from.EnsureQueue(cmp.Or(*s.Source.Queue, last), s.Source.Predeclared, s.Source.QueueArgs)
+	if err != nil {
+		return s.atSource(err)
+	}
+	s.count.learn(q)
+	args := bridge.Table(s.ConsumerArgs)
+	isStream, err := s.isStream(q.Name)
+	if isStream {
+		args, err = s.enterStream(ctx, q.Name)
+	}
+	if err != nil {
+		return s.atSource(err)
+	}
+	if isStream || s.countsMessages() {
+		defer s.keepReplicated(ctx)()
+	}
+	flow := s.flow(ctx, in, q.Name)
+	flow.Arguments = args
+	return flow.Run(ctx)
+}
+
+// flow leads from a queue at the source to the destination.
+func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue string) *bridge.Flow {
+	flow := &bridge.Flow{
+		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
+		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
+		Moved: s.moved, Refused: s.progress.Refused,
+		Open: func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) },
+		Started: func() {
+			s.position.noStream = false
+			s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())
+		},
+		Address: func(d *amqp.Received) bridge.Letter {
+			s.delivered(ctx, d)
+			return s.address(d)
+		},
 	}
 	if name := s.Destination.Queue; name != nil {
 		flow.Depth = func() (int, error) { q, err := s.to.Inspect(*name); return int(q.Messages), err }
 	}
-	return flow.Run(ctx)
-}
-
-func (s *shovel) moved(n int) {
-	s.progress.Moved(n)
-	if s.count.left > 0 {
-		s.count.left -= int64(n)
-	}
+	return flow
 }
 
 // dial connects to the first of an end's addresses that answers. Each attempt begins with the next one.
@@ -174,24 +245,6 @@ func (s *shovel) openDestination(ctx context.Context) (*amqp.OutboundChannel, er
 		return nil, fmt.Errorf("destination %s: %w", s.to.URI.Redacted(), err)
 	}
 	return ch, nil
-}
-
-// openSource returns the queue to consume, and finds out how many messages there are to move.
-func (s *shovel) openSource() (*amqp.OutboundChannel, string, error) {
-	ch, last, err := declared(s.from, s.Source.Declarations)
-	if err != nil {
-		return nil, "", err
-	}
-	var q amqp.QueueInfo
-	if s.Source.Queue == nil {
-		q, err = s.bindBuffer(ch)
-	} else {
-		q, err = s.from.EnsureQueue(cmp.Or(*s.Source.Queue, last), s.Source.Predeclared, s.Source.QueueArgs)
-	}
-	if err == nil && !s.count.known {
-		s.count.left, s.count.known = min(int64(q.Messages), s.count.most), true
-	}
-	return ch, q.Name, err
 }
 
 // declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.

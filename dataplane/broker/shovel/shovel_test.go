@@ -49,7 +49,8 @@ func (s *site) start(settings string) {
 	record := s.record
 	s.present.Store(&record)
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, Doubt: time.Minute, Cluster: "here", Buffered: true,
+		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, Doubt: time.Minute, Cluster: "here", View: s.old.Meta.View,
+		Note:   func(context.Context, *state.NoteProgress) error { return nil },
 		Find:   func(string, string) *state.Parameter { return s.present.Load() },
 		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
 	}
@@ -127,10 +128,10 @@ func TestReconnects(t *testing.T) {
 			b := map[string]*bt.Broker{"source": s.old, "destination": s.here}[end]
 			b.Away.Store(true)
 			b.Disconnect()
-			s.is(bridge.Starting, "thrown out")
+			s.is(bridge.Terminated, "thrown out")
 			s.old.Publish("", "q", "fgh")
 			bt.Pass(5 * retry)
-			s.is(bridge.Starting, end+": connect to")
+			s.is(bridge.Terminated, end+": connect to")
 			b.Away.Store(false)
 			bt.Pass(retry)
 			s.is(bridge.Terminated, "done")
@@ -185,7 +186,7 @@ const fromTopic = uris + `,"src-exchange":"amq.topic","dest-queue":"q","src-exch
 
 // What waits for a shovel from an exchange outlasts its node and an edit, and goes when the shovel is cleared.
 func TestBufferOutlastsTheShovelsNode(t *testing.T) {
-	const buffer = "shovel: s -> here:/"
+	const buffer = "shovel: s -> (local):/"
 	withSite(t, func(t *testing.T, s *site) {
 		s.here.Declare("q", bt.Full(1))
 		s.start(fromTopic + `"eu"`)
@@ -227,7 +228,7 @@ func TestStaticShovel(t *testing.T) {
 			{Method: "exchange.declare", Name: "in", Type: "fanout"}, {Method: "exchange.bind", Source: "in", Name: "amq.fanout"},
 			{Method: "queue.declare", Name: "q", Durable: true}, {Method: "queue.bind", Source: "amq.fanout", Name: "q"},
 		}
-		cfg := Config{Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}}
+		cfg := Config{Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, View: s.old.Meta.View}
 		s.jobs.Set([]bridge.Job{cfg.StaticJob(parameter.StaticShovel{Name: "s", Shovel: settings})})
 		bt.Settle()
 		s.old.Publish("amq.direct", "k", "xy")

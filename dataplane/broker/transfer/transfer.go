@@ -92,10 +92,12 @@ func (t *Transfer[M]) Next() (content M, ok bool) {
 	return m.content, true
 }
 
-// Confirmed notes that the destination is responsible for the oldest publish that it had not answered.
-func (t *Transfer[M]) Confirmed() {
+// Confirmed notes that the destination is responsible for the oldest publish that it had not answered, and returns that.
+func (t *Transfer[M]) Confirmed() (content M) {
+	content = t.sent[0].content
 	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true}
 	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+	return content
 }
 
 // Refused notes that the destination has not taken that publish, or will never say.

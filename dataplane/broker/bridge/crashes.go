@@ -1,0 +1,89 @@
+package bridge
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// A job that makes its node fail would be taken over by one node after the other (metadata.md, Jobs).
+const (
+	// steadyAfter is how long a job has to run until the deaths of its earlier nodes are forgotten.
+	steadyAfter = 2 * time.Minute
+	// After pauseFrom deaths in a row a job waits for firstPause, and after each further one four times as long. After
+	// stopFrom it waits for an operator.
+	pauseFrom  = 3
+	stopFrom   = 6
+	firstPause = time.Minute
+
+	forever = 1 << 62
+)
+
+// Note has the cluster remember how a job fares.
+type Note func(context.Context, *state.NoteProgress) error
+
+// NoteOf is a note, still empty, from the runner that a parameter names.
+func NoteOf(p *state.Parameter) *state.NoteProgress {
+	return &state.NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term}
+}
+
+// After returns the job as it has to be run after the parameter's earlier runners. One that was declared down may still
+// be at work for the time doubt.
+func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
+	if p.Doubt {
+		j.Wait = doubt
+	}
+	j.crashes = p.Crashes
+	j.report = func(ctx context.Context, steady bool) error {
+		n := NoteOf(p)
+		n.Began, n.Steady = !steady, steady
+		return note(ctx, n)
+	}
+	return j
+}
+
+// admit holds a job back whose nodes have died, and says whether it is still wanted.
+func (r *Runner) admit(ctx context.Context, now *running) bool {
+	if now.crashes == 0 {
+		return true
+	}
+	if now.crashes >= pauseFrom {
+		wait, until := time.Duration(forever), "it stays stopped until you restart it"
+		if now.crashes < stopFrom {
+			wait = firstPause << (2 * (now.crashes - pauseFrom))
+			until = fmt.Sprintf("it waits for %v, or until you restart it", wait)
+		}
+		reason := fmt.Sprintf("%d nodes in a row died while they ran it, so %s", now.crashes, until)
+		now.progress.log.Error("shovel, link or adoption is held back", "reason", reason)
+		now.progress.change(func(s *Status) { s.State, s.Reason = Terminated, reason })
+		if !pause(ctx, wait, now.again) {
+			return false
+		}
+	}
+	report := func(steady bool) {
+		for now.report(ctx, steady) != nil && pause(ctx, time.Second, nil) {
+			now.progress.log.Debug("could not note the progress of a job; trying again")
+		}
+	}
+	report(false)
+	r.all.Go(func() {
+		if pause(ctx, steadyAfter, nil) {
+			report(true)
+		}
+	})
+	return ctx.Err() == nil
+}
+
+// attempt runs a job once. A panic fails the attempt, and not the node.
+func (now *running) attempt(ctx context.Context) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("internal error: %v", cause)
+			now.progress.log.Error("shovel, link or adoption failed", "error", fmt.Sprintf("%v\n%s", cause, debug.Stack()))
+		}
+	}()
+	return now.Run(ctx, &now.progress)
+}

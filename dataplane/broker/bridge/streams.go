@@ -1,0 +1,99 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/stream"
+)
+
+// StreamPatience is how long a message of a stream is waited for that is known to be there.
+const StreamPatience = 5 * time.Second
+
+var errSilentStream = errors.New("the stream has messages, and delivers none")
+
+// Offset is the place of a delivery in its stream; ok is false if it does not name one.
+func Offset(d *amqp.Received) (offset int64, ok bool) {
+	return amqp.Integer(amqp.Header(d.Properties, stream.OffsetHeader))
+}
+
+// IsStream finds out whether a queue is a stream. AMQP has no method for that, but other queues refuse a consumer that
+// names an offset.
+func (c *Connection) IsStream(name string) (bool, error) {
+	if !c.hasStreams() { // it would ignore the offset, and deliver a message
+		return false, nil
+	}
+	err := c.Do(func(ch *amqp.OutboundChannel) error {
+		ch.DiscardDeliveries()
+		_, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: "next"})
+		return err
+	})
+	if amqp.Refused(err, amqp.PreconditionFailed) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("consume queue '%s': %w", name, err)
+	}
+	return true, nil
+}
+
+// hasStreams reports whether the broker is a Warren, or a RabbitMQ from 3.9 on.
+func (c *Connection) hasStreams() bool {
+	var major, minor int
+	_, err := fmt.Sscanf(fmt.Sprint(c.Server["version"]), "%d.%d", &major, &minor)
+	recent := err == nil && (major > 3 || major == 3 && minor >= 9)
+	return amqp.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
+}
+
+// StreamEnd returns the offset behind a stream's last message. RabbitMQ's count of messages may be old, so a stream
+// that it calls empty has the time doubt to deliver one.
+func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
+	q, err := c.Inspect(name)
+	if err != nil || q.Messages == 0 && amqp.TakesResends(c.Server) {
+		return 0, err
+	}
+	if q.Messages > 0 {
+		doubt = StreamPatience
+	}
+	var got []amqp.Received
+	err = c.Do(func(ch *amqp.OutboundChannel) (err error) {
+		got, err = lastMessages(ctx, ch, name, doubt)
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case len(got) > 0:
+		last, _ := Offset(&got[len(got)-1])
+		return last + 1, nil
+	case q.Messages > 0:
+		return 0, errSilentStream
+	}
+	return 0, nil
+}
+
+func lastMessages(ctx context.Context, ch *amqp.OutboundChannel, name string, wait time.Duration) ([]amqp.Received, error) {
+	tag, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: "last"})
+	if err != nil {
+		return nil, err
+	}
+	var got []amqp.Received
+	for late := time.After(wait); late != nil && len(got) == 0 && ch.Err() == nil; got, _ = ch.Deliveries() {
+		select {
+		case <-ch.News():
+		case <-late:
+			late = nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	// RabbitMQ sends its whole last chunk, whatever the prefetch, and before it answers this.
+	if err := ch.Cancel(tag); err != nil {
+		return nil, err
+	}
+	rest, _ := ch.Deliveries()
+	return append(got, rest...), nil
+}

@@ -1,0 +1,26 @@
+package brokertest
+
+import (
+	"context"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
+)
+
+// Demand is queuehost.Host's.
+func (q *Queues) Demand(ctx context.Context, id uint64) (queue.Demand, error) {
+	answer := make(chan queue.Demand, 1)
+	q.post(func() {
+		var d queue.Demand
+		if m := q.masters[backingqueue.ID(id)]; m != nil {
+			d = m.process.Demand()
+		}
+		answer <- d
+	})
+	select {
+	case d := <-answer:
+		return d, nil
+	case <-ctx.Done():
+		return queue.Demand{}, ctx.Err()
+	}
+}

@@ -1,0 +1,221 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/stream"
+	"warren/metadata/state"
+)
+
+const (
+	// noteEvery is how often a position that has changed is replicated. What was moved since comes twice after a crash.
+	noteEvery = time.Second
+	// lastNoteTimeout is how long a shovel that ends tries to leave its position to the next node.
+	lastNoteTimeout = 2 * time.Second
+	// emptyStreamDoubt is how long a stream has to deliver a message although RabbitMQ calls it empty.
+	emptyStreamDoubt = 2 * time.Second
+)
+
+// position is how far a shovel has come, over all attempts of this node.
+type position struct {
+	// note replicates it; nil for a static shovel.
+	note func(context.Context, state.Position) error
+	// loaded: the position of the nodes before has been read.
+	loaded bool
+	// noStream: the source was found to be another kind of queue, and has not been consumed since.
+	noStream bool
+
+	mu        sync.Mutex
+	at, noted state.Position
+}
+
+func (p *position) read() state.Position {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.at
+}
+
+func (p *position) change(f func(*state.Position)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f(&p.at)
+}
+
+// replicate notes the position if it has changed.
+func (p *position) replicate(ctx context.Context) error {
+	p.mu.Lock()
+	at, noted := p.at, p.noted
+	p.mu.Unlock()
+	if at == noted || p.note == nil {
+		return nil
+	}
+	if err := p.note(ctx, at); err != nil {
+		return fmt.Errorf("replicate the shovel's position: %w", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.noted = at
+	return nil
+}
+
+// keepReplicated replicates the position from time to time, and once more when the result is called.
+func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
+	running, cancel := context.WithCancel(ctx)
+	var noting sync.WaitGroup
+	noting.Go(func() {
+		for {
+			select {
+			case <-time.After(noteEvery):
+				_ = s.replicate(running) // the next round repeats it
+			case <-running.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		noting.Wait()
+		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
+		defer cancel()
+		if err := s.replicate(late); err != nil {
+			s.progress.Warn("next node of a shovel may move its last messages again", err)
+		}
+	}
+}
+
+func (s *shovel) replicate(ctx context.Context) error {
+	if !s.enabled(state.FeatureRelease3) {
+		return nil
+	}
+	return s.position.replicate(ctx)
+}
+
+// loadPosition begins where the nodes before have stopped. It is called when the source is open: by then this node has
+// their last notes.
+func (s *shovel) loadPosition() {
+	if s.position.loaded || s.Type == Static {
+		return
+	}
+	s.position.loaded = true
+	p := s.Find(s.key.VHost, s.key.Name)
+	if p == nil || p.Position == nil {
+		return
+	}
+	s.position.mu.Lock()
+	defer s.position.mu.Unlock()
+	s.position.at, s.position.noted = *p.Position, *p.Position
+	if s.countsMessages() {
+		s.count.left = max(0, s.Count-p.Position.Moved)
+	}
+}
+
+// countsMessages reports whether src-delete-after is a number.
+func (s *shovel) countsMessages() bool { return s.Count >= 0 && !s.WholeQueue }
+
+// isStream asks the metadata about a queue of this cluster, and otherwise the source.
+func (s *shovel) isStream(queue string) (is bool, err error) {
+	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
+		return true, nil
+	}
+	if s.from.URI.Local {
+		s.View(func(st *state.State) {
+			q, ok := st.Queue(s.from.VHost, queue)
+			is = ok && q.Type == state.Stream
+		})
+		return is, nil
+	}
+	if s.position.noStream { // the source logs each question as an error
+		return false, nil
+	}
+	is, err = s.from.IsStream(queue)
+	s.position.noStream = err == nil && !is
+	return is, err
+}
+
+// streamName is state.Position.Source. It has three lines: the stream with its first offset, its cluster's name, and
+// that cluster's addresses.
+func (s *shovel) streamName(queue string) string {
+	var hosts []string
+	for _, u := range s.Source.URIs {
+		hosts = append(hosts, net.JoinHostPort(u.Host, u.Port))
+	}
+	start := fmt.Sprint(s.ConsumerArgs[stream.OffsetHeader])
+	return fmt.Sprintf("%q %q %q\n%q\n%q", s.from.VHost, queue, start, s.from.Cluster(), hosts)
+}
+
+// sameStream compares two results of streamName. A cluster may get another name or other addresses; with both, it is
+// another cluster.
+func sameStream(a, b string) bool {
+	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
+	return len(x) == 3 && len(y) == 3 && x[0] == y[0] && (x[1] == y[1] || x[2] == y[2])
+}
+
+// streamCursor follows the offsets of an attempt that reads a stream.
+type streamCursor struct {
+	name     string
+	underWay []int64
+}
+
+// enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position that
+// starts at the end replicates that offset first, or the next node would skip what is published until it takes over.
+func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
+	args := bridge.Table(s.ConsumerArgs)
+	s.cursor = &streamCursor{name: s.streamName(queue)}
+	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
+	if err != nil {
+		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
+	}
+	at, start := s.position.read(), args[stream.OffsetHeader]
+	switch {
+	case !sameStream(at.Source, s.cursor.name) && (start == nil || start == "next" || start == "last" && end == 0):
+		at.Next = end
+	case !sameStream(at.Source, s.cursor.name):
+		return args, nil // the first delivery tells where that is
+	case at.Next > end:
+		s.progress.Warn("shovel begins its stream anew", fmt.Errorf("it was at offset %d, and the stream ends at %d", at.Next, end))
+		at.Next = 0
+	}
+	if s.WholeQueue && at.Source != "" {
+		s.count.left = min(s.count.left, end-at.Next)
+	}
+	s.position.change(func(p *state.Position) { p.Source, p.Next = s.cursor.name, at.Next })
+	args[stream.OffsetHeader] = at.Next
+	return args, s.replicate(ctx)
+}
+
+// delivered notes the offset of a message from a stream.
+func (s *shovel) delivered(ctx context.Context, d *amqp.Received) {
+	if s.cursor == nil {
+		return
+	}
+	offset, _ := bridge.Offset(d)
+	s.cursor.underWay = append(s.cursor.underWay, offset)
+	if s.position.read().Source != s.cursor.name {
+		s.position.change(func(p *state.Position) { p.Source, p.Next = s.cursor.name, offset })
+		_ = s.replicate(ctx) // keepReplicated repeats it
+	}
+}
+
+// moved advances the position by messages that have arrived.
+func (s *shovel) moved(n int) {
+	s.progress.Moved(n)
+	if s.count.left > 0 {
+		s.count.left -= int64(n)
+	}
+	s.position.change(func(p *state.Position) {
+		if s.countsMessages() {
+			p.Moved = s.Count - s.count.left
+		}
+		if s.cursor != nil {
+			p.Next = s.cursor.underWay[n-1] + 1
+			s.cursor.underWay = s.cursor.underWay[n:]
+		}
+	})
+}

@@ -1,0 +1,330 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// The source of a shovel, in its own cluster and as if in another one.
+const (
+	sourceHere      = `"src-uri":"amqp://"`
+	sourceElsewhere = `"src-uri":"amqp://guest:guest@a"`
+	fromFanout      = `,"src-exchange":"amq.fanout","src-prefetch-count":1`
+)
+
+var roomForOne = rabbit.Table{"x-max-length": int64(1), "x-overflow": "reject-publish"}
+
+// setShovel sets the shovel s, which leads to the queue ha.to, and waits until it runs.
+func setShovel(n []*member, source string) {
+	n[0].t.Helper()
+	n[0].do(&state.SetParameter{
+		Vhost: "/", Component: parameter.ComponentShovel, Name: "s", Value: `{` + source + `,"dest-uri":"amqp://","dest-queue":"ha.to"}`,
+	})
+	awaitShovel(n)
+}
+
+// awaitShovel returns the node on which the shovel has opened both ends.
+func awaitShovel(n []*member) (runner *member) {
+	n[0].t.Helper()
+	until(n[0].t, "the shovel runs", func() bool {
+		i := slices.IndexFunc(n, func(m *member) bool { return m.shovelStatus().From != "" })
+		if i >= 0 {
+			runner = n[i]
+		}
+		return i >= 0
+	})
+	return runner
+}
+
+func (m *member) shovelStatus() (s bridge.Status) {
+	if jobs := m.Jobs(); jobs != nil {
+		for _, s = range jobs.Statuses(parameter.ComponentShovel) {
+			return s
+		}
+	}
+	return s
+}
+
+func (m *member) shovelRecord() (p *state.Parameter) {
+	m.View(func(s *state.State) { p, _ = s.Parameter("/", parameter.ComponentShovel, "s") })
+	return p
+}
+
+func (m *member) rename(cluster string) {
+	m.do(&state.SetGlobalParameter{Name: state.ClusterNameParameter, Value: strconv.Quote(cluster), Text: cluster})
+}
+
+// queuesNamed are the names that begin with a prefix.
+func (m *member) queuesNamed(prefix string) (names []string) {
+	m.View(func(s *state.State) {
+		for _, q := range s.VhostQueues("/") {
+			if strings.HasPrefix(q.Name, prefix) {
+				names = append(names, q.Name)
+			}
+		}
+	})
+	return names
+}
+
+// broadcast returns when amq.fanout has confirmed the messages.
+func (c *client) broadcast(bodies ...string) {
+	c.t.Helper()
+	for _, body := range bodies {
+		confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: 2})
+		check(c.t, err)
+		if next(c.t, confirm.Done()); !confirm.Acked() {
+			c.t.Fatalf("the exchange refused %q", body)
+		}
+	}
+}
+
+func without(n []*member, gone *member) []*member {
+	return slices.DeleteFunc(slices.Clone(n), func(m *member) bool { return m == gone })
+}
+
+// startWithout starts nodes as those of a release that lacks feature flags.
+func startWithout(n []*member, flags ...string) {
+	for _, m := range n {
+		m.config.Features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return slices.Contains(flags, f) })
+	}
+	startAll(n...)
+}
+
+// upgradeAll restarts nodes with all feature flags, and enables none.
+func upgradeAll(n []*member) {
+	stopAll(n...)
+	for _, m := range n {
+		m.config.Features = nil
+	}
+	startAll(n...)
+}
+
+func TestShovelKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("ha.to", roomForOne)
+			setShovel(n, source+fromFanout)
+			before := n[0].queuesNamed("shovel: ")
+			c.broadcast("1", "2", "3")
+			n[0].rename("other")
+			stopAll(n...)
+			startAll(n...)
+			awaitShovel(n)
+			c = n[0].client()
+			c.broadcast("4")
+			c.empties("ha.to", "1", "2", "3", "4")
+			if now := n[0].queuesNamed("shovel: "); len(now) != 1 || now[0] != before[0] {
+				t.Errorf("the shovel had %q, and has %q", before, now)
+			}
+		})
+	}
+}
+
+func TestLinkKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.to", roomForOne)
+		check(t, c.QueueBind("ha.to", "", "amq.direct", false, nil))
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentUpstream, Name: "u", Value: `{"uri":"amqp://","exchange":"amq.fanout","prefetch-count":1}`,
+		})
+		d, err := policy.Parse(`{"federation-upstream":"u"}`, false)
+		check(t, err)
+		n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^amq.direct$", ApplyTo: policy.ApplyToAll, Definition: d}})
+		time.Sleep(3 * time.Second)
+		before := n[0].queuesNamed("federation: ")
+		c.broadcast("1", "2", "3")
+		n[0].rename("other")
+		time.Sleep(10 * time.Second)
+		c.broadcast("4")
+		c.empties("ha.to", "1", "2", "3", "4")
+		if now := n[0].queuesNamed("federation: "); len(now) != 1 || now[0] != before[0] {
+			t.Errorf("the link had %q, and has %q", before, now)
+		}
+	})
+}
+
+// The release before has a quorum queue under the cluster's name, or under one that the cluster once had.
+func TestShovelTakesOverTheQueueOfTheLastRelease(t *testing.T) {
+	for _, renamed := range []bool{false, true} {
+		withComputers(t, 1, "", func(t *testing.T, n []*member) {
+			startWithout(n, state.FeatureRelease3)
+			c := n[0].client().declare("ha.to", roomForOne)
+			setShovel(n, sourceHere+fromFanout)
+			c.broadcast("1", "2", "3")
+			if renamed {
+				n[0].rename("other")
+			}
+			upgradeAll(n)
+			awaitShovel(n)
+			n[0].do(&state.EnableFeature{Names: []string{state.FeatureRelease3}})
+			time.Sleep(3 * time.Second)
+			c = n[0].client()
+			c.broadcast("4")
+			c.empties("ha.to", "1", "2", "3", "4")
+			until(t, "only the new queue is left", func() bool {
+				return slices.Equal(n[0].queuesNamed("shovel: "), []string{"shovel: s -> (local):/"})
+			})
+		})
+	}
+}
+
+// A shovel of the same name in another cluster has a queue here, and is not connected at the moment.
+func TestShovelLeavesTheQueueOfAnotherCluster(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		const theirs = "shovel: s -> far:/"
+		c := n[0].client().declare("ha.to", nil).declare(theirs, nil)
+		check(t, c.QueueBind(theirs, "", "amq.fanout", false, nil))
+		c.broadcast("1")
+		setShovel(n, sourceHere+fromFanout)
+		c.broadcast("2")
+		c.empties("ha.to", "2")
+		c.empties(theirs, "1", "2")
+	})
+}
+
+// A shovel that runs gets its durable queue when the flag is enabled, also while its destination is full.
+func TestShovelGetsItsQueueWithTheFlag(t *testing.T) {
+	withComputers(t, 1, "", func(t *testing.T, n []*member) {
+		startWithout(n, state.FeatureBridges, state.FeatureRelease3)
+		n[0].client().declare("ha.to", roomForOne)
+		setShovel(n, sourceHere+fromFanout)
+		upgradeAll(n)
+		awaitShovel(n)
+		c := n[0].client()
+		c.broadcast("1", "2", "3")
+		n[0].do(&state.EnableFeature{Names: state.SupportedFeatures()})
+		time.Sleep(3 * time.Second)
+		c.broadcast("4", "5", "6")
+		for _, want := range []string{"1", "2", "3"} {
+			d := c.take("ha.to")
+			if check(t, d.Ack(false)); string(d.Body) != want {
+				t.Fatalf("got %q, want %q", d.Body, want)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		stopAll(n...)
+		startAll(n...)
+		n[0].client().empties("ha.to", "4", "5", "6")
+	})
+}
+
+func TestShovelNeedsNoMajorityOfCopies(t *testing.T) {
+	withComputers(t, 3, "", func(t *testing.T, n []*member) {
+		n[2].config.Witness = true
+		startAll(n...)
+		n[0].policy("^ha", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+		c := n[0].client().declare("ha.to", nil)
+		setShovel(n, sourceHere+fromFanout)
+		n[0].awaitMirrors("shovel: s -> (local):/", 1)
+		n[1].cutOff()
+		c.broadcast("1")
+		c.empties("ha.to", "1")
+	})
+}
+
+// The next node goes on at the offset of the one before, also if that has not seen a message.
+func TestShovelFromAStreamKeepsItsPosition(t *testing.T) {
+	for _, start := range []string{"", `,"src-consumer-args":{"x-stream-offset":"first"}`} {
+		inCluster(t, 3, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("events", rabbit.Table{"x-queue-type": "stream"}).declare("ha.to", nil)
+			c.publish("events", "0")
+			setShovel(n, sourceHere+`,"src-queue":"events"`+start)
+			if start != "" {
+				c.empties("ha.to", "0")
+			}
+			for round, leave := range []func(*member) (back func()){
+				(*member).cutOff,
+				func(m *member) func() { stopAll(m); return func() { startAll(m) } },
+			} {
+				time.Sleep(2 * time.Second)
+				runner := awaitShovel(n)
+				others := without(n, runner)
+				back := leave(runner)
+				c, body := others[0].client(), strconv.Itoa(round+1)
+				c.publish("events", body)
+				c.empties("ha.to", body)
+				back()
+				time.Sleep(time.Minute)
+			}
+		})
+	}
+}
+
+// What a shovel has moved just before its node stops in order does not come again.
+func TestShovelLeavesItsLastPosition(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", rabbit.Table{"x-queue-type": "stream"}).declare("ha.to", nil)
+		setShovel(n, sourceElsewhere+`,"src-queue":"events","src-delete-after":3`)
+		c.publish("events", "1", "2")
+		c.empties("ha.to", "1", "2")
+		stopAll(n...)
+		startAll(n...)
+		c = n[0].client()
+		c.publish("events", "3", "4")
+		until(t, "the shovel has moved its three messages", func() bool { return n[0].shovelRecord() == nil })
+		c.empties("ha.to", "3")
+	})
+}
+
+func TestShovelBeginsAStreamAnewThatWasReplaced(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		stream := rabbit.Table{"x-queue-type": "stream"}
+		c := n[0].client().declare("events", stream).declare("ha.to", nil)
+		setShovel(n, sourceHere+`,"src-queue":"events","src-predeclared":true`)
+		c.publish("events", "1", "2", "3")
+		c.empties("ha.to", "1", "2", "3")
+		_, err := c.QueueDelete("events", false, false, false)
+		check(t, err)
+		c.declare("events", stream).publish("events", "4")
+		c.empties("ha.to", "4")
+	})
+}
+
+// A shovel holds no more bytes than its window while the destination is full, and moves everything in order afterwards.
+func TestShovelWindowIsBoundedInBytes(t *testing.T) {
+	inCluster(t, 1, "vm_memory_high_watermark.absolute = 40MiB", func(t *testing.T, n []*member) {
+		const window = 2 << 20
+		c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
+		var bodies []string
+		for i := range 24 {
+			bodies = append(bodies, fmt.Sprint(i, strings.Repeat(" ", 256<<10)))
+		}
+		c.publish("from", bodies...)
+		setShovel(n, sourceHere+`,"src-queue":"from"`)
+		time.Sleep(5 * time.Minute)
+		if held := n[0].transfers.Held(); held > window || held < window/2 || window > amqp.MaxWindow {
+			t.Errorf("the shovel holds %d bytes, and its window has %d", held, window)
+		}
+		for i := range bodies {
+			d := c.take("ha.to")
+			if check(t, d.Ack(false)); string(d.Body) != bodies[i] {
+				t.Fatalf("message %d is %.3q", i, d.Body)
+			}
+		}
+		until(t, "the shovel holds nothing", func() bool { return n[0].transfers.Held() == 0 })
+	})
+}
+
+func TestFailingShovelShowsItsError(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].do(shovelOf(`,"src-predeclared":true`))
+		for range 20 {
+			time.Sleep(1300 * time.Millisecond)
+			if s := n[0].shovelStatus(); s.State != bridge.Terminated || !strings.Contains(s.Reason, "no queue 'ha.from'") {
+				t.Fatalf("the shovel is %s (%s)", s.State, s.Reason)
+			}
+		}
+	})
+}

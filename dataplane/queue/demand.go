@@ -1,0 +1,25 @@
+package queue
+
+// Demand is what a federation link asks of the queue that it feeds. As in RabbitMQ, consumers with a negative priority
+// do not count: links consume so, and two that fed each other would send messages round for ever.
+type Demand struct {
+	// Ready is how many messages wait for a consumer.
+	Ready int
+	// Consumers: there are some that count. Waiting: one of them has room for a message.
+	Consumers, Waiting bool
+}
+
+// Demand says whether the queue could deliver more messages than it has.
+func (p *Process) Demand() Demand {
+	d := Demand{Ready: p.readyCount()}
+	for _, g := range p.consumers.groups {
+		if g.priority < 0 {
+			break
+		}
+		d.Consumers = true
+		for i := 0; i < g.line.Len() && !d.Waiting; i++ {
+			d.Waiting = (*g.line.At(i)).hasRoom()
+		}
+	}
+	return d
+}

@@ -93,14 +93,17 @@ func (t *Topology) Judge(events []Event) []string {
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
-			j.lost[e.Session] = e.At
+			j.lost[e.Session] = e.At - e.Silent
 		}
 		if e.Kind == Delivered && e.Redelivered {
 			j.marked[place{e.Queue, e.Message}] = true
 		}
 	}
+	turns, attempts := newTurnJudge(j, events), newAttemptJudge(j)
 	for _, e := range events {
 		j.event(&e)
+		turns.event(&e)
+		attempts.event(&e)
 	}
 	return j.wrong
 }

@@ -12,6 +12,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
 
+// mostPrefetch is the largest prefetch of a consumer of a queue.
+const mostPrefetch = 20
+
 // clients publish and consume until they are told to stop, whatever happens to their connections.
 type clients struct {
 	c       *Cluster
@@ -36,17 +39,22 @@ func (s *clients) start(seeds *rand.Rand) {
 	}
 	for _, q := range s.t.Queues {
 		rng := fork(seeds)
-		s.all.Go(func() {
-			switch {
-			case q.Bridged:
-			case q.Stream:
-				s.readStream(&q, rng)
-			case q.polled():
-				s.poll(&q, rng)
-			default:
-				s.consume(&q, rng)
-			}
-		})
+		s.all.Go(func() { s.serve(&q, rng) })
+	}
+}
+
+// serve runs the consumers that a queue has.
+func (s *clients) serve(q *Queue, rng *rand.Rand) {
+	switch {
+	case q.Bridged:
+	case q.Stream:
+		s.readStream(q, rng)
+	case q.SingleActive:
+		s.takeTurns(q, rng)
+	case q.polled():
+		s.poll(q, rng)
+	default:
+		s.consume(q, rng)
 	}
 }
 
@@ -200,7 +208,7 @@ func gather(ctx context.Context, in <-chan rabbit.Delivery, most int) (ds []rabb
 // consume takes what is in a queue; some messages are put back, and where letters are wanted some are rejected.
 func (s *clients) consume(q *Queue, rng *rand.Rand) {
 	s.retry(s.done, s.c.side(q.Far), rng, func(ctx context.Context, conn *rabbit.Connection) {
-		session, prefetch := s.h.session(), 1+rng.IntN(20)
+		session, prefetch := s.h.session(), 1+rng.IntN(mostPrefetch)
 		defer func() { s.h.add(Event{Kind: Lost, Session: session}) }()
 		ch, err := conn.Channel()
 		if err != nil || ch.Qos(prefetch, 0, false) != nil {
@@ -231,7 +239,11 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 }
 
 func (s *clients) event(kind Kind, q *Queue, session int, d *rabbit.Delivery) Event {
-	return Event{Kind: kind, Message: parseMessage(d.Body), Queue: q.Name, Session: session, Redelivered: d.Redelivered}
+	attempts, _ := d.Headers["x-delivery-count"].(int64)
+	return Event{
+		Kind: kind, Message: parseMessage(d.Body), Queue: q.Name, Session: session, Redelivered: d.Redelivered,
+		Attempts: int(attempts),
+	}
 }
 
 func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, limit int, waited time.Duration) {

@@ -61,13 +61,14 @@ const (
 	Counted  // a client asked how many messages are ready
 	Lost     // a consumer's connection ended
 	Owed     // to a queue that was bound to a history exchange
+	Resigned // a consumer is about to cancel
 )
 
 // String implements fmt.Stringer.
 func (k Kind) String() string {
 	return [...]string{
 		"?", "published", "confirmed", "refused", "rolled back", "delivered", "acknowledged", "rejected", "returned", "counted", "connection lost",
-		"owed",
+		"owed", "resigned",
 	}[k]
 }
 
@@ -79,6 +80,8 @@ type Event struct {
 	Queue       string // of a delivery and what follows it
 	Session     int    // the consumer's connection
 	Redelivered bool
+	Attempts    int           // Delivered: its x-delivery-count
+	Silent      time.Duration // Lost: for how long its node had not answered, if the client asked
 	Count       int           // Counted: how many; Delivered: how many the consumer has that are not settled, this one among them
 	Limit       int           // Delivered: its prefetch
 	Waited      time.Duration // Delivered by basic.get: for the answer. The message left its queue within that time. Owed: for the bind

@@ -40,7 +40,7 @@ func (s *clients) follow(q *Queue, seen *log, rng *rand.Rand) {
 			return
 		}
 		if rng.IntN(3) == 0 {
-			next = max(0, next-rng.Int64N(500))
+			next = max(0, next-rng.Int64N(oneOf[int64](rng, 500, 500, 5000)))
 		}
 		in, err := ch.Consume(q.Name, "", false, false, false, false, rabbit.Table{"x-stream-offset": next})
 		for open := err == nil; open; {
@@ -60,6 +60,9 @@ func (s *clients) follow(q *Queue, seen *log, rng *rand.Rand) {
 				_ = sleep(ctx, upTo(rng, 5*time.Second))
 			}
 			if len(ds) > 0 && ds[len(ds)-1].Ack(true) != nil {
+				return
+			}
+			if s.ctx.Err() == nil && rng.IntN(100) == 0 { // only a reader that goes back meets what has rotted
 				return
 			}
 		}

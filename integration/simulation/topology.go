@@ -42,6 +42,8 @@ type Queue struct {
 	TTL   time.Duration
 	// Ranked queues deliver by priority.
 	Ranked bool
+	// SingleActive queues have several consumers, which take turns.
+	SingleActive bool
 	// Members makes it a quorum queue, whose dead letters arrive at least once, if it is not 0.
 	Members int
 	// Stream makes it a stream with so many Members.
@@ -67,6 +69,9 @@ func (q *Queue) addArguments(args rabbit.Table) {
 	}
 	if q.Ranked {
 		args["x-max-priority"] = int64(priorities - 1)
+	}
+	if q.SingleActive {
+		args["x-single-active-consumer"] = true
 	}
 	if q.Room > 0 {
 		args["x-max-length"], args["x-overflow"] = int64(q.Room), "reject-publish"
@@ -122,12 +127,15 @@ var newer = Topology{
 		{Name: importsRoute, Key: "voted", Queues: []string{"voted"}, Transient: true},
 		{Key: "keeping", Queues: []string{"keeping"}, Transient: true},
 		{Key: "log", Queues: []string{"log"}, Transient: true},
+		{Name: "turns", Key: "sole", Queues: []string{"sole"}},
+		{Name: "voted turns", Key: "sole voted", Queues: []string{"sole voted"}},
 		{Name: "history", Exchange: "news", Queues: []string{"subscriber"}, Latecomer: "latecomer"},
 		{Name: "delays", Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
 	},
 	Queues: []Queue{
 		{Name: "voted", Members: 3}, {Name: "keeping", Members: 5, Letters: []string{"kept", "narrow kept"}},
 		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 8},
+		{Name: "sole", SingleActive: true}, {Name: "sole voted", Members: 3, SingleActive: true},
 		{Name: "log", Members: 3, Stream: true}, {Name: "subscriber"}, {Name: "latecomer", Repeats: true},
 	},
 }

@@ -83,6 +83,8 @@ type NodeAdoption struct {
 	Accounts bool                `msgpack:"accounts"`
 	Complete bool                `msgpack:"complete"`
 	Queues   []info.QueueAccount `msgpack:"queues"`
+	// Risks name, by queue, the risk with which an operator gives up the messages of a queue that stays.
+	Risks map[string]string `msgpack:"risks,omitempty"`
 	// Notes say what else was done, and Faults what could not be.
 	Notes  []string `msgpack:"notes"`
 	Faults []string `msgpack:"faults"`

@@ -259,10 +259,14 @@ func (j *job) sweep(ctx context.Context, c *carrier, from side, r record) error 
 			}
 		}
 		found, err := j.sweepOnce(ctx, c, from, awaited)
+		if err == nil && awaited && j.ledger.drained() {
+			if err = c.audit(ctx, from); err == nil {
+				done()
+			}
+		}
 		if err != nil {
 			return err
 		}
-		done()
 		j.progress.Connected("", "")
 		wait := rest
 		if found == 0 { // looking at many queues must not keep a cluster busy

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // queuePatience is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
@@ -40,6 +41,9 @@ type Ledger struct {
 type tally struct {
 	queue              // as it was listed last
 	found, moved, left uint64
+	hidden             uint64 // left where no round finds them; see audit
+	copied             bool   // of a stream: up to the source's offset copiedTo
+	copiedTo           int64
 	touched            bool      // its oldest messages may have left
 	size               int       // of its messages, as far as known; 0: unknown
 	carried            time.Time // when the mover last consumed from it
@@ -90,7 +94,7 @@ func (l *Ledger) list(all []queue, figures bool) {
 			}
 		}
 		for name, t := range gone {
-			if t.left, t.problem, t.Messages = 0, nil, 0; t.found == 0 && t.moves() {
+			if t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0; t.found == 0 && t.movesOrIsCopied() {
 				delete(l.queues, name)
 			}
 		}
@@ -118,6 +122,7 @@ func (l *Ledger) counted(name string, n uint32) tally {
 func (l *Ledger) moved(name string, n int) {
 	l.update(name, func(t *tally) {
 		t.moved, t.left, t.attempts = t.moved+uint64(n), t.left-min(t.left, uint64(n)), 0
+		t.hidden -= min(t.hidden, uint64(n))
 		t.problem, t.halted, l.progress = nil, false, time.Now()
 	})
 }
@@ -183,17 +188,56 @@ func (l *Ledger) open(version uint64) (awaited bool, done func()) {
 	var retries int
 	l.locked(func() { awaited, retries = l.complete != version, l.retries })
 	return awaited, func() {
+		if !l.drained() {
+			return
+		}
 		l.locked(func() {
-			for _, t := range l.queues {
-				if t.left > 0 && !t.skipped {
-					return
-				}
-			}
 			if retries == l.retries {
 				l.complete = version
 			}
 		})
 	}
+}
+
+// drained reports whether every queue was found empty, or was given up.
+func (l *Ledger) drained() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.queues {
+		if t.left > 0 && !t.skipped {
+			return false
+		}
+	}
+	return true
+}
+
+// row is a queue's line in the account. risk is that by which an operator gives up the messages of a queue that stays.
+func (t *tally) row() (row info.QueueAccount, risk string) {
+	if !t.movesOrIsCopied() {
+		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
+		switch {
+		case state.IsHoldingQueue(t.Name):
+			row.Problem = "they are delayed, and follow when they are due"
+		case ofLink(t.Name):
+			row.Problem, risk = "they wait for a shovel or a federation link", "links"
+		default:
+			row.Problem, risk = "exclusive and auto-delete queues do not move", "temporary-queues"
+		}
+		return row, risk
+	}
+	left := t.left + t.hidden
+	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved, Left: left}
+	switch {
+	case t.problem != nil:
+		row.Problem = t.problem.Error()
+	case t.hidden > 0 && t.isStream():
+		row.Problem = "a stream is copied only while no client publishes to it; copy the rest with a shovel"
+	case t.hidden > 0:
+		row.Problem = "no consumer can get them: a client holds them, or they are dead letters that wait for their target"
+	case t.capacity > 0 && t.left > 0:
+		row.Problem = "it is full in the other cluster; its messages follow as there is room"
+	}
+	return row, ""
 }
 
 // Answer does what a request asks of the mover, and fills in its part of the answer.
@@ -211,22 +255,20 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		}
 	}
 	out.Complete, out.Notes, out.Faults = l.complete == v.Version && v.Version != 0, slices.Clone(l.notes), slices.Clone(l.faults)
+	out.Risks = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(l.queues)) {
 		t := l.queues[name]
-		row := info.QueueAccount{Queue: name, Found: t.found, Moved: t.moved, Left: t.left}
-		if out.Left += t.left; t.problem != nil {
-			row.Problem = t.problem.Error()
-		} else if t.capacity > 0 && t.left > 0 {
-			row.Problem = "it is full in the other cluster; its messages follow as there is room"
-		}
+		out.Left += t.left + t.hidden
 		if t.skipped && t.problem != nil && out.Problem == "" {
 			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)
 		}
-		if !t.movesOrIsCopied() {
-			row = info.QueueAccount{Queue: name, Found: t.Messages, Left: t.Messages, Stays: true}
+		if !v.Account || !t.movesOrIsCopied() && t.Messages == 0 {
+			continue
 		}
-		if v.Account && (t.moves() || t.Messages > 0) {
-			out.Queues = append(out.Queues, row)
+		row, risk := t.row()
+		out.Queues = append(out.Queues, row)
+		if risk != "" {
+			out.Risks[name] = risk
 		}
 	}
 	if out.Problem == "" && len(l.faults) > 0 {

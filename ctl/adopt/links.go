@@ -68,16 +68,28 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 	}
 	o := j.old(r)
 	theirs, err := o.links(ctx)
+	theirs = except(theirs, func(l link) bool {
+		return l.Component == parameter.ComponentUpstreamSet || !slices.ContainsFunc(ours, l.sameName)
+	})
+	if err != nil || len(theirs) == 0 {
+		return err
+	}
 	for _, l := range theirs {
-		if l.Component == parameter.ComponentUpstreamSet || !slices.ContainsFunc(ours, l.sameName) {
-			continue
-		}
 		if err := o.request(ctx, http.MethodDelete, o.linkPath(l.Component, l.Name), nil, nil); err != nil {
 			return fmt.Errorf("clear %s '%s' in the old cluster: %w", l.Component, l.Name, err)
 		}
+	}
+	left, err := o.links(ctx)
+	if err != nil {
+		return err
+	}
+	for _, l := range theirs {
+		if slices.ContainsFunc(left, l.sameName) {
+			return fmt.Errorf("%s '%s' is still in the old cluster, although its HTTP API has agreed to clear it", l.Component, l.Name)
+		}
 		j.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and runs in Warren", l.Component, l.Name))
 	}
-	return err
+	return nil
 }
 
 // returnLinks sets Warren's shovels and upstreams in the old cluster. faults name those that it refuses.
@@ -91,10 +103,21 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	if err != nil {
 		return nil, err
 	}
+	var set []link
 	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
 		if err := o.request(ctx, http.MethodPut, o.linkPath(l.Component, l.Name), fmt.Appendf(nil, `{"value":%s}`, l.Value), nil); err != nil {
 			faults = append(faults, fmt.Sprintf("%s '%s' runs in neither cluster; enable its plugin in the old one, or clear it in Warren: %s",
 				l.Component, l.Name, withoutURIs(err.Error())))
+			continue
+		}
+		set = append(set, l)
+	}
+	if theirs, err = o.links(ctx); err != nil {
+		return nil, err
+	}
+	for _, l := range set {
+		if !slices.ContainsFunc(theirs, l.sameName) { // or it has done its work at once
+			j.note(fmt.Sprintf("%s '%s' was set in the old cluster, which does not list it", l.Component, l.Name))
 			continue
 		}
 		j.note(fmt.Sprintf("%s '%s' runs in the old cluster again", l.Component, l.Name))

@@ -135,7 +135,7 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 			return o.dialer.Network.Dial(ctx, address, connectTimeout)
 		}
-		web := http.Client{Timeout: requestTimeout, Transport: &http.Transport{
+		web := http.Client{Timeout: requestTimeout, CheckRedirect: followRedirect, Transport: &http.Transport{
 			DialContext: dial, TLSClientConfig: secure, DisableKeepAlives: true,
 		}}
 		response, err := web.Do(r)
@@ -196,6 +196,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		Name       string
 		Definition info.Arguments
 	}
+	outer := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	for path, answer := range map[string]any{
 		path + "?disable_stats=true&enable_queue_totals=true&" + columns + ",messages,messages_unacknowledged,policy,operator_policy": &totals,
@@ -215,6 +216,9 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		if q.uncounted = t.Count == nil; t.Count != nil {
 			q.Messages = *t.Count
 		}
+		if q.isStream() { // RabbitMQ's totals call it empty
+			q.Messages = max(q.Messages, m.Messages)
+		}
 		if m.Messages > 0 {
 			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
 		}
@@ -225,7 +229,32 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		}
 		all = append(all, q)
 	}
+	if err == nil {
+		o.countStreams(outer, all)
+	}
 	return all, err
+}
+
+// countStreams asks by AMQP about the streams that seem empty: the cluster may keep no statistics.
+func (o old) countStreams(ctx context.Context, all []queue) {
+	seemsEmpty := func(q queue) bool { return q.isStream() && q.Messages == 0 }
+	if !slices.ContainsFunc(all, seemsEmpty) {
+		return
+	}
+	c, err := o.dial(ctx)
+	if err == nil {
+		defer c.Close()
+	}
+	for i, q := range all {
+		if !seemsEmpty(q) {
+			continue
+		}
+		all[i].uncounted = true
+		if err == nil {
+			found, err := c.Inspect(q.Name)
+			all[i].Messages, all[i].uncounted = uint64(found.Messages), err != nil
+		}
+	}
 }
 
 func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {

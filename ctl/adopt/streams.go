@@ -39,8 +39,12 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	asking.Go(func() { have, errHave = c.to.StreamEnd(ctx, name, idle) })
 	end, err := c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if err = errors.Join(err, errHave); err != nil || end <= have {
+	if err = errors.Join(err, errHave); err != nil {
 		return 0, err
+	}
+	c.ledger.update(name, func(t *tally) { t.copied, t.copiedTo = true, end })
+	if end <= have {
+		return 0, nil
 	}
 	source, err := c.from.Channel()
 	if err != nil {

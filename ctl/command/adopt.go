@@ -216,7 +216,7 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			last = now
 		}
 		if settled {
-			return accountFor(ctx, c, node, change.VHost)
+			return accountFor(ctx, c, node, change)
 		}
 		select {
 		case <-time.After(time.Second / 2):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,10 +17,10 @@ const accountPatience = 30 * time.Second
 var errIncomplete = errors.New("not everything has arrived")
 
 // accountFor waits until the mover has counted every queue after a move, and prints what has become of its messages.
-func accountFor(ctx context.Context, c *call, node Client, vhost string) error {
+func accountFor(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
 	var moved uint64
 	for healthy := time.Now(); ; {
-		account, err := admin.AdoptionAccount.Ask(ctx, node, admin.AdoptionQuery{VHost: vhost})
+		account, err := admin.AdoptionAccount.Ask(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 		switch {
 		case err != nil:
 			return errorf(exitUnavailable, "%v. Run the command again, on any node, to see whether everything has arrived", err)
@@ -27,7 +28,7 @@ func accountFor(ctx context.Context, c *call, node Client, vhost string) error {
 			c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
 			return nil
 		case account.Complete:
-			return c.sayAccount(account)
+			return c.sayAccount(account, change)
 		case account.Problem == "" || account.Moved != moved:
 			healthy, moved = time.Now(), account.Moved
 		case time.Since(healthy) > accountPatience:
@@ -40,10 +41,9 @@ func accountFor(ctx context.Context, c *call, node Client, vhost string) error {
 	}
 }
 
-func (c *call) sayAccount(account admin.NodeAdoption) error {
+func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
 	const row, mostFaults = "  %9v %9v %9v  %s", 10
 	var found, moved, left uint64
-	faults := account.Faults
 	c.say(row, "found", "moved", "left", "queue")
 	for _, q := range account.Queues {
 		name := fmt.Sprintf("%q", q.Queue)
@@ -52,7 +52,6 @@ func (c *call) sayAccount(account admin.NodeAdoption) error {
 			name += " (queues of its kind do not move)"
 		case q.Problem != "" || q.Left > 0:
 			name += ": " + q.Problem
-			faults = append(faults, fmt.Sprintf("queue '%s' (%d left): %s", q.Queue, q.Left, q.Problem))
 		}
 		c.say(row, q.Found, q.Moved, q.Left, name)
 		found, moved, left = found+q.Found, moved+q.Moved, left+q.Left
@@ -61,8 +60,26 @@ func (c *call) sayAccount(account admin.NodeAdoption) error {
 	for _, note := range account.Notes {
 		c.say("note: %s", note)
 	}
-	if len(faults) > 0 {
+	if faults := faultsOf(account, change); len(faults) > 0 {
 		return fmt.Errorf("%w:\n  %s", errIncomplete, strings.Join(faults[:min(len(faults), mostFaults)], "\n  "))
 	}
 	return nil
+}
+
+// faultsOf says what is left. After a switch the old cluster is to be switched off, so the messages of queues that stay count, too,
+// unless the operator has given them up.
+func faultsOf(account admin.NodeAdoption, change admin.AdoptionChange) []string {
+	faults := account.Faults
+	for _, q := range account.Queues {
+		risk := account.Risks[q.Queue]
+		if q.Problem == "" && q.Left == 0 || q.Stays && (change.Back || slices.Contains(change.Accept, risk)) {
+			continue
+		}
+		fault := fmt.Sprintf("queue '%s' (%d left): %s", q.Queue, q.Left, q.Problem)
+		if risk != "" {
+			fault += fmt.Sprintf(" (--accept %s gives them up)", risk)
+		}
+		faults = append(faults, fault)
+	}
+	return faults
 }

@@ -1,0 +1,65 @@
+package adopt
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+// A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
+
+// auditPatience is how long a queue may still be listed with messages that have left: RabbitMQ renews the figures of a quorum
+// queue every five seconds.
+const auditPatience = 2 * statisticsLag
+
+// audit notes the messages that are left in the source although no round finds them.
+func (c *carrier) audit(ctx context.Context, from side) error {
+	all, err := c.weigh(ctx, from)
+	if err != nil {
+		return err
+	}
+	streams := names(all, queue.isStream)
+	holds := func(q queue) bool { return q.moves() && q.Messages > 0 && !c.ledger.tally(q.Name).skipped }
+	suspects := names(all, holds)
+	for end := time.Now().Add(auditPatience); len(suspects) > 0 && time.Now().Before(end) && pause(ctx, rest/2); {
+		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
+			return err
+		}
+		if all, err = c.weigh(ctx, from); err != nil {
+			return err
+		}
+		still := names(all, holds)
+		suspects = except(suspects, func(name string) bool { _, ok := slices.BinarySearch(still, name); return !ok })
+	}
+	for _, q := range all {
+		_, suspect := slices.BinarySearch(suspects, q.Name)
+		c.ledger.update(q.Name, func(t *tally) {
+			if t.hidden = 0; suspect {
+				t.hidden = q.Messages - min(q.Messages, t.left)
+			}
+		})
+	}
+	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })
+}
+
+// auditStream counts what a stream has behind the part that was copied. If this node has not copied it, as after a forced
+// move, Warren's own end gives the least that is missing.
+func (c *carrier) auditStream(ctx context.Context, name string) error {
+	t := c.ledger.tally(name)
+	if !t.copied && !c.to.URI.Local {
+		return nil
+	}
+	end, err := c.from.StreamEnd(ctx, name, idle)
+	if err == nil && !t.copied {
+		t.copiedTo, err = c.to.StreamEnd(ctx, name, idle)
+		if amqp.Refused(err, amqp.NotFound) {
+			err = nil
+		}
+	}
+	if err == nil {
+		c.ledger.update(name, func(now *tally) { now.hidden = uint64(max(end-t.copiedTo, 0)) })
+	}
+	return err
+}

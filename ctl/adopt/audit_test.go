@@ -1,0 +1,105 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/metadata/parameter"
+)
+
+// counting is a side that lists queues with what a function says.
+type counting struct {
+	side
+	list func() []queue
+}
+
+func (c counting) queues(context.Context, bool) ([]queue, error) { return c.list(), nil }
+
+// One message is held by a client that took it with basic.get, so the queue has neither a ready message nor a consumer.
+// The figures of another queue are old.
+func TestAuditCountsWhatNoConsumerSees(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("held", nil)
+		c.declare("stale", nil)
+		c.old.Publish("", "held", "ab")
+		c.old.Publish("", "stale", "cd")
+		ch, holder := c.old.Channel()
+		_, _, err := ch.Get("held", false)
+		bt.Check(t, err)
+		c.cut(true)
+		renewed := time.Now().Add(5 * time.Second)
+		old := counting{list: func() []queue {
+			all := []queue{{Name: "held", Messages: uint64(c.old.Queues.Len(c.old.ID("held")))}, {Name: "stale"}}
+			if time.Now().Before(renewed) {
+				all[1].Messages = 2
+			}
+			return all
+		}}
+		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		bt.Says(t, c.account("held"), "{held 2 1 1 no consumer can get them")
+		bt.Says(t, c.account("stale"), "{stale 2 2 0  false}")
+		bt.Check(t, holder.Close())
+		bt.Settle()
+		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		bt.Says(t, c.account("held"), "{held 2 2 0  false}")
+	})
+}
+
+func TestAccountNamesTheRiskOfWhatStays(t *testing.T) {
+	l := newLedger()
+	l.list([]queue{
+		{Name: "reply", AutoDelete: true, Messages: 1}, {Name: "federation: x -> far", Messages: 2}, {Name: "amq.delayed.x", Messages: 3},
+		{Name: "log", Type: "stream"},
+	}, true)
+	var out admin.NodeAdoption
+	l.Answer(admin.AdoptionVersion{Account: true}, &out)
+	bt.Says(t, out.Risks, "map[federation: x -> far:links reply:temporary-queues]")
+	bt.Says(t, out.Queues[0], "{amq.delayed.x 3 0 3 they are delayed")
+	bt.Says(t, out.Queues[2], "{log 0 0 0  false}")
+}
+
+// RabbitMQ's totals call every stream empty.
+func TestStreamsAreCounted(t *testing.T) {
+	all, err := listing(t, map[string]string{
+		"/api/queues/v?totals": `[{"name":"clicks","type":"stream","messages":0}]`, "/api/queues/v": `[{"name":"clicks","messages":734}]`,
+	}).queues(t.Context(), true)
+	if bt.Check(t, err); all[0].Messages != 734 {
+		t.Errorf("listed: %+v", all)
+	}
+}
+
+// A change arrives as it was sent, or fails. It never becomes a GET.
+func TestChangesFollowRedirects(t *testing.T) {
+	for _, status := range []int{301, 302, 303, 307, 308} {
+		arrived := make(chan string, 1)
+		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch path := r.URL.EscapedPath(); {
+			case strings.HasPrefix(path, "/front"):
+				http.Redirect(w, r, strings.TrimPrefix(path, "/front"), status)
+			case strings.HasPrefix(path, "/guarded"):
+				http.Redirect(w, r, "/login", status)
+			default:
+				body, _ := io.ReadAll(r.Body)
+				user, _, _ := r.BasicAuth()
+				arrived <- fmt.Sprint(r.Method, " ", path, " ", user, " ", string(body))
+			}
+		}))
+		defer web.Close()
+		behind := func(front string) old {
+			return old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(answered)}
+		}
+		for method, body := range map[string]string{http.MethodDelete: "", http.MethodPut: "{}"} {
+			bt.Check(t, behind("/front").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil))
+			bt.Says(t, <-arrived, method+" /api/parameters/shovel/%2F/s guest "+body)
+			bt.Says(t, behind("/guarded").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil), "it redirects with")
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package command
+
+import (
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// Messages in a queue that does not move fail a switch, unless the operator has given them up by the name of their risk.
+func TestWhatStaysFailsASwitch(t *testing.T) {
+	account := admin.NodeAdoption{
+		Queues: []info.QueueAccount{{Queue: "reply", Found: 1, Left: 1, Stays: true}}, Risks: map[string]string{"reply": "temporary-queues"},
+	}
+	for _, c := range []struct {
+		change admin.AdoptionChange
+		faults int
+	}{
+		{admin.AdoptionChange{}, 1}, {admin.AdoptionChange{Accept: []string{"links"}}, 1},
+		{admin.AdoptionChange{Accept: []string{"temporary-queues"}}, 0}, {admin.AdoptionChange{Back: true}, 0},
+	} {
+		if got := faultsOf(account, c.change); len(got) != c.faults {
+			t.Errorf("%+v: %q", c.change, got)
+		}
+	}
+}

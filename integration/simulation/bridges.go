@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/federation"
@@ -31,6 +34,9 @@ var bridged = Topology{
 			Setup: shovel(farURI, "incoming", "amqp://", "pulled")},
 		{Name: "federated queue", Far: true, Key: "upstream", Via: []string{"upstream"}, Queues: []string{"downstream"}, Setup: federateQueue},
 		{Name: "federated exchange", Far: true, Exchange: "amq.fanout", Queues: []string{"following"}, Setup: federateExchange},
+		{Name: "stream shovel", Key: "journal", Via: []string{"journal"}, Queues: []string{"copied"}, Setup: shovelStream},
+		{Name: "both ways", Far: true, Key: "jobs there", Via: []string{"jobs there"}, Queues: []string{"jobs here"},
+			Setup: federateBothWays},
 	},
 	Queues: []Queue{
 		{Name: "heap", Bridged: true}, {Name: "shovelled", Repeats: true, Room: shovelRoom},
@@ -38,6 +44,8 @@ var bridged = Topology{
 		{Name: "incoming", Far: true, Bridged: true}, {Name: "pulled", Repeats: true, Room: shovelRoom},
 		{Name: "upstream", Far: true, Bridged: true}, {Name: "downstream", Repeats: true},
 		{Name: "following", Repeats: true},
+		{Name: "journal", Members: 3, Stream: true, Bridged: true}, {Name: "copied", Repeats: true, Room: shovelRoom},
+		{Name: "jobs there", Far: true, Bridged: true}, {Name: "jobs here", Repeats: true, Crossings: 1},
 	},
 }
 
@@ -51,13 +59,59 @@ func shovel(fromURI, from, toURI, to string) func(*Cluster) error {
 	}
 }
 
+// shovelStream returns when the shovel runs: it begins at the stream's end.
+func shovelStream(c *Cluster) error {
+	if err := shovel("amqp://", "journal", "amqp://", "copied")(c); err != nil {
+		return err
+	}
+	for _, n := range c.Nodes {
+		running := false
+		err := n.Ask(func(ctx context.Context, a admin.Node) error {
+			all, err := admin.ShovelsOfNode.All(ctx, a, admin.None{})
+			for ; err == nil && len(all) > 0 && all[0].State != "running"; all, err = admin.ShovelsOfNode.All(ctx, a, admin.None{}) {
+				time.Sleep(50 * time.Millisecond)
+			}
+			running = len(all) > 0
+			return err
+		})
+		if err != nil || running {
+			return err
+		}
+	}
+	return errors.New("no node runs the shovel")
+}
+
+// federateBothWays has two queues follow each other. Only the one here has consumers, so no message has a reason to go back.
+func federateBothWays(c *Cluster) error {
+	var near []string
+	for _, n := range c.Nodes {
+		near = append(near, fmt.Sprintf(`"amqp://guest:guest@%s"`, n.Machine.Name))
+	}
+	follow := func(side *Cluster, name, uris, upstream string) error {
+		return errors.Join(
+			side.setParameter("federation-upstream", fmt.Sprintf(`{"uri":[%s],"queue":%q}`, uris, upstream)),
+			side.federatePolicy("queues", name, strings.Replace(mirrored, "{", `{"federation-upstream":"bridge",`, 1)))
+	}
+	return errors.Join(follow(c, "jobs here", strconv.Quote(farURI), "jobs there"), follow(c.far, "jobs there", strings.Join(near, ","), "jobs here"))
+}
+
+// crossings is how many links a message has come through, counting each once.
+func crossings(d *rabbit.Delivery) int {
+	visits, _ := d.Headers["x-received-from"].([]any)
+	return len(visits)
+}
+
 // federate has the objects of a name follow the far cluster.
 func (c *Cluster) federate(kind, name, definition string) error {
 	return errors.Join(
 		c.setParameter("federation-upstream", fmt.Sprintf(`{"uri":%q,"queue":"upstream"}`, farURI)),
-		order(c.Nodes[0], admin.SetPolicy, info.Policy{
-			VHost: "/", Name: "federated", Pattern: "^" + name + "$", ApplyTo: kind, Priority: 1, Definition: info.JSON(definition),
-		}))
+		c.federatePolicy(kind, name, definition))
+}
+
+func (c *Cluster) federatePolicy(kind, name, definition string) error {
+	return order(c.Nodes[0], admin.SetPolicy, info.Policy{
+		VHost: "/", Name: "federated", Pattern: "^" + name + "$", ApplyTo: kind, Priority: 1, Definition: info.JSON(definition),
+	})
 }
 
 func federateQueue(c *Cluster) error {

@@ -58,6 +58,8 @@ type Queue struct {
 	Repeats bool
 	// InOrder: with Repeats, the first copies of a publisher's messages keep their order.
 	InOrder bool
+	// Crossings is through how many different federation links a message may have come, if it is not 0.
+	Crossings int
 }
 
 func (q *Queue) addArguments(args rabbit.Table) {

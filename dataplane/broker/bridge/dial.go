@@ -37,7 +37,7 @@ type Dialer struct {
 // Dial connects to a broker and logs in; vhost is the virtual host where the address names none. name is shown in the other broker's list of
 // connections. The connection is cut a while after ctx has ended, if it is not closed by then. No error holds a password.
 func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) (*Connection, error) {
-	c := &Connection{URI: to, VHost: vhostOf(to, vhost)}
+	c := &Connection{URI: to, VHost: vhostOf(to, vhost), budget: d.Budget}
 	if err := c.open(ctx, d, name); err != nil {
 		c.release()
 		return nil, fmt.Errorf("connect to %s: %w", to.Redacted(), explain(err, to))
@@ -78,6 +78,8 @@ type Connection struct {
 	*amqp.Outbound
 	URI   parameter.URI
 	VHost string
+
+	budget *amqp.Budget
 
 	mu    sync.Mutex
 	stop  func() bool // of the wait for the end of the context
@@ -135,6 +137,14 @@ func (c *Connection) release() {
 func (c *Connection) Close() {
 	c.Outbound.Close(finishTimeout) // whatever is lost with it is delivered again
 	c.release()
+}
+
+// Share is how many bytes each of so many runs can hold at once, if it wants most.
+func (c *Connection) Share(runs, most int) int {
+	if c.budget == nil {
+		return most
+	}
+	return int(min(int64(most), c.budget.Limit()/int64(runs)))
 }
 
 // Cluster is the name that the broker gives its cluster.

@@ -3,7 +3,6 @@ package bridge
 import (
 	"errors"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/stream"
 )
 
@@ -12,7 +11,8 @@ var errOverflow = errors.New("the source has sent more large messages than may b
 // Sizes remembers how large the messages of a job are, from one run to the next.
 //
 // RabbitMQ sends as many messages as the prefetch allows, and closes a connection that has not been read for 30 seconds.
-// It then counts a delivery for each of them. So after the first time, a run asks for no more than its window holds.
+// It then counts a delivery for each of them, as does any broker for those that overflow a window. So after the
+// first time, a run asks for no more than its window holds.
 type Sizes struct{ mean int64 }
 
 func (s *Sizes) note(size int64) {
@@ -32,7 +32,7 @@ func (r *run) fromStream() bool {
 
 // fitting is how many messages the run asks its source for.
 func (r *run) fitting() int {
-	if r.Sizes == nil || r.Sizes.mean == 0 || r.fromStream() || amqp.TakesResends(r.Source.Connection().Server) {
+	if r.Sizes == nil || r.Sizes.mean == 0 || r.fromStream() {
 		return r.Window
 	}
 	return int(max(1, min(int64(r.Window), r.held.Size()/r.Sizes.mean)))

@@ -265,3 +265,19 @@ func TestNamesakesAreNoCycle(t *testing.T) {
 		here.Holds("q", "cve")
 	})
 }
+
+// A cluster that is given the name of the one that it replaces keeps its own queue, and takes over the other's.
+func TestRenamedClusterTakesOverItsPredecessor(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Bind("q", "x", "#")
+		up.waiting(bufferName, "ab")
+		links, faults := here.plan("x", `{"uri":"amqp://up@"}`, onlyU)
+		links[0].Record = &state.Parameter{Site: "before"}
+		here.run(links, faults)
+		up.Publish("x", "k", "c")
+		here.Holds("q", "abc")
+		if up.lacks(bufferName); up.ID("federation: x -> before") == 0 {
+			t.Error("the link has no queue under the cluster's first name")
+		}
+	})
+}

@@ -20,12 +20,9 @@ import (
 // variables ask for one.
 func openLog(s *launch.Config, format string, env Env) error {
 	settings := s.Config.Log
-	switch format {
-	case "":
-	case "text", "json":
-		settings.ConsoleJSON = format == "json"
-	default:
-		return &exitError{exitUsage, fmt.Sprintf("Error: --log-format: %q is neither text nor json", format)}
+	json, err := consoleIsJSON(format, settings.ConsoleJSON)
+	if err != nil {
+		return err
 	}
 	file, err := logFile(settings, s, env)
 	console := env.Stderr
@@ -36,7 +33,7 @@ func openLog(s *launch.Config, format string, env Env) error {
 		console = io.Discard
 	}
 	s.LogTail = logtail.New(console)
-	handlers := []slog.Handler{newHandler(s.LogTail, settings.ConsoleJSON, s.LogLevel)}
+	handlers := []slog.Handler{newHandler(s.LogTail, json, s.LogLevel)}
 	if file != nil {
 		handlers = append(handlers, newHandler(file, settings.FileJSON, s.LogLevel))
 		s.LogFile, s.RotateLog, s.CloseLog = file.Filename, file.Rotate, file.Close
@@ -46,6 +43,17 @@ func openLog(s *launch.Config, format string, env Env) error {
 		s.Log.Warn("cannot write a log file; the log goes to standard error only", "error", err)
 	}
 	return nil
+}
+
+// consoleIsJSON reads --log-format.
+func consoleIsJSON(format string, usual bool) (bool, error) {
+	switch format {
+	case "":
+		return usual, nil
+	case "text", "json":
+		return format == "json", nil
+	}
+	return false, &exitError{exitUsage, fmt.Sprintf("Error: --log-format: %q is neither text nor json", format)}
 }
 
 func newHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {

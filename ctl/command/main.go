@@ -95,7 +95,7 @@ func (e *cliUsageError) Error() string { return e.text }
 func newApp(name string, env Env, server launch.Run) *cli.App {
 	commands := []*cli.Command{}
 	if server != nil {
-		commands = append(commands, serverCommand(env, server), recoverCommand(env, server))
+		commands = append(commands, serverCommand(env, server), checkConfigCommand(env, server), recoverCommand(env, server))
 	}
 	commands = append(
 		commands,

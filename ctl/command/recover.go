@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/launch"
 	"warren/ctl/locate"
+	"warren/dataplane/broker/datadir"
 	"warren/dataplane/broker/membership"
 )
 
@@ -21,28 +22,54 @@ func recoverCommand(env Env, run launch.Run) *cli.Command {
 		Description: "If copies or snapshots of the lost disks exist, however old, first save their messages with " + membership.RescueCommand +
 			". Confirmed messages that only the lost nodes had are lost. The command fails if another member with data is reachable, " +
 			"or if a majority remains without the --lost nodes. The lost nodes must never start again on their old disks.",
-		Flags: append(nodeFlags(), &cli.StringSliceFlag{Name: "lost", Usage: "`NODE` that is lost for good; repeat it for each"}),
-		Action: func(cc *cli.Context) error {
-			s, err := serverSettings(cc, env)
-			if err != nil {
-				return err
-			}
-			// Without the cookie members that answer cannot be asked whether they have data; Run says so.
-			if s.Cookie, err = locate.ReadCookie(s.CookieFile); err != nil && !errors.Is(err, os.ErrNotExist) {
-				return &exitError{exitUnavailable, "Error: " + err.Error()}
-			}
-			print(env.Stderr, "Messages that only the lost nodes had are not recovered. If copies of their disks exist, "+
-				membership.RescueCommand+" saves them.\n")
-			s.Recover = &launch.Recovery{Lost: cc.StringSlice("lost")}
-			if err := run(cc.Context, s); err != nil {
-				return &exitError{exitUnavailable, "Error: " + err.Error()}
-			}
-			for _, q := range s.Recover.Queues {
-				print(env.Stderr, fmt.Sprintf("Queue '%s' in vhost '%s' is deleted when the node starts: its only copy was on a lost node\n", q[1], q[0]))
-			}
-			print(env.Stdout, fmt.Sprintf("%s is now a cluster of its own, without %s. Start it; then let new nodes join it.\n",
-				s.Node, strings.Join(s.Recover.Gone, ", ")))
-			return nil
-		},
+		Flags: append(nodeFlags(),
+			&cli.StringSliceFlag{Name: "lost", Usage: "`NODE` that is lost for good; repeat it for each"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "list what would be lost, and change nothing"},
+		),
+		Action: func(cc *cli.Context) error { return runRecover(cc, env, run) },
 	}
+}
+
+func runRecover(cc *cli.Context, env Env, run launch.Run) error {
+	if cc.Args().Present() { // the flags behind an argument are not read, and one of them may be --dry-run
+		return &cliUsageError{fmt.Sprintf("recover takes no arguments, found %q; each lost node needs its own --lost", cc.Args().First())}
+	}
+	s, err := offlineSettings(cc, env)
+	if err != nil {
+		return err
+	}
+	// Without the cookie members that answer cannot be asked whether they have data; Run says so.
+	if s.Cookie, err = locate.ReadCookie(s.CookieFile); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return &exitError{exitUnavailable, "Error: " + err.Error()}
+	}
+	print(env.Stderr, "Messages that only the lost nodes had are not recovered. If copies of their disks exist, "+
+		membership.RescueCommand+" saves them.\n")
+	r := &launch.Recovery{Lost: cc.StringSlice("lost"), DryRun: cc.Bool("dry-run")}
+	s.Recover = r
+	if err := datadir.AsOwner(s.DataDir, func() error { return run(cc.Context, s) }); err != nil {
+		return &exitError{exitUnavailable, "Error: " + err.Error()}
+	}
+	gone := strings.Join(r.Gone, ", ")
+	if r.DryRun {
+		print(env.Stdout, recoveryLosses(r, "would be deleted"))
+		print(env.Stdout, fmt.Sprintf("%s would become a cluster of its own, without %s. Nothing was changed.\n", s.Node, gone))
+		return nil
+	}
+	print(env.Stderr, recoveryLosses(r, "is deleted when the node starts"))
+	print(env.Stdout, fmt.Sprintf("%s is now a cluster of its own, without %s. Start it; then let new nodes join it.\n", s.Node, gone))
+	return nil
+}
+
+// recoveryLosses has a line for each queue that a recovery harms, and one with the sums.
+func recoveryLosses(r *launch.Recovery, deleted string) string {
+	var b strings.Builder
+	for _, q := range r.Queues {
+		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: its only copy was on a lost node\n", q[1], q[0], deleted)
+	}
+	for _, q := range r.Incomplete {
+		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised\n", q[1], q[0])
+	}
+	fmt.Fprintf(&b, "Queues: %d without a copy here, %d with an incomplete copy, %d with a synchronised copy. "+
+		"What the lost nodes did after this node last heard from them is lost, too.\n", len(r.Queues), len(r.Incomplete), r.Complete)
+	return b.String()
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -44,10 +46,18 @@ func nodeFlags() []cli.Flag {
 }
 
 func runServer(cc *cli.Context, env Env, run launch.Run) error {
-	s, err := serverSettings(cc, env)
+	s, warnings, err := serverSettings(cc, env)
 	if err != nil {
 		return err
 	}
+	if err := openLog(&s, cc.String("log-format"), env); err != nil {
+		return err
+	}
+	s.Log.Info("node is starting", "node", s.Node, "version", versionText(), "pid", os.Getpid(), "data", s.DataDir,
+		"config", cmp.Or(strings.Join(s.ConfigFiles, ", "), "none"))
+	logWarnings(s, warnings, env)
+	_, err = os.Stat(s.CookieFile)
+	s.CookieKnown = err == nil || env.Getenv(cookieVariable) != ""
 	if s.Cookie, err = cookie(s.CookieFile, env.Getenv(cookieVariable)); err != nil {
 		return err
 	}
@@ -55,12 +65,15 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
-	warnOfVariables(s.Log, env.Getenv)
 	removePIDFile, err := writePIDFile(env.Getenv)
 	if err != nil {
 		s.Log.Warn("process id not written; rabbitmqctl wait will not find it", "node", s.Node, "error", err)
 	}
-	err = run(cc.Context, s)
+	if err = run(cc.Context, s); err != nil {
+		s.Log.Error("node has stopped", "node", s.Node, "error", err)
+	} else {
+		s.Log.Info("node has stopped", "node", s.Node)
+	}
 	return errors.Join(err, removePIDFile(), unregister(), closeLog(s))
 }
 
@@ -103,9 +116,9 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	return unregister, nil
 }
 
-// serverSettings reads flags, environment and configuration.
-func serverSettings(cc *cli.Context, env Env) (launch.Config, error) {
-	s := launch.Config{Version: Version}
+// serverSettings reads flags, environment and configuration. It leaves the log to its caller.
+func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []config.Warning, err error) {
+	s = launch.Config{Version: Version}
 	first := func(flag, variable string) string {
 		if v := cc.String(flag); v != "" {
 			return v
@@ -116,38 +129,54 @@ func serverSettings(cc *cli.Context, env Env) (launch.Config, error) {
 	if typed == "" {
 		typed = locate.DefaultName
 	}
-	var err error
 	if s.Node, err = locate.NodeName(typed, env.Hostname); err != nil {
-		return s, &exitError{exitUsage, "Error: " + err.Error()}
+		return s, nil, &exitError{exitUsage, "Error: " + err.Error()}
 	}
 	if s.DataDir, err = dataDir(cc.String("data"), s.Node, env); err != nil {
-		return s, err
+		return s, nil, err
 	}
 	if s.CookieFile = cc.String("cookie-file"); s.CookieFile == "" {
 		s.CookieFile = filepath.Join(s.DataDir, locate.CookieName)
 	}
 	if s.CookieFile, err = filepath.Abs(s.CookieFile); err != nil {
-		return s, fmt.Errorf("cookie file: %w", err)
+		return s, nil, fmt.Errorf("cookie file: %w", err)
 	}
-	var warnings []config.Warning
 	if warnings, err = readConfig(&s, cc.String("config"), env); err != nil {
-		return s, err
+		return s, nil, err
 	}
 	level := s.Config.LogLevel
 	if text := cc.String("log-level"); text != "" {
 		if level, err = config.ParseLogLevel(text); err != nil {
-			return s, &exitError{exitUsage, "Error: --log-level: " + err.Error()}
+			return s, nil, &exitError{exitUsage, "Error: --log-level: " + err.Error()}
 		}
 	}
 	s.LogLevel = &slog.LevelVar{}
 	s.LogLevel.Set(level)
-	if err := openLog(&s, cc.String("log-format"), env); err != nil {
-		return s, err
-	}
+	return s, warnings, nil
+}
+
+// logWarnings tells of what is accepted in the configuration and the environment, but may not do what was meant.
+func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 	for _, w := range warnings {
 		s.Log.Warn(w.Text, "file", w.File, "line", w.Line)
 	}
 	warnUnlisted(s)
+	warnOfVariables(s.Log, env.Getenv)
+}
+
+// offlineSettings is serverSettings for a command that starts no node. It logs to standard error only: a log file that root made would be
+// closed to the node.
+func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
+	s, warnings, err := serverSettings(cc, env)
+	if err != nil {
+		return s, err
+	}
+	json, err := consoleIsJSON(cc.String("log-format"), false)
+	if err != nil {
+		return s, err
+	}
+	s.Log = slog.New(newHandler(env.Stderr, json, min(s.LogLevel.Level(), slog.LevelWarn)))
+	logWarnings(s, warnings, env)
 	return s, nil
 }
 

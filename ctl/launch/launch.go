@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/broker/machine"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Cookies, Recover, Machine and Features are set.
+// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features and those that ask for
+// something other than a start are set.
 type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
@@ -21,6 +22,8 @@ type Config struct {
 	Config      *config.Config
 	Cookie      []byte
 	CookieFile  string // absolute
+	// CookieKnown: the cookie was not made for this start.
+	CookieKnown bool
 	// Cookies returns the secrets that count now, the cookie first; nil: Cookie alone.
 	Cookies  func() [][]byte
 	Log      *slog.Logger
@@ -37,14 +40,20 @@ type Config struct {
 	Features []string
 	// Recover asks for the recovery of a node instead of running it; nil: run it.
 	Recover *Recovery
+	// Check asks to read what a start would read, and no more.
+	Check bool
 }
 
 // Recovery makes a node that does not run a cluster of its own; see package offline.
 type Recovery struct {
-	Lost []string // the members that the operator named
-	Gone []string // the members that were given up; set by Run
+	Lost   []string // the members that the operator named
+	DryRun bool     // change nothing
+	Gone   []string // the members that were given up; set by Run
 	// Queues are those whose only copies were there, by virtual host and name; set by Run. They are deleted when the node starts.
 	Queues [][2]string
+	// Incomplete are those whose copy on this node was not synchronised, and Complete counts the others; set by Run.
+	Incomplete [][2]string
+	Complete   int
 }
 
 // Run runs a node until ctx ends, then stops it in good order and returns nil. An error says why the node could not start, or

@@ -68,14 +68,22 @@ func SetCookie(file string, secret []byte) ([]byte, error) {
 	if now, err := ReadCookie(file); err == nil && bytes.Equal(now, secret) {
 		return now, nil
 	}
-	if len(secret) < MinCookie || len(secret) > maxCookie {
-		return nil, &CookieError{file, fmt.Errorf("the cookie given has %d bytes; there must be %d to %d", len(secret), MinCookie, maxCookie)}
+	if err := CheckCookie(file, secret); err != nil {
+		return nil, err
 	}
 	err := withNewCookie(file, secret, func(temp string) error { return os.Rename(temp, file) })
 	if err != nil {
 		return nil, &CookieError{file, err}
 	}
 	return ReadCookie(file)
+}
+
+// CheckCookie says whether SetCookie takes a secret. Error: *CookieError.
+func CheckCookie(file string, secret []byte) error {
+	if size := len(bytes.TrimSpace(secret)); size < MinCookie || size > maxCookie {
+		return &CookieError{file, fmt.Errorf("the cookie given has %d bytes; there must be %d to %d", size, MinCookie, maxCookie)}
+	}
+	return nil
 }
 
 // withNewCookie writes secret to a new file beside file, and has place put it there.

@@ -21,6 +21,9 @@ func followCookies(cfg *launch.Config) error {
 	if next != "" && len(next) < locate.MinCookie {
 		return fmt.Errorf("%s has %d bytes; at least %d are needed", nextCookieVariable, len(next), locate.MinCookie)
 	}
+	if cfg.Check {
+		return nil
+	}
 	cfg.Cookies = locate.FollowCookies(cfg.CookieFile, cfg.Cookie, []byte(next), cfg.Log).Current
 	return nil
 }

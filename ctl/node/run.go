@@ -31,24 +31,15 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	cfg.Machine = machine.Or(cfg.Machine)
 	settings := broker.Config{
 		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
-		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies,
+		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies, CookieKnown: cfg.CookieKnown,
 	}
-	if cfg.Recover != nil {
-		offlineConfig, err := settings.Offline()
-		if err != nil {
-			return err
-		}
-		r, err := offline.Recover(ctx, offlineConfig, cfg.Recover.Lost)
-		cfg.Recover.Gone = r.Gone
-		for _, q := range r.Queues {
-			cfg.Recover.Queues = append(cfg.Recover.Queues, [2]string{q.Vhost, q.Name})
-		}
-		return err
+	switch {
+	case cfg.Recover != nil:
+		return recoverNode(ctx, settings, cfg.Recover)
+	case cfg.Check:
+		return checkStart(settings)
 	}
-	definitions, err := readDefinitions(cfg.Config.Definitions)
-	if err == nil {
-		err = checkDefinitions(definitions, cfg.Config)
-	}
+	definitions, err := definitionsToLoad(cfg.Config)
 	if err != nil {
 		return err
 	}

@@ -77,15 +77,23 @@ func (w *web) open() []info.Listener {
 	return append([]info.Listener(nil), w.listeners...)
 }
 
+// httpsConfig reads the certificates of an HTTP server; nil: it has no listener with TLS.
+func httpsConfig(h config.HTTP, log *slog.Logger) (*tls.Config, error) {
+	if h.SSL.Port == 0 {
+		return nil, nil
+	}
+	files, err := clienttls.Open(h.TLS, log)
+	if err != nil {
+		return nil, err
+	}
+	return files.ServerConfig(), nil
+}
+
 // serve serves handler on the configured listeners until close. names are those of the protocol without and with TLS.
 func (w *web) serve(h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
-	var secure *tls.Config
-	if h.SSL.Port != 0 {
-		files, err := clienttls.Open(h.TLS, w.cfg.Log)
-		if err != nil {
-			return err
-		}
-		secure = files.ServerConfig()
+	secure, err := httpsConfig(h, w.cfg.Log)
+	if err != nil {
+		return err
 	}
 	for i, l := range []config.Listener{h.TCP, h.SSL} {
 		if l.Port == 0 {

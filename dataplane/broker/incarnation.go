@@ -26,6 +26,8 @@ import (
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/detector"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -117,6 +119,9 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	stop := context.AfterFunc(inc.ctx, cancel)
 	defer stop()
 	n := inc.node
+	if n.members.NumberTaken() {
+		return errNumberTaken
+	}
 	switch err := inc.catchUp(starting); {
 	case starting.Err() != nil:
 		return interrupted(ctx, inc.ctx)
@@ -180,10 +185,14 @@ func interrupted(node, incarnation context.Context) error {
 // catchUpAttempt is for how long a leader is waited for before the other members are asked whether they know this node.
 const catchUpAttempt = 3 * time.Second
 
+// patientAttempts is after how many attempts it is not ordinary any more that the other members have not started.
+const patientAttempts = 5
+
 // catchUp waits until all that was committed is applied here, and finds out whether the cluster wants this node as it is.
 func (inc *incarnation) catchUp(ctx context.Context) error {
 	n := inc.node
-	for last := ""; ; {
+	last := ""
+	for attempts := 1; ; attempts++ {
 		attempt, cancel := context.WithTimeout(ctx, catchUpAttempt)
 		err := n.meta.CatchUp(attempt)
 		cancel()
@@ -202,6 +211,9 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			last = text
 		}
 		n.members.LostMajority(ctx)
+		if attempts == patientAttempts && n.Waiting() == "" && n.meta.Standing() == raftstore.Settled {
+			inc.log.Error("node cannot start: it reaches no majority of its cluster", "voters", n.Voters(), "cure", detector.MajorityCure)
+		}
 		if err := n.members.Disowned(ctx); err != nil {
 			return err
 		}
@@ -259,6 +271,8 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 	if index > inc.loaded.Load() {
 		changes = inc.queues.BusyFirst(changes)
 		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes) // a failover does not wait for it
+		defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)
+		defer events.LogNodes(inc.log, inc.self.Name, changes)
 	}
 	for _, c := range changes {
 		if c.Kind == state.Reset {
@@ -299,6 +313,19 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.tasks.Go(inc.gate.Follow)
 		}
 	}
+}
+
+// whyHandedOver says why a node that is up gives masters away, if the cause lies with the node.
+func (inc *incarnation) whyHandedOver(node string) (why string) {
+	inc.node.meta.View(func(s *state.State) {
+		switch n, known := s.Node(node); {
+		case known && inc.node.members.Leaving(node, n.Incarnation):
+			why = "is stopping"
+		case known && n.Draining:
+			why = "is in maintenance"
+		}
+	})
+	return why
 }
 
 func (inc *incarnation) nodeChanged(n *state.Node) {

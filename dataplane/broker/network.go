@@ -58,6 +58,7 @@ func (n *Node) enterCluster(id string) error {
 			n.links.Reset(p.ID.Node)
 		}
 	}
+	n.members.Refresh()
 	return nil
 }
 

@@ -88,6 +88,7 @@ type Node struct {
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool
 	admitted   atomic.Bool // AdmitClients was called
+	abandoned  atomic.Bool // the node stops in order to return to its old cluster
 	next       atomic.Uint32
 	stopAsked  chan struct{} // closed by Stop
 	stopOnce   sync.Once
@@ -96,6 +97,7 @@ type Node struct {
 	applyMu   sync.Mutex
 	following *incarnation                // takes the changes
 	current   atomic.Pointer[incarnation] // the same, for readers that do not wait
+	newest    atomic.Pointer[incarnation] // also while it starts
 
 	pauseMu sync.Mutex
 	paused  string // why this node serves no clients
@@ -110,25 +112,37 @@ func (n *Node) StopApp() {
 	n.Stop()
 }
 
+// stopReason says why Stop was called.
+func (n *Node) stopReason() error {
+	switch n.Next() {
+	case NextStopped:
+		return errors.New("an operator ran stop_app")
+	case NextNode:
+		return errors.New("it starts again by itself")
+	}
+	return errors.New("it was told to stop")
+}
+
 // Next is what Run's end is to be followed by.
 func (n *Node) Next() Next { return Next(n.next.Load()) }
 
 // Run serves until ctx ends or Stop is called, and then stops in good order: masters are handed over, clients closed. It
 // returns nil then, and the reason if the node had to stop by itself. Nothing of the node runs afterwards.
 func (n *Node) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var background sync.WaitGroup
 	detecting, stopDetecting := context.WithCancel(context.Background())
 	background.Go(func() { n.detector.Run(detecting) })
 	background.Go(func() { n.members.Run(detecting) })
+	background.Go(func() { n.members.WatchCallers(detecting, func() { n.claimChanged(detecting) }) })
 	background.Go(func() { n.data.FollowTime(detecting, n.detector.Time, n.log) })
 	background.Go(func() { n.Alarms.Run(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
 	background.Go(func() {
 		select {
 		case <-n.stopAsked:
-			cancel()
+			cancel(n.stopReason())
 		case <-detecting.Done():
 		}
 	})
@@ -146,17 +160,22 @@ func (n *Node) incarnate(ctx context.Context) error {
 	pause := 100 * time.Millisecond
 	for again := false; ; again = true {
 		inc := newIncarnation(n, again)
+		n.newest.Store(inc)
 		start := time.Now()
 		err := inc.run(ctx)
 		var unwelcome *membership.UnwelcomeError
 		switch {
 		case ctx.Err() != nil:
+			n.log.Info("node is stopping", "reason", context.Cause(ctx))
 			return inc.end(ctx, err)
 		case errors.As(err, &unwelcome):
 			return errors.Join(err, inc.end(ctx, err))
 		}
-		n.log.Warn("incarnation ended; rejoining with a new one",
-			"incarnation", inc.self.Incarnation, "reason", err)
+		level := slog.LevelWarn
+		if errors.Is(err, errNumberTaken) {
+			level = slog.LevelInfo
+		}
+		n.log.Log(ctx, level, "incarnation ended; rejoining with a new one", "incarnation", inc.self.Incarnation, "reason", err)
 		if storage.IsDisk(err) {
 			n.storage.Note(err)
 		}
@@ -193,6 +212,7 @@ func (n *Node) renew() error {
 	n.links.Rehello()
 	n.peers.Renew()
 	n.detector.Renew(incarnation)
+	n.members.Refresh()
 	return nil
 }
 
@@ -216,6 +236,9 @@ func (n *Node) closeAll() error {
 			err = n.data.SetClosed()
 		}
 		errs = append(errs, err)
+	}
+	if n.abandoned.Load() && errors.Join(errs...) == nil && n.unused() {
+		errs = append(errs, n.data.Abandon())
 	}
 	if n.data != nil {
 		n.data.Close()
@@ -290,6 +313,9 @@ func (n *Node) Pause(paused bool, why string) {
 
 // Paused says why this node serves no clients at present, or is empty.
 func (n *Node) Paused() string {
+	if why := n.members.Claimed(); why != "" {
+		return why
+	}
 	n.pauseMu.Lock()
 	defer n.pauseMu.Unlock()
 	return n.paused

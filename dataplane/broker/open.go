@@ -50,6 +50,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
+	links.Called = func(h link.Hello) { n.members.Called(h) }
 	if n.links, err = link.New(links); err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (n *Node) open() (err error) {
 	n.host = driver.NewHost(n.links, driver.Config{Log: n.cfg.Log})
 	n.members = membership.New(membership.Config{
 		Self: n.cfg.Node, Address: n.cfg.internodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
-		RecoverCommand: n.cfg.RecoverCommand,
+		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.listenForCall(), Renew: n.giveUpNumber,
 		Forget: func(ctx context.Context, node string) error {
 			if err := n.Maintenance.Forget(ctx, node); !errors.Is(err, maintenance.ErrNotMember) {
 				return err
@@ -100,7 +101,7 @@ func (n *Node) openMetadata() (err error) {
 	id := n.data.Identity()
 	n.peers = liveness.New(liveness.Config{
 		Self: n.cfg.Node, Incarnation: func() uint64 { return n.data.Identity().Incarnation }, Log: n.log, Links: n.links, Address: n.members.Address,
-		Heartbeat: n.cfg.Timing.HeartbeatInterval,
+		Heartbeat: n.cfg.Timing.HeartbeatInterval, Leaving: n.members.Leaving,
 	})
 	group := new(struct{ *raftstore.Store }) // the metadata, once they are open
 	n.detector = detector.New(detector.Config{
@@ -118,7 +119,7 @@ func (n *Node) openMetadata() (err error) {
 		Cluster: id.Cluster, Identified: id.Identified, SetCluster: n.enterCluster,
 		Founding: func() error { return n.data.SetUp(n.data.Identity().Incarnation) },
 		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), Ask: n.members.Standing, Enter: n.members.Enter,
-		AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
+		Claim: n.members.Claim, AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
@@ -176,11 +177,7 @@ func Start(cfg Config) (*Node, error) {
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
 	n.transfers = &amqp.Budget{Limit: n.transferBytes}
-	var err error
-	if n.listeners, err = clients.NewListeners(cfg.Config, n.machine, n.log); err != nil {
-		return nil, err
-	}
-	if n.Accounts, err = accounts.New(cfg.Auth, present{n}.user, n.log); err != nil {
+	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}
 	// Found out early, so that a node whose addresses are taken does not first join its cluster.
@@ -191,4 +188,19 @@ func Start(cfg Config) (*Node, error) {
 		return nil, errors.Join(err, n.closeAll())
 	}
 	return n, nil
+}
+
+// readCertificates makes the parts that read files which the configuration names.
+func (n *Node) readCertificates() error {
+	var ofListeners, ofAccounts error
+	n.listeners, ofListeners = clients.NewListeners(n.cfg.Config, n.machine, n.log)
+	n.Accounts, ofAccounts = accounts.New(n.cfg.Auth, present{n}.user, n.log)
+	return errors.Join(ofListeners, ofAccounts)
+}
+
+// Check reads the certificates and keys as Start does. It opens no port and writes nothing.
+func Check(cfg Config) error {
+	n := &Node{cfg: cfg, machine: cfg.machine(), log: cfg.Log}
+	_, err := cfg.links()
+	return errors.Join(n.readCertificates(), err)
 }

@@ -43,6 +43,8 @@ type Config struct {
 	// Observe, if not nil, is told of all changes of the metadata in their order, also of those that the node finds in its log when it
 	// starts. It must not block, nor ask the Node.
 	Observe raftstore.Subscriber
+	// CookieKnown: the cookie is older than this start, so a cluster may have it and call this node.
+	CookieKnown bool
 	// Resumed: the node starts again by its own decision, which does not end its maintenance.
 	Resumed bool
 	// HoldClients keeps the listeners for clients closed until Node.AdmitClients.

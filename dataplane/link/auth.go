@@ -71,6 +71,7 @@ func (own Identity) judge(proto Proto, other Identity) byte {
 	switch {
 	case other.To != "" && other.To != own.Node:
 		return statusNode
+	case proto == ProtoPeer || proto == protoEncryptedPeer: // the hello is refused instead, once it has said where the caller is
 	case proto != ProtoMembers && other.Cluster != "" && own.Cluster != "" && other.Cluster != own.Cluster:
 		return statusCluster
 	}

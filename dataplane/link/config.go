@@ -111,6 +111,8 @@ type Config struct {
 	Cookies func() [][]byte
 	// Hello is asked in every handshake; its Node is overwritten with Node. When the answer changes, call Rehello.
 	Hello func() Hello
+	// Called, if not nil, is told of each node that knows the cookie and wants a link, also if that is refused. It must not block.
+	Called func(Hello)
 	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.
 	AcceptV1 func(Proto) bool
 	// ServerTLS and ClientTLS, both or none, wrap every connection of every protocol. For mutual authentication set

@@ -332,6 +332,9 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	if err := h.validate(); err != nil {
 		return nil, errors.Join(err, writeMessage(conn, wireReply{Hello: own, Code: codeMalformed, Text: err.Error()}))
 	}
+	if t.cfg.Called != nil {
+		t.cfg.Called(h.public())
+	}
 	protocol, refusal := judge(own, h)
 	var p *peer
 	if refusal == nil {

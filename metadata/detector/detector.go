@@ -161,9 +161,10 @@ func (d *Detector) tick() {
 	d.beat()
 	d.declare(down)
 	if unfit := d.unfit(); unfit != "" {
-		why = unfit
+		d.setPaused(unfit, "repair or replace this node's disk")
+	} else {
+		d.setPaused(why, MajorityCure)
 	}
-	d.setPaused(why)
 }
 
 // beat sends every known node a heartbeat.
@@ -467,7 +468,11 @@ func (d *Detector) declare(down []state.DownNode) {
 	}
 }
 
-func (d *Detector) setPaused(why string) {
+// MajorityCure is the next step for the operator of a node without a majority.
+const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
+	"see 'warren recover --help'"
+
+func (d *Detector) setPaused(why, cure string) {
 	d.mu.Lock()
 	changed := (d.paused == "") != (why == "")
 	d.paused = why
@@ -476,7 +481,7 @@ func (d *Detector) setPaused(why string) {
 		return
 	}
 	if why != "" {
-		d.log.Warn("node paused", "reason", why)
+		d.log.Error("node paused", "reason", why, "cure", cure)
 	} else {
 		d.log.Info("node continues after a pause")
 	}

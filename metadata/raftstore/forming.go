@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,16 @@ type Answer struct {
 	Members []string
 }
 
+// Claim is what an empty node knows of a cluster that has called it. The zero value lets it form a new one.
+type Claim struct {
+	Via     *Peer  // a member that lets it in
+	Waiting string // why no member can let it in yet
+	Early   bool   // no call has come, but one may still be under way
+}
+
 const (
+	// formPatience is for how long it is ordinary that the peers of a new cluster have not been started yet.
+	formPatience = 5 * time.Minute
 	formPause    = 50 * time.Millisecond // between two rounds of questions
 	askTimeout   = time.Second           // for one peer's answer
 	enterTimeout = 3 * time.Second       // for being let into a cluster, which takes a leader
@@ -113,17 +123,20 @@ func (s *Store) Standing() Standing { return s.Answer().Standing }
 // when every peer has said that it is empty, too: one that does not answer may have the data of a cluster that exists.
 func (s *Store) form() {
 	peers := s.startingList()
-	for said := ""; ; {
-		r := s.askPeers(peers)
-		done, doing := s.formOnce(peers, r)
+	began := time.Now()
+	var said delay
+	for {
+		done, now := s.formOnce(peers, s.askPeers(peers))
 		if done {
 			s.waitFor("")
 			return
 		}
-		if doing != said && s.ctx.Err() == nil {
-			said = doing
-			s.log.Warn("this node has no data and is not in a cluster yet", "reason", doing)
-			s.waitFor(doing)
+		if time.Since(began) > formPatience {
+			now.ordinary = ""
+		}
+		if now != said && now.reason != "" && s.ctx.Err() == nil {
+			said = now
+			s.sayDelay(now)
 		}
 		select {
 		case <-time.After(formPause):
@@ -133,34 +146,65 @@ func (s *Store) form() {
 	}
 }
 
-// formOnce takes the next step, if there is one; doing says what the node waits for.
-func (s *Store) formOnce(peers []Peer, r round) (done bool, doing string) {
-	own := s.cluster.get()
-	switch {
-	case r.settled != nil && own != "" && r.cluster != own:
-		return false, fmt.Sprintf("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
-			"data directory away", own, r.settled.Name, r.cluster)
-	case r.settled != nil:
-		if err := s.enter(*r.settled); err != nil {
-			return false, fmt.Sprintf("%s belongs to a cluster, which has not admitted this node yet: %v", r.settled.Name, err)
-		}
-		return true, ""
-	case own != "":
-		return false, fmt.Sprintf("it lost the metadata of its cluster %q, and no peer that answers has them", own)
-	case len(r.orphaned) > 0 && r.begun == nil:
-		return false, fmt.Sprintf("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
-	case len(r.silent) > 0:
-		return false, fmt.Sprintf("%s did not answer, and may have the data of an existing cluster: start it. If it is lost for good, or "+
-			"never existed, stop this node and run 'warren recover' with --lost", strings.Join(r.silent, ", "))
-	case r.begun != nil && !slices.Equal(r.members, names(peers)):
-		return false, fmt.Sprintf("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes need the same "+
-			"cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
-	case r.begun != nil:
-		return s.bootstrap(peers, r.cluster), ""
-	case peers[0].Name != s.cfg.Self && s.cfg.Ask != nil: // one of them draws the id
-		return false, fmt.Sprintf("%s is about to form a cluster", peers[0].Name)
+// delay is what keeps an empty node from being in a cluster.
+type delay struct {
+	reason   string // with the cure
+	ordinary string // if it happens at every first start: the reason alone
+}
+
+func delayed(format string, args ...any) delay { return delay{reason: fmt.Sprintf(format, args...)} }
+
+func (s *Store) sayDelay(d delay) {
+	if d.ordinary != "" {
+		s.log.Info("this node has no data and waits for its peers", "reason", d.ordinary)
+	} else {
+		s.log.Warn("this node has no data and is not in a cluster yet", "reason", d.reason)
 	}
-	return s.bootstrap(peers, s.newClusterID()), ""
+	s.waitFor(d.reason)
+}
+
+// formOnce takes the next step, if there is one.
+func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
+	own := s.cluster.get()
+	var claim Claim
+	if r.settled == nil && s.cfg.Claim != nil {
+		claim = s.cfg.Claim(s.ctx)
+	}
+	switch via := cmp.Or(r.settled, claim.Via); {
+	case r.settled != nil && own != "" && r.cluster != own:
+		return false, delayed("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
+			"data directory away", own, r.settled.Name, r.cluster)
+	case via != nil:
+		if err := s.enter(*via); err != nil {
+			d := delayed("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
+			d.ordinary = d.reason
+			return false, d
+		}
+		return true, delay{}
+	case claim.Waiting != "":
+		return false, delay{reason: claim.Waiting}
+	case claim.Early:
+		return false, delay{}
+	case own != "":
+		return false, delayed("it lost the metadata of its cluster %q, and no peer that answers has them", own)
+	case len(r.orphaned) > 0 && r.begun == nil:
+		return false, delayed("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
+	case len(r.silent) > 0:
+		silent := strings.Join(r.silent, ", ")
+		d := delayed("%s did not answer, and may have the data of an existing cluster: start it. If it is lost for good, or "+
+			"never existed, stop this node and run 'warren recover' with --lost", silent)
+		d.ordinary = silent + " did not answer yet; a new cluster forms when all of its nodes run"
+		return false, d
+	case r.begun != nil && !slices.Equal(r.members, names(peers)):
+		return false, delayed("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes "+
+			"need the same cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
+	case r.begun != nil:
+		return s.bootstrap(peers, r.cluster), delay{}
+	case peers[0].Name != s.cfg.Self && s.cfg.Ask != nil: // one of them draws the id
+		reason := peers[0].Name + " is about to form a cluster"
+		return false, delay{reason, reason}
+	}
+	return s.bootstrap(peers, s.newClusterID()), delay{}
 }
 
 func (s *Store) newClusterID() string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,7 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	}
 	to := slog.LevelDebug
 	switch {
+	case level >= hclog.Warn && strings.Contains(fmt.Sprint(args...), errClosedGate.Error()): // the peer says so itself, if it matters
 	case s.repeated(msg, args):
 	case level == hclog.Error:
 		to = slog.LevelWarn

@@ -61,6 +61,8 @@ type Config struct {
 	Ask func(ctx context.Context, p Peer) (Answer, error)
 	// Enter asks a peer, which belongs to a cluster, to let this empty node in (Admit), and returns the cluster's id. Needed with Ask.
 	Enter func(ctx context.Context, via Peer) (cluster string, err error)
+	// Claim says whether a cluster that is not among Peers counts this empty node as its member. May be nil.
+	Claim func(context.Context) Claim
 	// AddressOf is where a node is reached now, "" if nobody said other than the group's configuration. May be nil.
 	AddressOf func(node string) string
 	// Forward carries a request to the HandleForward of another node and brings back its answer.

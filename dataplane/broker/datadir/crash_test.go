@@ -100,7 +100,11 @@ func TestFormatOne(t *testing.T) {
 	must(t, vfs.WriteFile(files, "/d/members", []byte(`{"format":1,"members":[{"node":"a","address":"a:1","voter":true,"incarnation":8}]}`)))
 	d, err := Open(files, time.Now, "/d", "a")
 	must(t, err)
-	if want := (Identity{1, "a", 9, 8, 7, "c", -6, true, true, true, []string{"b"}}); !reflect.DeepEqual(d.Identity(), want) {
+	want := Identity{
+		Format: 1, Node: "a", Incarnation: 9, Up: 8, Above: 7, Cluster: "c", TimeAhead: -6, Joining: true, Identified: true, Closed: true,
+		Shunned: []string{"b"},
+	}
+	if !reflect.DeepEqual(d.Identity(), want) {
 		t.Errorf("identity %+v", d.Identity())
 	}
 	if members, err := d.Members(); !slices.Equal(members, []Member{{"a", "a:1", true, 8}}) {

@@ -44,6 +44,11 @@ type Identity struct {
 	Closed bool `json:"closed,omitempty"`
 	// Retiring: the node is in maintenance because it is about to leave its cluster, so a restart does not put it back into service.
 	Retiring bool `json:"retiring,omitempty"`
+	// Fresh: the directory was found empty, and since then the node has neither been with other nodes nor been reset or recovered. It may
+	// be the new disk of a member of some cluster.
+	Fresh bool `json:"fresh,omitempty"`
+	// Callers are the nodes that have called the fresh node as a member of their cluster.
+	Callers []Caller `json:"callers,omitempty"`
 	// Shunned are the nodes that its cluster was recovered without.
 	Shunned []string `json:"shunned,omitempty"`
 }
@@ -104,7 +109,7 @@ func (d *Dir) file() string { return filepath.Join(d.path, "node") }
 func (d *Dir) load(name string) error {
 	b, err := vfs.ReadFile(d.files, d.file())
 	if errors.Is(err, fs.ErrNotExist) {
-		d.id = Identity{Format: format, Node: name}
+		d.id = Identity{Format: format, Node: name, Fresh: true}
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("read the node's identity: %w", err)
@@ -116,10 +121,7 @@ func (d *Dir) load(name string) error {
 		return fmt.Errorf("data directory %s has format %d, written by a newer Warren; this one knows up to %d", d.path, d.id.Format, format)
 	}
 	d.found = d.id.Incarnation
-	if d.id.Node != name {
-		return fmt.Errorf("data directory %s belongs to node %s, not to %s: a node cannot be renamed", d.path, d.id.Node, name)
-	}
-	return nil
+	return d.id.BelongsTo(name, d.path)
 }
 
 // update changes what the directory remembers; it is on disk when update returns.
@@ -156,6 +158,9 @@ func (d *Dir) NextIncarnation() (uint64, error) {
 		return 0, fmt.Errorf("begin a new incarnation: %w", err)
 	}
 	d.before.Store(last.Incarnation)
+	if last.Up == 0 && last.Above > 0 { // the cluster knows such numbers from another disk only, whose process may still run
+		d.before.Store(0)
+	}
 	d.crashed.Store(last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed)
 	return id.Incarnation, nil
 }
@@ -198,7 +203,10 @@ func (d *Dir) SetCluster(cluster string) error {
 
 // SetJoining remembers that the node waits for the cluster that let it in.
 func (d *Dir) SetJoining(cluster string) error {
-	_, err := d.update(func(id *Identity) { id.Joining, id.Identified, id.Cluster = true, false, cluster })
+	_, err := d.update(func(id *Identity) {
+		id.Joining, id.Identified, id.Cluster = true, false, cluster
+		id.settle()
+	})
 	return err
 }
 
@@ -210,7 +218,10 @@ func (d *Dir) SetMember(identified bool) error {
 
 // SetRecovered remembers that the node is a cluster of its own, and which nodes that was recovered without.
 func (d *Dir) SetRecovered(cluster string, without []string) error {
-	_, err := d.update(func(id *Identity) { id.Cluster, id.Shunned, id.Retiring = cluster, without, false })
+	_, err := d.update(func(id *Identity) {
+		id.Cluster, id.Shunned, id.Retiring = cluster, without, false
+		id.settle()
+	})
 	return err
 }
 

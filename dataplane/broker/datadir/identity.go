@@ -21,3 +21,11 @@ func ReadIdentity(path string) (id Identity, _ error) {
 	}
 	return id, nil
 }
+
+// BelongsTo refuses the data directory at path to a node of another name.
+func (id Identity) BelongsTo(name, path string) error {
+	if id.Node != name {
+		return fmt.Errorf("data directory %s belongs to node %s, not to %s: a node cannot be renamed", path, id.Node, name)
+	}
+	return nil
+}

@@ -57,11 +57,21 @@ func (d *Dir) SetMembers(members []Member) error {
 // Wipe empties a data directory that nothing else uses; the node's name and incarnation stay. The metadata go first: without
 // them, messages are set aside at the next start rather than served.
 func (d *Dir) Wipe() error {
+	if err := d.removeData(); err != nil {
+		return err
+	}
+	_, err := d.update(func(id *Identity) {
+		id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, ""
+		id.settle()
+	})
+	return err
+}
+
+func (d *Dir) removeData() error {
 	for _, name := range []string{"raft", "members", "queues"} {
 		if err := d.files.RemoveAll(filepath.Join(d.path, name)); err != nil {
 			return fmt.Errorf("empty the data directory: %w", err)
 		}
 	}
-	_, err := d.update(func(id *Identity) { id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, "" })
-	return err
+	return nil
 }

@@ -46,6 +46,8 @@ type Config struct {
 	Links       *link.Transport
 	// Heartbeat is the time between two heartbeats.
 	Heartbeat time.Duration
+	// Leaving, if not nil, says whether an incarnation has announced that it stops.
+	Leaving func(node string, incarnation uint64) bool
 	// Address is where a node's inter-node listener is, "" if nobody knows.
 	Address func(node string) string
 }
@@ -72,7 +74,11 @@ func (p *Peers) Serve(d Detector) {
 			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)
 		},
 		Ended: func(node string, incarnation uint64) {
-			p.cfg.Log.Info("peer process has ended", "peer", node, "incarnation", incarnation)
+			level := slog.LevelWarn // without a majority, no other line tells of this death
+			if p.cfg.Leaving != nil && p.cfg.Leaving(node, incarnation) {
+				level = slog.LevelInfo
+			}
+			p.cfg.Log.Log(context.Background(), level, "peer process has ended", "peer", node, "incarnation", incarnation)
 			p.endings.processEnded(node, incarnation)
 			d.ProcessEnded(node, incarnation)
 		},

@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
@@ -56,6 +57,10 @@ type Config struct {
 	Peers []config.Peer
 	// RecoverCommand is what an operator runs to recover this node without others that are lost; "--lost NODE" follows for each.
 	RecoverCommand string
+	// Listen is for how long a fresh node waits for a call of its old cluster before it forms a new one.
+	Listen time.Duration
+	// Renew, if not nil, asks for a new incarnation: the cluster knows the number of the present one from another disk.
+	Renew func()
 	// Forget takes a node that is not up out of the cluster; that it is no member is no error.
 	Forget func(ctx context.Context, node string) error
 }
@@ -69,8 +74,14 @@ type Members struct {
 	addresses addressBook
 	caughtUp  atomic.Bool
 	waiting   atomic.Value // a string; see Waiting
+	claimed   atomic.Value // a string; see Claimed
+
+	listenUntil time.Time     // see Config.Listen
+	called      chan struct{} // there is a new caller
+	outdated    chan struct{} // Peers has changed
 
 	mu      sync.Mutex
+	callers map[string]datadir.Caller
 	leaving map[string]uint64 // incarnations that are stopping
 
 	remembered []datadir.Member // what the data directory holds; Remember alone uses it
@@ -81,7 +92,23 @@ func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Ans
 	return Standing(ctx, m.cfg.Links, p.Addr, m.cfg.Self)
 }
 
-// Enter is raftstore's Config.Enter.
+// Enter is raftstore's Config.Enter. Incarnations come from the clock, so the node's last disk may have used the present one, or a
+// higher one; the others would take this node for that one.
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
+	// A version that does not know the question leaves it to CheckDisk.
+	if a, err := ask(ctx, m.cfg.Links, via.Addr, question{Kind: askNewest, Node: m.cfg.Self}); err == nil && m.cfg.Data.Identity().Up == 0 {
+		if err := m.cfg.Data.Skip(a.Newest); err != nil {
+			return "", err
+		}
+		if m.NumberTaken() && m.cfg.Renew != nil {
+			m.cfg.Renew()
+		}
+	}
 	return Enter(ctx, m.cfg.Links, via.Addr, m.cfg.Self, m.cfg.Address)
+}
+
+// NumberTaken says whether the present incarnation is not above those that the cluster knows from another disk.
+func (m *Members) NumberTaken() bool {
+	id := m.cfg.Data.Identity()
+	return id.Above > 0 && id.Incarnation <= id.Above
 }

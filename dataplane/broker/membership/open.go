@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
+	"warren/dataplane/broker/datadir"
 	"warren/dataplane/link"
 	"warren/metadata/raftstore"
 )
@@ -13,6 +15,11 @@ import (
 func New(cfg Config) *Members {
 	m := &Members{
 		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
+		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{},
+		called: make(chan struct{}, 1), outdated: make(chan struct{}, 1),
+	}
+	for _, c := range cfg.Data.Identity().Callers {
+		m.callers[c.Node] = c
 	}
 	cfg.Links.HandleFrame(FrameAddress, m.addressTold)
 	cfg.Links.HandleCall(callLeaving, m.leavingTold)
@@ -21,7 +28,10 @@ func New(cfg Config) *Members {
 }
 
 // Open gives Members the metadata, which need some of its methods to be opened themselves. It comes before the links are started.
-func (m *Members) Open(metadata Metadata) { m.metadata = metadata }
+func (m *Members) Open(metadata Metadata) {
+	m.metadata = metadata
+	m.setClaimed(m.currentCallers())
+}
 
 // answer answers another node's question.
 func (m *Members) answer(ctx context.Context, q question) (a answer, err error) {

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/datadir"
 	"warren/dataplane/link"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -26,6 +27,8 @@ func (m *Members) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.outdated:
+			m.Connect()
 		case <-tick.C:
 			m.Connect()
 			m.remember()
@@ -33,8 +36,16 @@ func (m *Members) Run(ctx context.Context) {
 	}
 }
 
-// Connect declares the peers to the links, each that is not linked at its next address.
+// Refresh has Run call Connect now: the node has entered a cluster, or taken a new incarnation.
+func (m *Members) Refresh() { wake(m.outdated) }
+
+// Connect declares the peers to the links, each that is not linked at its next address. An empty node makes no links before it is in a
+// cluster and has an incarnation that is new there.
 func (m *Members) Connect() {
+	if m.NumberTaken() || m.metadata.Answer().Standing == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
+		m.cfg.Links.SetPeers(nil)
+		return
+	}
 	m.addresses.next()
 	m.cfg.Links.SetPeers(m.Peers())
 }
@@ -65,6 +76,11 @@ func (m *Members) Peers() []link.Peer {
 	for _, p := range m.cfg.Peers {
 		if _, member := known[p.Node]; member || len(members) == 0 {
 			note(p.Node, p.Address)
+		}
+	}
+	if len(members) == 0 {
+		for _, c := range m.currentCallers() {
+			note(c.Node, c.Address)
 		}
 	}
 	return m.addresses.choose(known, func(node string) bool {
@@ -127,6 +143,12 @@ func (m *Members) remember() {
 	if err := m.cfg.Data.SetMembers(stored); err != nil {
 		m.cfg.Log.Warn("could not store the list of cluster members", "error", err)
 		return
+	}
+	if len(stored) > 1 {
+		if err := m.cfg.Data.Settle(); err != nil {
+			m.cfg.Log.Warn("could not store that this node has found its cluster", "error", err)
+			return
+		}
 	}
 	m.remembered = stored
 }

@@ -253,11 +253,14 @@ func TestQueuesThatAreGivenUp(t *testing.T) {
 	m.Declare("here", brokertest.Self)
 	m.Must(&state.DeclareQueue{Vhost: "/", Name: "exclusive", Exclusive: true, Node: "b", Owner: state.Owner{Node: "b", Incarnation: 1, Connection: 1}})
 	var names []string
-	m.View(func(s *state.State) {
-		for _, q := range onlyOn(s, []string{"b", "c"}) {
-			names = append(names, q.Name)
-		}
-	})
+	var r Recovered
+	m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self) })
+	for _, q := range r.Queues {
+		names = append(names, q.Name)
+	}
+	if len(r.Incomplete)+r.Complete != 2 {
+		t.Errorf("kept: %+v", r)
+	}
 	if !slices.Equal(names, []string{"pair", "single"}) {
 		t.Errorf("given up: %v", names)
 	}

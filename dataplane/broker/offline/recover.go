@@ -5,8 +5,11 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,19 +35,26 @@ func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf
 type Recovered struct {
 	Gone   []string       // members
 	Queues []*state.Queue // whose only copies they had: they are deleted when the node starts
+	// Incomplete are the queues whose copy here was not synchronised, so that it may lack confirmed messages.
+	Incomplete []*state.Queue
+	Complete   int // queues whose copy here was synchronised, as far as this node has heard
 }
 
 // Recover makes a node that does not run a cluster of its own, after the nodes named lost have gone for good with their disks. The
 // queues that waited for them are decided as by maintenance.Forget when the node starts. A node without data, whose peers cannot all be
 // had, begins a new cluster this way. It is refused, with a *RefusedError, while another member answers that has data, and
 // unless those that are named leave no majority: then starting the others is the way.
-func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
-	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node)
+func Recover(ctx context.Context, cfg Config, lost []string) (Recovered, error) {
+	return recoverIn(ctx, cfg, cfg.DataDir, lost)
+}
+
+func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (r Recovered, err error) {
+	data, err := datadir.Open(cfg.Files, time.Now, dataDir, cfg.Node)
 	if err != nil {
 		return r, err
 	}
 	defer data.Close()
-	dir := filepath.Join(cfg.DataDir, "raft")
+	dir := filepath.Join(dataDir, "raft")
 	members, err := raftstore.StoredMembers(dir, cfg.Node, cfg.Address)
 	if err != nil {
 		return r, err
@@ -52,6 +62,11 @@ func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 	empty := len(members) == 0
 	if empty {
 		members = configured(cfg.Peers)
+	}
+	for _, c := range data.Identity().Callers { // the cluster that a fresh node waits for
+		if !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == c.Node }) {
+			members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: c.Node, Addr: c.Address}, Voter: true})
+		}
 	}
 	ask := func(m raftstore.Member) (answers, hasData bool, err error) { return dataOf(ctx, cfg, m) }
 	gone, err := givenUp(cfg.Node, members, lost, empty, ask)
@@ -69,7 +84,7 @@ func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 	} else if err == nil {
 		var metadata *state.State
 		if metadata, err = raftstore.Recover(dir, cfg.Node, cfg.Address, cluster); err == nil {
-			r.Queues = onlyOn(metadata, gone)
+			r.sortQueues(metadata, cfg.Node)
 		}
 	}
 	if err == nil {
@@ -81,14 +96,51 @@ func Recover(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 	return r, nil
 }
 
-// onlyOn are the queues that have copies on these nodes only. Exclusive ones end with their clients anyway.
-func onlyOn(s *state.State, nodes []string) (queues []*state.Queue) {
+// sortQueues finds what becomes of each queue when only the node self is left. Exclusive ones end with their clients anyway.
+func (r *Recovered) sortQueues(s *state.State, self string) {
 	for _, q := range s.Queues() {
-		if !q.Exclusive && !slices.ContainsFunc(q.Members, func(m state.Member) bool { return !slices.Contains(nodes, m.Node) }) {
-			queues = append(queues, q)
+		switch m, member := q.Member(self); {
+		case q.Exclusive:
+		case !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
+			r.Queues = append(r.Queues, q)
+		case q.Status == state.QueueRunning && m.Synchronised, q.Status == state.QueueDown && q.Vouches(self):
+			r.Complete++
+		default:
+			r.Incomplete = append(r.Incomplete, q)
 		}
 	}
-	return queues
+}
+
+// Preview says what Recover would do, and changes nothing: it recovers a copy of the node's metadata.
+func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
+	if id, err := datadir.ReadIdentity(cfg.DataDir); err != nil {
+		return r, fmt.Errorf("%s is not the data directory of a node; name it with --data: %w", cfg.DataDir, err)
+	} else if err := id.BelongsTo(cfg.Node, cfg.DataDir); err != nil {
+		return r, err
+	}
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node) // for its lock
+	if err != nil {
+		return r, err
+	}
+	defer data.Close()
+	scratch, err := os.MkdirTemp("", "warren-recover-")
+	if err != nil {
+		return r, fmt.Errorf("copy the metadata: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	identity, err := os.ReadFile(filepath.Join(cfg.DataDir, "node"))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(scratch, "node"), identity, 0o600)
+	}
+	if raft := filepath.Join(cfg.DataDir, "raft"); err == nil {
+		if _, missing := os.Stat(raft); !errors.Is(missing, fs.ErrNotExist) {
+			err = os.CopyFS(filepath.Join(scratch, "raft"), os.DirFS(raft))
+		}
+	}
+	if err != nil {
+		return r, fmt.Errorf("copy the metadata: %w", err)
+	}
+	return recoverIn(ctx, cfg, scratch, lost)
 }
 
 // givenUp checks that nothing is given up that may still exist, and returns the members that are. empty: this node has no data, and the

@@ -1,0 +1,52 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"warren/ctl/launch"
+	"warren/ctl/locate"
+)
+
+// checkConfigCommand is "warren check-config".
+func checkConfigCommand(env Env, run launch.Run) *cli.Command {
+	return &cli.Command{
+		Name:  "check-config",
+		Usage: "read the configuration, certificates and definitions as a start would, without starting",
+		Description: "It takes the options of 'warren server', opens no port and writes nothing, so the node may be running. " +
+			"Run it as the node's user. The exit status is 78 if the node would not start.",
+		Flags: nodeFlags(),
+		Action: func(cc *cli.Context) error {
+			if cc.Args().Present() {
+				return &cliUsageError{fmt.Sprintf("check-config takes no arguments, found %q; name a file with --config", cc.Args().First())}
+			}
+			s, err := offlineSettings(cc, env)
+			if err != nil {
+				return err
+			}
+			s.Check = true
+			if err := errors.Join(checkCookie(s.CookieFile, env.Getenv(cookieVariable)), run(cc.Context, s)); err != nil {
+				return configError(err)
+			}
+			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
+			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
+			return nil
+		},
+	}
+}
+
+// checkCookie is cookie without its writing.
+func checkCookie(file, given string) error {
+	if given != "" {
+		return locate.CheckCookie(file, []byte(given))
+	}
+	if _, err := locate.ReadCookie(file); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil // the start makes one
+}

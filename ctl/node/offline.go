@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+
+	"warren/ctl/admin"
+	"warren/ctl/launch"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/offline"
+	"warren/metadata/state"
+)
+
+// What Run does for commands that start no node.
+
+func recoverNode(ctx context.Context, settings broker.Config, request *launch.Recovery) error {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return err
+	}
+	run := offline.Recover
+	if request.DryRun {
+		run = offline.Preview
+	}
+	r, err := run(ctx, cfg, request.Lost)
+	names := func(queues []*state.Queue) (all [][2]string) {
+		for _, q := range queues {
+			all = append(all, [2]string{q.Vhost, q.Name})
+		}
+		return all
+	}
+	request.Gone, request.Queues, request.Incomplete, request.Complete = r.Gone, names(r.Queues), names(r.Incomplete), r.Complete
+	return err
+}
+
+// checkStart returns all faults that a start would find in the files that the configuration names.
+func checkStart(settings broker.Config) error {
+	_, ofDefinitions := definitionsToLoad(settings.Config)
+	faults := []error{ofDefinitions, broker.Check(settings)}
+	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
+		_, err := httpsConfig(h, settings.Log)
+		faults = append(faults, err)
+	}
+	switch id, err := datadir.ReadIdentity(settings.DataDir); {
+	case err == nil:
+		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
+	case !errors.Is(err, fs.ErrNotExist):
+		faults = append(faults, err)
+	}
+	return errors.Join(faults...)
+}
+
+// definitionsToLoad reads and checks the definitions that the configuration names.
+func definitionsToLoad(cfg *config.Config) ([]admin.Definition, error) {
+	definitions, err := readDefinitions(cfg.Definitions)
+	if err != nil {
+		return nil, err
+	}
+	return definitions, checkDefinitions(definitions, cfg)
+}

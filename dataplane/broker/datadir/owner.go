@@ -1,0 +1,57 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// AsOwner runs a command that changes the data directory of a stopped node, and leaves the files with the directory's owner: a node cannot
+// open what root has made. Root does not take the owner's identity instead, because the owner of a container's volume often cannot reach it
+// from the host. Other users are refused, since they cannot give files away.
+func AsOwner(path string, change func() error) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return change()
+	} else if err != nil {
+		return fmt.Errorf("find the owner of the data directory: %w", err)
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	switch self := os.Geteuid(); {
+	case self == int(owner.Uid), self != 0 && owner.Uid == 0: // a volume of root's that the node writes to through its group
+		return change()
+	case self != 0:
+		return fmt.Errorf("data directory %s belongs to user %d: run the command as that user, or as root", path, owner.Uid)
+	}
+	err = change()
+	if fault := giveTo(path, int(owner.Uid), int(owner.Gid)); fault != nil {
+		fault = fmt.Errorf("give the files back to their owner: %w; before you start the node, run: chown -R %d:%d %s",
+			fault, owner.Uid, owner.Gid, path)
+		return errors.Join(err, fault)
+	}
+	return err
+}
+
+// giveTo gives root's files below path to a user. It follows no link out of the directory.
+func giveTo(path string, uid, gid int) error {
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := root.Lstat(name)
+		if err != nil {
+			return err
+		}
+		if stat := info.Sys().(*syscall.Stat_t); stat.Uid != 0 || !info.IsDir() && stat.Nlink > 1 {
+			return nil
+		}
+		return root.Lchown(name, uid, gid)
+	})
+}

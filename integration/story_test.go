@@ -1,0 +1,161 @@
+package integration
+
+import (
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// logs waits for a line in a node's log.
+func logs(t *testing.T, c *cluster.Cluster, i int, pattern string) {
+	t.Helper()
+	line := regexp.MustCompile(pattern)
+	cluster.Eventually(t, hang, c.Name(i)+" logs "+pattern, func() bool { return line.MatchString(c.Log(i)) })
+}
+
+// From the first start to the loss of the majority and its recovery, an operator can read what happened.
+func TestLogTellsTheStory(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	logs(t, c, 1, `\Atime=\S+ level=INFO msg="node is starting" .*version="\d.*data=\S+/data config=\S+rabbitmq.conf`)
+	for i := 1; i <= 3; i++ {
+		if line := regexp.MustCompile(`.*(level=(WARN|ERROR)|warren recover).*`).FindString(c.Log(i)); line != "" {
+			t.Errorf("an ordinary first start logs %s", line)
+		}
+	}
+	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+	declareQueue(t, c, 3, "orders")
+	declareQueue(t, c, 3, "single")
+	mirrorsListed(t, c, 1, "orders", 2)
+
+	if r := c.Tool("rabbitmq-upgrade", 3, "drain"); r.Code != 0 {
+		t.Fatalf("drain: %+v", r)
+	}
+	logs(t, c, masterOf(t, c, 1, "orders"), `copy is promoted.*queue=orders.*was=rabbit3.*reason="the master's node is in maintenance"`)
+	if text := fetch(t, http.DefaultClient, c.MetricsAddress(3)+"/metrics"); !strings.Contains(text, "\nwarren_maintenance 1\n") {
+		t.Error("no metric shows the maintenance")
+	}
+	c.StopNode(3)
+	logs(t, c, 3, `msg="node is stopping".*signal(?s:.*)level=INFO msg="node has stopped".*\n\z`)
+	logs(t, c, 1, `level=INFO msg="peer has stopped".*peer=rabbit3`)
+	c.StartNode(3)
+	logs(t, c, 3, "the restart has ended this node's maintenance")
+	mirrorsListed(t, c, 3, "orders", 2)
+
+	master := masterOf(t, c, 1, "orders")
+	survivor := 3 - master
+	c.Kill(master)
+	for _, i := range []int{survivor, 3} {
+		logs(t, c, i, `level=WARN msg="peer is down".*peer=`+c.Name(master))
+	}
+	mirrorsListed(t, c, 3, "orders", 1)
+	logs(t, c, masterOf(t, c, 3, "orders"), `copy is promoted.*queue=orders.*reason="the master's node is down"`)
+	c.Kill(3)
+	logs(t, c, survivor, `level=WARN msg="peer process has ended".*peer=rabbit3`)
+	logs(t, c, survivor, `level=ERROR msg="node paused".*majority.*cure="start the other nodes`)
+	c.StopNode(survivor)
+	recoverWithPreview(t, c, survivor, c.Name(master), c.Name(3))
+}
+
+// recoverWithPreview: the preview names what is lost and changes nothing; the recovery leaves the files with their owner.
+func recoverWithPreview(t *testing.T, c *cluster.Cluster, i int, lost ...string) {
+	t.Helper()
+	owner := os.Geteuid()
+	if owner == 0 { // only root can play an operator who is not the node's user
+		owner = 65534
+		if out, err := c.Shell("chown -R 65534:65534 " + c.DataDir(i)).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	before := filesBelow(t, c.DataDir(i), owner)
+	out, err := c.Shell("bin/warren recover --dry-run --node " + c.Name(i) + " --data " + c.DataDir(i) + " --cookie-file " + c.CookieFile() +
+		" --lost " + strings.Join(lost, " --lost ")).Output()
+	const sums = "1 without a copy here, 0 with an incomplete copy, 1 with a synchronised copy"
+	if err != nil || !strings.Contains(string(out), "Queue 'single' in vhost '/' would be deleted") || !strings.Contains(string(out), sums) {
+		t.Errorf("the preview: %v\n%s", err, out)
+	}
+	if !maps.Equal(before, filesBelow(t, c.DataDir(i), owner)) {
+		t.Error("the preview changed the data directory")
+	}
+	if r := c.Recover(i, lost...); r.Code != 0 || !strings.Contains(r.Stderr, sums) {
+		t.Fatalf("recover: %+v", r)
+	}
+	if maps.Equal(before, filesBelow(t, c.DataDir(i), owner)) {
+		t.Error("the recovery changed nothing")
+	}
+}
+
+// filesBelow are the sizes and times of all files in a directory, which must belong to one user.
+func filesBelow(t *testing.T, dir string, owner int) map[string][2]int64 {
+	t.Helper()
+	files := map[string][2]int64{}
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := d.Info()
+		if err != nil {
+			return err
+		}
+		if uid := int(info.Sys().(*syscall.Stat_t).Uid); uid != owner {
+			t.Errorf("%s belongs to user %d", path, uid)
+		}
+		files[path] = [2]int64{info.Size(), info.ModTime().UnixNano()}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// check-config refuses what a start refuses, in the same words, and writes nothing.
+func TestCheckConfig(t *testing.T) {
+	t.Parallel()
+	h := cluster.PrepareHosts(t, 1)
+	bad := filepath.Join(t.TempDir(), "bad")
+	if err := os.WriteFile(bad, []byte(`{"policies":[{"vhost":"/","name":"p","pattern":"(","definition":{"max-length":1}}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(command, data string) (int, string) {
+		cmd := h.Command(1, "warren "+command+" --data "+data)
+		out, _ := cmd.CombinedOutput()
+		return cmd.ProcessState.ExitCode(), string(out)
+	}
+	pair := func(group string) string {
+		return group + ".certfile = " + bad + "\n" + group + ".keyfile = " + bad + "\n"
+	}
+	for _, lines := range []string{
+		"heartbeet = 5",
+		"load_definitions = " + bad,
+		"listeners.ssl.1 = 127.0.0.1:5671\n" + pair("ssl_options"),
+		"management.ssl.port = 15671\n" + pair("management.ssl"),
+		"prometheus.ssl.port = 15691\n" + pair("prometheus.ssl"),
+		"warren.internode.tls.cacertfile = " + bad + "\n" + pair("warren.internode.tls"),
+		"auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = r\nauth_oauth2.signing_keys.k = " + bad + "-absent",
+	} {
+		h.SetConfig(1, lines)
+		code, said := run("check-config", h.DataDir(1))
+		_, atStart := run("server", t.TempDir())
+		first, _, _ := strings.Cut(strings.TrimPrefix(said, "Error: "), "\n")
+		if code != 78 || !strings.Contains(atStart, first) {
+			t.Errorf("%s\nexit %d: %s\nthe start: %s", lines, code, said, atStart)
+		}
+	}
+	h.SetConfig(1, "log.dir = "+filepath.Join(h.Dir, "logs"))
+	before := filesBelow(t, h.Dir, os.Geteuid())
+	if code, said := run("check-config", h.DataDir(1)); code != 0 || !strings.Contains(said, h.ConfigFile(1)) {
+		t.Errorf("exit %d: %s", code, said)
+	}
+	if _, err := os.Stat(h.DataDir(1)); err == nil || !maps.Equal(before, filesBelow(t, h.Dir, os.Geteuid())) {
+		t.Error("check-config has written something")
+	}
+}

@@ -48,7 +48,11 @@ func TestServerSettings(t *testing.T) {
 		"XDG_RUNTIME_DIR": run, "RABBITMQ_NODENAME": "bunny", "RABBITMQ_MNESIA_BASE": filepath.Join(dir, "base"),
 		"RABBITMQ_CONFIG_FILE": strings.TrimSuffix(conf, ".conf"),
 	}
-	terminal(t, environment, server, "server").want(t, exitOK, "", "")
+	r := terminal(t, environment, server, "server")
+	if lines := strings.Split(r.stderr, "\n"); r.status != exitOK || r.stdout != "" || len(lines) != 3 ||
+		!strings.Contains(lines[0], "config="+conf) || !strings.Contains(lines[1], "node has stopped") {
+		t.Errorf("got %+v", r)
+	}
 	if got.Node != "bunny@box" || got.DataDir != filepath.Join(dir, "base", "bunny@box") || got.ConfigFile != conf || len(got.Cookie) < 32 {
 		t.Errorf("from the environment: %+v", got)
 	}

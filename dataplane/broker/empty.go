@@ -23,7 +23,7 @@ func (c Config) listenForCall() time.Duration {
 	return 0
 }
 
-var errNumberTaken = errors.New("the cluster knows this incarnation's number from the node's last disk")
+var errNumberTaken = errors.New("the number of this incarnation is known already, from the node's last disk")
 
 // giveUpNumber is membership's Config.Renew. An incarnation that begins later looks by itself.
 func (n *Node) giveUpNumber() {

@@ -190,11 +190,8 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 	case len(r.orphaned) > 0 && r.begun == nil:
 		return false, delayed("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
 	case len(r.silent) > 0:
-		silent := strings.Join(r.silent, ", ")
-		d := delayed("%s did not answer, and may have the data of an existing cluster: start it. If it is lost for good, or "+
-			"never existed, stop this node and run 'warren recover' with --lost", silent)
-		d.ordinary = silent + " did not answer yet; a new cluster forms when all of its nodes run"
-		return false, d
+		silent := strings.Join(r.silent, ", ") + " did not answer, and may have the data of an existing cluster: start it"
+		return false, delay{silent + ". If it is lost for good, or never existed, stop this node and run 'warren recover' with --lost", silent}
 	case r.begun != nil && !slices.Equal(r.members, names(peers)):
 		return false, delayed("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes "+
 			"need the same cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))

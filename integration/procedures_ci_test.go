@@ -1,0 +1,218 @@
+//go:build ci
+
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// The survivor of the last procedure must have every message, however busy the machine is.
+const keepMirrors = "warren.keep_slow_mirrors = true\n"
+
+// TestProcedures runs the procedures of the manual one after the other, while an application publishes. Nothing confirmed is lost.
+func TestProcedures(t *testing.T) {
+	for name, form := range map[string]func(*manualHosts){"list of peers": (*manualHosts).formByList, "joined by hand": (*manualHosts).formByHand} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newManualHosts(t, 5)
+			form(s)
+			s.run(1, s.install("A cluster", 1))
+			s.run(1, s.install("A user", 0))
+			declareQueue(t, s.Cluster, 1, "orders")
+			app := s.startApplication("orders")
+			app.isServed(t, "the start")
+			for _, step := range []struct {
+				name string
+				run  func()
+			}{
+				{"looking", s.look}, {"restarts", s.restart}, {"a lost disk", s.replaceDisk}, {"more and fewer nodes", s.growAndShrink},
+				{"salvage", s.salvage}, {"a lost majority", s.recoverMajority},
+			} {
+				step.run()
+				allAgree(t, s.Cluster, 1, 2, 3)
+				s.awaitSynchronised("orders", 2)
+				app.isServed(t, step.name)
+			}
+			app.stop()
+			want := map[string]bool{}
+			for _, body := range app.confirmed {
+				want[body] = true
+			}
+			awaitBodies(t, s.Cluster, "orders", want)
+		})
+	}
+}
+
+// awaitBodies consumes until all the wanted bodies have come.
+func awaitBodies(t *testing.T, c *cluster.Cluster, queue string, want map[string]bool) {
+	t.Helper()
+	conn, ch := dialChannel(t, c, 1)
+	defer conn.Close()
+	deliveries, err := ch.Consume(queue, "", true, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster.Eventually(t, hang, "all confirmed messages have come", func() bool {
+		for {
+			select {
+			case d, open := <-deliveries:
+				if !open {
+					t.Fatalf("the consumer ended; %d messages are missing", len(want))
+				}
+				delete(want, string(d.Body))
+			default:
+				return len(want) == 0
+			}
+		}
+	})
+}
+
+func (s *manualHosts) formByList() {
+	lines := keepMirrors + s.translate(1, s.operations("Forming a cluster", 0))
+	for i := 1; i <= 3; i++ { // the names of these hosts say nothing of their ports
+		lines += fmt.Sprintf("warren.cluster_formation.address.%d = %s\n", i, s.InternodeAddress(i))
+	}
+	for i := 1; i <= 3; i++ {
+		s.SetConfig(i, lines)
+	}
+	s.launchAlone(3, 1, 2)
+}
+
+func (s *manualHosts) formByHand() {
+	for i := 1; i <= 3; i++ {
+		s.SetConfig(i, keepMirrors)
+	}
+	s.launchAlone(1, 2, 3)
+	s.add(2)
+	s.add(3)
+}
+
+func (s *manualHosts) add(host int) { s.t.Helper(); s.run(host, s.operations("Adding a node", 0)) }
+
+// prints runs a block, which has to print a text so many times.
+func (s *manualHosts) prints(host int, block, text string, times int) {
+	s.t.Helper()
+	if printed := s.run(host, block); strings.Count(printed, text) != times {
+		s.t.Errorf("%sprinted %q not %d times:\n%s", block, text, times, printed)
+	}
+}
+
+func (s *manualHosts) look() {
+	s.prints(1, s.operations("Reaching a node", 0), "orders", 2)
+	s.prints(1, s.operations("Checking a configuration", 0), "is valid", 1)
+	s.prints(1, s.operations("Whether messages were lost", 0), "orders\t0\tfalse", 1)
+	s.prints(1, s.operations("Logs and events", 0), "request=add_user", 1)
+	s.run(1, s.operations("Definitions", 0))
+}
+
+// restart has a queue with two copies, of which the restarted one needs seconds to catch up. It is never down.
+func (s *manualHosts) restart() {
+	s.run(3, s.operations("Stopping and starting", 0))
+	s.Ctl(1, "set_policy", "pair", "^pair$", "--priority", "1",
+		fmt.Sprintf(`{"ha-mode":"nodes","ha-params":["%s","%s"],"ha-sync-mode":"automatic"}`, s.Name(1), s.Name(2)))
+	declareQueue(s.t, s.Cluster, 1, "pair")
+	s.awaitSynchronised("pair", 1)
+	s.Ctl(1, "set_sync_throughput", "100kB")
+	s.whileStopped = func(host int) {
+		other := host%3 + 1
+		if queues := s.Ctl(other, "list_queues", "name", "state"); strings.Contains(queues, "down") {
+			s.t.Fatalf("while host %d is stopped:\n%s", host, queues)
+		}
+		if host == 1 {
+			publishBodies(s.t, s.Cluster, other, "pair", 1, 30, 10_000)
+		}
+	}
+	for _, block := range []string{s.operations("Maintenance and upgrades", 0), s.install("Upgrading", 0)} {
+		for host := 1; host <= 3; host++ {
+			s.run(host, block)
+			declareQueue(s.t, s.Cluster, host, "orders") // it serves clients
+		}
+		s.Ctl(1, "purge_queue", "pair")
+	}
+	s.whileStopped = func(int) {}
+	s.run(1, s.operations("Maintenance and upgrades", 1))
+	s.Ctl(1, "delete_queue", "pair")
+	s.Ctl(1, "set_sync_throughput", "0")
+}
+
+func (s *manualHosts) replaceDisk() {
+	s.End(3, syscall.SIGKILL)
+	s.run(3, s.operations("A node that lost its disk, or moved", 0))
+}
+
+func (s *manualHosts) growAndShrink() {
+	s.SetConfig(5, s.operations("A witness", 0))
+	s.launchAlone(4, 5)
+	s.add(4)
+	s.add(5)
+	if witnesses := statusOf(s.Cluster, 5).Witnesses; len(witnesses) != 1 {
+		s.t.Errorf("the witnesses are %v", witnesses)
+	}
+	s.run(1, s.operations("Taking a node out", 0))
+	allAgree(s.t, s.Cluster, 1, 2, 3)
+	s.End(5, syscall.SIGTERM)
+
+	s.add(4)
+	s.run(4, s.operations("Taking a node out", 1))
+	allAgree(s.t, s.Cluster, 1, 2, 3)
+
+	s.add(4)
+	s.destroy(4)
+	allAgree(s.t, s.Cluster, 1, 2, 3)
+	s.run(1, s.operations("Taking a node out", 2))
+	if nodes := statusOf(s.Cluster, 1).Disk; len(nodes) != 3 {
+		s.t.Errorf("the members are %v", nodes)
+	}
+}
+
+func (s *manualHosts) salvage() {
+	declareQueue(s.t, s.Cluster, 1, "inspection")
+	declareQueue(s.t, s.Cluster, 1, "deleted")
+	s.awaitSynchronised("deleted", 2)
+	publishBodies(s.t, s.Cluster, 1, "deleted", 1, 7, 0)
+	s.stop(2)
+	s.Ctl(1, "delete_queue", "deleted")
+	s.launchAlone(2)
+	for _, set := range asideSets(s.t, s.Cluster, 2) {
+		if set.Messages == 7 {
+			s.run(2, strings.ReplaceAll(s.operations("Salvaging messages", 0), "SET", set.Set))
+		}
+	}
+	if got := takeReady(s.t, s.Cluster, 1, "inspection", 0); len(got) != 7 {
+		s.t.Errorf("salvaged: %v", got)
+	}
+}
+
+func (s *manualHosts) recoverMajority() {
+	s.Send(1, syscall.SIGKILL)
+	s.destroy(2)
+	s.destroy(1)
+	for _, host := range []int{1, 2} {
+		s.Launch(host)
+		logs(s.t, s.Cluster, host, `this node has no data[^\n]*rabbit3@localhost (called it|belongs to a cluster)`)
+	}
+	s.prints(3, s.operations("When the majority is lost", 0), "0 without a copy here, 0 with an incomplete copy, 2 with a synchronised copy", 1)
+	s.run(3, s.operations("When the majority is lost", 1))
+}
+
+// An empty node that its cluster calls too late has formed a cluster of its own, on real files. It gives that up.
+func TestEmptyNodeIsCalledLate(t *testing.T) {
+	t.Parallel()
+	s := newManualHosts(t, 3)
+	s.formByHand()
+	declareQueue(t, s.Cluster, 1, "orders")
+	s.destroy(3)
+	s.Send(1, syscall.SIGSTOP)
+	s.Send(2, syscall.SIGSTOP)
+	s.launchAlone(3)
+	s.Send(1, syscall.SIGCONT)
+	s.Send(2, syscall.SIGCONT)
+	logs(t, s.Cluster, 3, "it returns to the cluster that has called it")
+	allAgree(t, s.Cluster, 1, 2, 3)
+	cluster.Eventually(t, hang, "the node knows the queue", func() bool { return queueColumns(s.Cluster, 3, "orders", "messages") != nil })
+}

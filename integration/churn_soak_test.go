@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,9 +27,11 @@ const (
 	// churnLanes is how many objects exist at once, whatever the count.
 	churnLanes = 8
 	// heapNoise is by how much the live heap of a node may differ without a leak: buffers, and the cache of Raft's log.
-	heapNoise = 384 << 10
+	heapNoise = 128 << 10
 	// heapPatience is how long a node may keep what it knows of an object that is gone.
-	heapPatience = 90 * time.Second
+	heapPatience = 30 * time.Second
+	// churnRounds is in how many rounds the heap may grow. A buffer or a cache fills once, and a leak grows in each.
+	churnRounds = 4
 )
 
 // churn makes and removes objects beside clients that stay.
@@ -96,25 +99,28 @@ func TestChurn(t *testing.T) {
 	for _, kind := range churnKinds {
 		t.Run(kind.name, func(t *testing.T) {
 			s.run(t, kind.name+"-few", count, kind.cycle)
-			before := s.heaps(kind.name + "-before")
-			s.run(t, kind.name+"-many", 10*count, kind.cycle)
-			for end := time.Now().Add(heapPatience); ; time.Sleep(time.Second) {
-				var growth []int
-				leaks := false
-				for i, now := range s.heaps(kind.name + "-after") {
-					growth = append(growth, (now-before[i])>>10)
-					leaks = leaks || now-before[i] > heapNoise
-				}
-				report := fmt.Sprintf("%d more %s changed the live heaps of %v bytes by %v KiB", 10*count, kind.name, before, growth)
-				if !leaks {
-					t.Log(report)
-					return
-				}
-				if time.Now().After(end) {
-					t.Fatal(report)
+			for round := 1; !s.returns(t, fmt.Sprint(kind.name, round), 10*count, kind.cycle); round++ {
+				if round == churnRounds {
+					t.Fatalf("the heap has grown in each of %d rounds", churnRounds)
 				}
 			}
 		})
+	}
+}
+
+// returns runs a round, and reports whether the live heap of each node comes back to where it was before.
+func (s *churn) returns(t *testing.T, label string, count int, cycle func(*churnLane, string) error) bool {
+	before := s.heaps(label + "-before")
+	s.run(t, label+"-", count, cycle)
+	for end := time.Now().Add(heapPatience); ; time.Sleep(time.Second) {
+		var growth []int
+		for i, now := range s.heaps(label + "-after") {
+			growth = append(growth, (now-before[i])>>10)
+		}
+		if back := slices.Max(growth) <= heapNoise>>10; back || time.Now().After(end) {
+			t.Logf("%d more changed the live heaps of %v bytes by %v KiB", count, before, growth)
+			return back
+		}
 	}
 }
 

@@ -325,23 +325,14 @@ func (p *Process) originIndex(n *node, d *protocol.Deliver, ref uint64) uint32 {
 			return uint32(i + 1)
 		}
 	}
-	id, ok := p.refs[ref]
+	id, ok := p.table.OriginOf(ref)
 	if !ok {
-		if id, ok = p.table.OriginOf(ref); !ok {
-			return 0
-		}
-		if len(p.refs) >= maxRefs {
-			clear(p.refs)
-		}
-		p.refs[ref] = id
+		return 0
 	}
 	d.Origins = append(d.Origins, id)
 	n.deliverRefs = append(n.deliverRefs, ref)
 	return uint32(len(d.Origins))
 }
-
-// maxRefs bounds the cache of the table of origins.
-const maxRefs = 16384
 
 // endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It reports whether the
 // queue ends.

@@ -120,7 +120,6 @@ type Process struct {
 	order   []*node // by name, then incarnation
 
 	origins map[backingqueue.OriginID]*originState
-	refs    map[uint64]backingqueue.OriginID
 	missing map[missingKey]*missing
 
 	pins     map[backingqueue.OriginID]int
@@ -233,7 +232,6 @@ func (p *Process) reset() {
 	p.state, p.err = idle, nil // the Backing stays: Resign may be called from within one of its methods
 	p.nodes, p.order = map[protocol.NodeID]*node{}, nil
 	p.origins = map[backingqueue.OriginID]*originState{}
-	p.refs = map[uint64]backingqueue.OriginID{}
 	p.missing = map[missingKey]*missing{}
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
 	p.ready = ready{redelivered: map[uint64]struct{}{}}

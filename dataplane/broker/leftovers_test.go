@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/queueproxy"
+	"warren/metadata/state"
 )
 
 // A server answers each request into a queue of its own, which is deleted afterwards, and keeps its channel.
@@ -45,5 +46,31 @@ func TestChannelKeepsNothingOfDeletedQueues(t *testing.T) {
 				t.Errorf("the deleted exchange %q still has its counts", sum.Exchange)
 			}
 		}
+	})
+}
+
+// A client declares an exclusive queue for each request and deletes it, and keeps its connection.
+func TestConnectionKeepsNothingOfDeletedQueues(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client()
+		_, err := c.QueueDeclare("lasting", false, false, true, false, nil)
+		check(t, err)
+		var records []weak.Pointer[state.Queue]
+		for range 40 {
+			q, err := c.QueueDeclare("", false, false, true, false, nil)
+			check(t, err)
+			records = append(records, weak.Make(n[0].queue(q.Name)))
+			_, err = c.QueueDelete(q.Name, false, false, false)
+			check(t, err)
+		}
+		time.Sleep(10 * time.Second)
+		runtime.GC()
+		for i, record := range records[:30] { // the last few may wait for the next sweep
+			if record.Value() != nil {
+				t.Errorf("the record of the deleted queue %d is still in memory", i)
+			}
+		}
+		check(t, c.conn.Close())
+		until(t, "the remaining queue goes with its connection", func() bool { return n[0].queue("lasting") == nil })
 	})
 }

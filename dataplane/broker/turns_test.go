@@ -178,4 +178,5 @@ func silence(n []*member) {
 	n[1].figuresOf("ha")
 	heal()
 	n[1].awaitMirrors("ha", 2)
+	until(n[0].t, "the node serves again", n[0].Ready)
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"warren/dataplane/amqp"
@@ -19,6 +20,7 @@ type Session struct {
 
 	mu        sync.Mutex
 	exclusive []*state.Queue // declared by this connection
+	kept      int            // of exclusive, when they were last looked through
 	channels  map[uint64]*channel
 }
 
@@ -93,10 +95,20 @@ func (s *Session) Close(ctx context.Context) {
 	s.service.deleteOwned(ctx, queues)
 }
 
-// own notes an exclusive queue that this connection has declared.
+// own notes an exclusive queue that this connection has declared. Whenever the notes have doubled, those of deleted
+// queues go: a connection may declare and delete one for each request.
 func (s *Session) own(q *state.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.exclusive) > 2*s.kept {
+		s.service.cfg.Node.View(func(st *state.State) {
+			s.exclusive = slices.DeleteFunc(s.exclusive, func(q *state.Queue) bool {
+				_, exists := st.QueueByID(q.ID)
+				return !exists
+			})
+		})
+		s.kept = len(s.exclusive)
+	}
 	s.exclusive = append(s.exclusive, q)
 }
 

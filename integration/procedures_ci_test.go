@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"warren/integration/cluster"
 )
@@ -33,10 +34,12 @@ func TestProcedures(t *testing.T) {
 				{"looking", s.look}, {"restarts", s.restart}, {"a lost disk", s.replaceDisk}, {"more and fewer nodes", s.growAndShrink},
 				{"salvage", s.salvage}, {"a lost majority", s.recoverMajority},
 			} {
+				began := time.Now()
 				step.run()
 				allAgree(t, s.Cluster, 1, 2, 3)
 				s.awaitSynchronised("orders", 2)
 				app.isServed(t, step.name)
+				t.Logf("%s: %v, %d messages so far", step.name, time.Since(began).Round(time.Second), app.count())
 			}
 			app.stop()
 			want := map[string]bool{}
@@ -57,19 +60,17 @@ func awaitBodies(t *testing.T, c *cluster.Cluster, queue string, want map[string
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "all confirmed messages have come", func() bool {
-		for {
-			select {
-			case d, open := <-deliveries:
-				if !open {
-					t.Fatalf("the consumer ended; %d messages are missing", len(want))
-				}
-				delete(want, string(d.Body))
-			default:
-				return len(want) == 0
+	for late := time.After(hang); len(want) > 0; {
+		select {
+		case d, open := <-deliveries:
+			if !open {
+				t.Fatalf("the consumer ended; %d messages are missing", len(want))
 			}
+			delete(want, string(d.Body))
+		case <-late:
+			t.Fatalf("%d confirmed messages are lost", len(want))
 		}
-	})
+	}
 }
 
 func (s *manualHosts) formByList() {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -91,4 +92,23 @@ func plantSecrets(t *testing.T, c *cluster.Cluster) {
 		})
 	}
 	logins.Wait()
+}
+
+// A node that does not start says why on standard error, which is its log.
+func TestFailedStartShowsNoSecret(t *testing.T) {
+	t.Parallel()
+	h := cluster.PrepareHosts(t, 1)
+	file := filepath.Join(h.Dir, "definitions.json")
+	const shovel = `{"vhosts":[{"name":"/"}],"parameters":[{"vhost":"/","component":"shovel","name":"s",
+		"value":{"src-uri":"amqp://","src-queue":"q","dest-uri":{"typo":"amqp://mover:hunter2@127.0.0.1"}}}]}`
+	if err := os.WriteFile(file, []byte(shovel), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h.SetConfig(1, "load_definitions = "+file)
+	for _, command := range []string{"server", "check-config"} {
+		out, err := h.Command(1, "warren "+command+" --data "+h.DataDir(1)).CombinedOutput()
+		if err == nil || plantedSecret.Match(out) || !strings.Contains(string(out), "mover:(hidden)@") {
+			t.Errorf("%s: %v\n%s", command, err, out)
+		}
+	}
 }

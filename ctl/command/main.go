@@ -16,6 +16,7 @@ import (
 	"warren/ctl/launch"
 	"warren/ctl/locate"
 	"warren/ctl/rabbitmqadmin"
+	"warren/ctl/redact"
 	"warren/dataplane/amqp"
 )
 
@@ -82,7 +83,7 @@ func report(err error, w io.Writer) int {
 		print(w, "Error: "+usage.Error()+"\n")
 		return exitUsage
 	}
-	print(w, "Error: "+err.Error()+"\n")
+	print(w, "Error: "+redact.Text(err.Error())+"\n") // of a node, this ends up in the log
 	return exitSoftware
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"warren/ctl/launch"
+	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
 )
 
@@ -112,7 +113,7 @@ func findConfig(file string) string {
 
 // configError is one line for each fault.
 func configError(err error) *exitError {
-	lines := strings.Split(err.Error(), "\n")
+	lines := strings.Split(redact.Text(err.Error()), "\n")
 	for i := range lines {
 		lines[i] = "Error: " + lines[i]
 	}

@@ -45,7 +45,11 @@ func (n *Node) claimChanged(ctx context.Context) {
 		return
 	}
 	// After a start, the metadata show what is stored only when their log has been applied.
-	if err := n.meta.CatchUp(ctx); err != nil || !n.unused() {
+	err := n.meta.CatchUp(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil || !n.unused() {
 		n.log.Error("this node serves no clients: it belongs to another cluster", "reason", why)
 		return
 	}

@@ -278,6 +278,7 @@ func (p *Process) remove(rs []backingqueue.Range, reason Reason) {
 	if len(rs) == 0 || !p.active() {
 		return
 	}
+	p.countRemovals(rs, reason)
 	op, err := p.b.Remove(rs, reason)
 	if err != nil {
 		p.fail("remove messages", err)

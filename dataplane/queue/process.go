@@ -154,6 +154,7 @@ type Process struct {
 	growth traffic.Growth
 
 	discards info.Discards
+	restores []openRestore
 
 	consumers   consumers
 	moments     uint64 // see moment; it outlives a term
@@ -287,6 +288,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.tried, p.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.beginLog()
+	p.findRestores()
 	for _, id := range p.up {
 		n := p.node(id)
 		n.awaited = !fresh

@@ -32,14 +32,19 @@ type RestoreState struct {
 	Begun    bool
 	Number   uint64 // of the last message that was taken or skipped
 	Messages int    // in the queue, from whatever source
+	Short    bool   // too few copies are in sync for a confirm
 }
+
+// restoreLease is for how many milliseconds after a restore's last step the queue counts as used. Otherwise x-expires
+// would delete it while other queues are filled.
+const restoreLease = 24 * 60 * 60 * 1000
 
 // RestoreState returns how the restore with this origin stands. Error: ErrIdle.
 func (p *Process) RestoreState(id backingqueue.OriginID) (RestoreState, error) {
 	if !p.delivers() || p.table == nil {
 		return RestoreState{}, ErrIdle
 	}
-	s := RestoreState{Messages: p.b.Stats().Messages}
+	s := RestoreState{Messages: p.b.Stats().Messages, Short: p.short}
 	for _, line := range p.table.Origins() {
 		if line.ID == id {
 			s.Begun, s.Number = true, line.Number
@@ -59,18 +64,16 @@ func (p *Process) BeginRestore(id backingqueue.OriginID, purge bool) error {
 			}
 		}
 	}
-	p.used()
+	p.lastUse = p.now + restoreLease
 	p.fail("begin a restore", p.b.AttachOrigin(id, 1))
+	p.findRestores()
 	return p.err
 }
 
 // Restore appends messages with the numbers from first on, after RestoreState has succeeded with a lower number. It returns how many it
-// took: fewer while the ring or the disk is full, or too few copies are in sync. A limit that refuses publishes does not refuse these.
+// took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
 func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Restoring) (taken int, err error) {
-	if p.short {
-		return 0, nil
-	}
-	p.used()
+	p.lastUse = p.now + restoreLease
 	p.fail("continue a restore", p.b.AttachOrigin(id, first))
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && p.active(); taken++ {
@@ -111,9 +114,13 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 	return taken, p.err
 }
 
-// EndRestore forgets the origin, after RestoreState has succeeded.
+// EndRestore forgets the origin and its counts, after RestoreState has succeeded.
 func (p *Process) EndRestore(id backingqueue.OriginID) error {
-	p.fail("end a restore", p.b.CloseOrigin(id))
+	for _, origin := range []backingqueue.OriginID{counterOf(id, consumedMark), counterOf(id, droppedMark), id} {
+		p.fail("end a restore", p.b.CloseOrigin(origin))
+	}
+	p.used()
+	p.findRestores()
 	return p.err
 }
 
@@ -129,10 +136,10 @@ func (p *Process) Barrier() Barrier {
 	return Barrier{p.epoch, p.lastOp}
 }
 
-// Passed reports whether all copies have on disk what was done before b, and enough of them are in sync. Error: ErrIdle, if the term has ended.
+// Passed reports whether all copies have on disk what was done before b. Error: ErrIdle, if the term has ended.
 func (p *Process) Passed(b Barrier) (bool, error) {
 	if !p.active() || p.epoch != b.epoch {
 		return false, ErrIdle
 	}
-	return p.stable >= b.op && !p.short, nil
+	return p.stable >= b.op, nil
 }

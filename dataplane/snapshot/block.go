@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -29,8 +30,10 @@ const (
 type Block struct {
 	Epoch     uint64 `msgpack:"epoch"`
 	Positions Set    `msgpack:"positions"`
-	// Next is where to go on: the positions below it that are not in the block were removed from the queue.
+	// Next is where to go on: the positions below it that are not in the block were removed from the queue, or are Damaged.
 	Next uint64 `msgpack:"next"`
+	// Damaged are positions whose messages this copy's disk has lost.
+	Damaged Set `msgpack:"damaged,omitempty"`
 	// Data is a record for each message, or a piece of the records if Size is greater than PieceBytes.
 	Data []byte `msgpack:"data"`
 	Size int    `msgpack:"size"`
@@ -82,7 +85,9 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 				return b, nil
 			}
 			e, ok, err := get(position)
-			if err != nil {
+			if errors.Is(err, backingqueue.ErrDamaged) {
+				b.Damaged.Add(position)
+			} else if err != nil {
 				return Block{}, fmt.Errorf("read the message at position %d: %w", position, err)
 			}
 			if b.Next = position + 1; ok {

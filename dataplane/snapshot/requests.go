@@ -68,7 +68,11 @@ const (
 	StepWrite Step = "write"
 	// StepSettle waits until all copies have on disk what was written.
 	StepSettle Step = "settle"
-	// StepEnd forgets the restore.
+	// StepCount fills in Progress.Account.
+	StepCount Step = "count"
+	// StepRewind removes the restore's messages from the queue, and begins it anew.
+	StepRewind Step = "rewind"
+	// StepEnd is StepCount, and then forgets the restore.
 	StepEnd Step = "end"
 )
 
@@ -107,5 +111,22 @@ type Progress struct {
 	Number   uint64 `msgpack:"number"`   // of the last message that the queue has taken
 	Messages int    `msgpack:"messages"` // that the queue holds
 	// Waiting says why the queue takes nothing at present.
-	Waiting string `msgpack:"waiting"`
+	Waiting string  `msgpack:"waiting"`
+	Account Account `msgpack:"account"`
 }
+
+// WaitingForSync is the Waiting of a queue that confirms no publish either.
+const WaitingForSync = "too few of its copies are in sync; start the nodes that have them"
+
+// Account is what has become of the messages that a restore has given a queue.
+type Account struct {
+	Held     uint64 `msgpack:"held"`
+	Consumed uint64 `msgpack:"consumed"`
+	// Dropped have expired, exceeded a limit, or fallen due.
+	Dropped uint64 `msgpack:"dropped"`
+	// Delivering: consumers have messages of the queue that they have not acknowledged.
+	Delivering bool `msgpack:"delivering"`
+}
+
+// Total is how many messages are accounted for.
+func (a Account) Total() uint64 { return a.Held + a.Consumed + a.Dropped }

@@ -87,6 +87,7 @@ func (t Epochs) Span(epoch uint64) Set {
 // indexed is a store that lists its positions without a walk over them.
 type indexed interface {
 	Positions() (held, delivered []backingqueue.Range)
+	PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range
 }
 
 // Look surveys a copy. It is called by the copy's owner.

@@ -45,6 +45,15 @@ func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 	return t.Queue.Remove(rs)
 }
 
+// PublishedBy passes on what the store's index knows; see queue.OriginIndex.
+func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range {
+	index, ok := t.Queue.(indexed)
+	if !ok {
+		return nil
+	}
+	return index.PublishedBy(ref, within)
+}
+
 // keep saves what w wants of the messages that are about to be removed, and reports whether w goes on. A message that finds no room, or
 // cannot be read, is not kept: the backup notices that it is missing.
 func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {

@@ -224,6 +224,8 @@ type DeclareQueue struct {
 	Locator        string     `msgpack:"l"`  // x-queue-master-locator; "" if absent
 	DefaultLocator string     `msgpack:"dl"` // configured; "" is client-local
 	Seed           uint64     `msgpack:"sd"` // for the locator random
+	// GroupSize (FeatureRelease3) is how many members a restored quorum queue or stream had; 0: its arguments and policies decide.
+	GroupSize int `msgpack:"gs,omitempty"`
 
 	Match         Match  `msgpack:"m"`
 	PolicyVersion uint64 `msgpack:"pv"`

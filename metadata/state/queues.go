@@ -33,6 +33,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 		q.Voters = min(q.GroupSize, s.dataNodes()) // nodes that are down count: a confirm must not rest on fewer disks because of them
 	}
 	q.setEffective(effective)
+	s.restoreGroupSize(q, c.GroupSize)
 	q.setMatch(c.Match)
 	if c.Exclusive {
 		q.Owner = c.Owner

@@ -22,7 +22,7 @@ const (
 	restoreStep  = 512 << 10
 
 	waitingForAlarm  = "a memory or disk alarm blocks publishers"
-	waitingForCopies = "a copy of the queue is slow or has no room, or too few copies are in sync"
+	waitingForCopies = "a copy of the queue is slow or has no room"
 )
 
 // restoring is one request of a restore at a queue's master.
@@ -53,11 +53,34 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 		return re.write(ctx, r)
 	case snapshot.StepSettle:
 		return re.settle(ctx, func(queue.RestoreState) error { return nil })
-	case snapshot.StepEnd:
-		return re.change(ctx, func(queue.RestoreState) error { return c.process.EndRestore(re.origin) })
+	case snapshot.StepRewind:
+		return re.settle(ctx, func(queue.RestoreState) error { return c.process.RewindRestore(re.origin) })
+	case snapshot.StepCount, snapshot.StepEnd:
+		return re.count(ctx, r.Step == snapshot.StepEnd)
 	}
 	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
 }
+
+// count returns the progress with its account. With end the queue forgets the restore afterwards.
+func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
+	var begun bool
+	var account queue.RestoreAccount
+	p, err := re.change(ctx, func(s queue.RestoreState) error {
+		begun, account = s.Begun, re.c.process.CountRestore(re.origin)
+		if end {
+			return re.c.process.EndRestore(re.origin)
+		}
+		return nil
+	})
+	if err == nil && p.Waiting == "" {
+		p.Begun, p.Account = begun, snapshot.Account(account)
+	}
+	return p, err
+}
+
+// tooFewCopies reports whether the restore has to wait as a confirm would. It does not wait for copies that the queue
+// cannot get: the tool names such a queue, and the backup still has its messages.
+func (re restoring) tooFewCopies(s queue.RestoreState) bool { return s.Short && !re.c.q.LacksMembers() }
 
 // change runs f as an event of the master, and returns the progress after it. A failure of the store reaches the copy with the
 // next Flush of its process.
@@ -83,11 +106,18 @@ func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error
 // settle is change, after which it waits until all copies have the result on disk.
 func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
 	var barrier queue.Barrier
+	short := false
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
+		if short = re.tooFewCopies(s); short {
+			return nil
+		}
 		err := f(s)
 		barrier = re.c.process.Barrier()
 		return err
 	})
+	if err == nil && short {
+		p.Waiting = snapshot.WaitingForSync
+	}
 	if err != nil || p.Waiting != "" {
 		return p, err
 	}
@@ -115,20 +145,27 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	if r.First <= r.After {
 		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
 	}
-	end, blocked := r.First+uint64(len(messages)), false
+	end, blocked, short := r.First+uint64(len(messages)), false, false
 	done, err := poll(ctx, func() (_ bool, err error) {
 		held := re.Blocked()
 		blocked = held
 		p, err = re.change(ctx, func(s queue.RestoreState) error {
 			next := max(s.Number+1, r.First)
-			if held || !s.Begun || s.Number < r.After || next >= end {
+			short = re.tooFewCopies(s)
+			if held || short || !s.Begun || s.Number < r.After || next >= end {
 				return nil
 			}
 			return re.take(next, messages[next-r.First:])
 		})
-		return !p.Begun || p.Number < r.After || p.Number+1 >= end, err
+		if err != nil {
+			return false, err
+		}
+		return short || !p.Begun || p.Number < r.After || p.Number+1 >= end, nil
 	})
 	switch {
+	case err != nil:
+	case short:
+		p.Waiting = snapshot.WaitingForSync
 	case done || p.Waiting != "":
 	case blocked:
 		p.Waiting = waitingForAlarm

@@ -1,0 +1,14 @@
+package mirror
+
+import "warren/dataplane/backingqueue"
+
+// PublishedBy implements queue.OriginIndex. A store without such an index reports no message.
+func (b backing) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range {
+	index, ok := b.r.q.(interface {
+		PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range
+	})
+	if !ok {
+		return nil
+	}
+	return index.PublishedBy(ref, within)
+}

@@ -9,6 +9,10 @@ const (
 	BackupCluster Query[None, BackupClusterInfo] = "backup_cluster"
 	// BackupQueues lists the durable queues likewise.
 	BackupQueues List[None, BackupQueue] = "backup_queues"
+	// BackupObjects lists what the metadata hold for applications likewise, in the order of a restore.
+	BackupObjects List[None, BackupObject] = "backup_objects"
+	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
+	BackupDefine Query[BackupDefinitions, ImportReport] = "backup_define"
 
 	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
 	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
@@ -25,11 +29,13 @@ const (
 	BackupParameters = "warren_backup_"
 	// LastBackupParameter holds a LastBackup.
 	LastBackupParameter = BackupParameters + "last"
+	// PredecessorsParameter lists the IDs of the clusters whose backups were restored into this one as a whole.
+	PredecessorsParameter = BackupParameters + "predecessors"
 	// RestoreParameters is how the records of unfinished restores begin.
 	RestoreParameters = BackupParameters + "restore_"
 )
 
-// LastBackup is the newest complete backup of a cluster.
+// LastBackup is the newest complete backup of all virtual hosts of a cluster.
 type LastBackup struct {
 	ID       string   `json:"id"`
 	Time     int64    `json:"time"` // when it was finished, in Unix seconds
@@ -49,6 +55,35 @@ type BackupClusterInfo struct {
 	VHosts    []string          `msgpack:"vhosts"`
 	// Restores says whether the feature flag that restores need is enabled.
 	Restores bool `msgpack:"restores"`
+	// Counts: every node can count the messages of a restore. Nodes before version 0.3 cannot.
+	Counts bool `msgpack:"counts"`
+	// Predecessors is the value of PredecessorsParameter.
+	Predecessors []string `msgpack:"predecessors"`
+}
+
+// BackupObject is one thing in the metadata, such as a user or a binding; see package catalog.
+type BackupObject struct {
+	Kind  string `msgpack:"kind"`
+	VHost string `msgpack:"vhost"`
+	Name  string `msgpack:"name"`
+	// Detail tells objects of one kind and name apart.
+	Detail string `msgpack:"detail"`
+	// Commands create it. Each is laid out as in the Raft log, which every later version reads.
+	Commands [][]byte `msgpack:"commands"`
+}
+
+// BackupDefinitions are objects that are to be created.
+type BackupDefinitions struct {
+	// Packed are the objects, as catalog.Pack compresses them.
+	Packed []byte `msgpack:"packed"`
+	// DryRun and MapNodes are as in DefinitionsFile.
+	DryRun   bool              `msgpack:"dry_run"`
+	MapNodes map[string]string `msgpack:"map_nodes"`
+	// With Survey the report also names the queues that will refuse publishes: those of VHosts, if there are any, and of
+	// the name Queue, if there is one.
+	Survey bool     `msgpack:"survey"`
+	VHosts []string `msgpack:"vhosts"`
+	Queue  string   `msgpack:"queue"`
 }
 
 // BackupQueue is a durable queue, and where it can be read.

@@ -23,7 +23,10 @@ const (
 	partBytes = 16 << 20
 )
 
-var errAnswer = errors.New("the node's answer does not fit the request")
+var (
+	errAnswer  = errors.New("the node's answer does not fit the request")
+	errDamaged = errors.New("the copy that was read has damaged messages")
+)
 
 // source is a queue while it is backed up.
 type source struct {
@@ -44,6 +47,8 @@ type source struct {
 	blocks []archive.Block // ascending between passes; their spans do not overlap
 	gone   bool            // a wanted message was removed before it was read
 	fault  error
+	// damaged are the positions that could not be read from the queue's only synchronised copy.
+	damaged snapshot.Set
 }
 
 // assign takes the queue's record and chooses the copy to read: a mirror if there is one, on the node near if possible.
@@ -74,6 +79,20 @@ func (q *source) fail(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.fault = cmp.Or(q.fault, err)
+}
+
+// meet notes damage in the copy that is read. The node begins the repair, and the next pass reads from another copy, or
+// finds that the messages are given up.
+func (q *source) meet(damaged snapshot.Set) {
+	if len(damaged) == 0 {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.fault = errDamaged
+	if len(q.Mirrors) == 0 {
+		q.damaged = snapshot.Union(q.damaged, damaged)
+	}
 }
 
 func (q *source) failed() bool {
@@ -275,6 +294,7 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 			block.Data = append(slices.Grow(block.Data, block.Size-r.Offset), piece.Data...)
 		}
 		if r.Offset = len(block.Data); r.Offset >= block.Size {
+			q.meet(block.Damaged)
 			return block, nil
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"warren/ctl/admin"
@@ -54,6 +55,8 @@ type creation struct {
 	queues  map[uint64]*source
 	watched map[string]bool // nodes
 	notes   []string
+	// unfit are the errors of data files that the backup would have built on, by file.
+	unfit sync.Map
 }
 
 // Create adds a backup of a running cluster to a directory that is open for writing. Queues that cannot be read are no error: the
@@ -70,7 +73,10 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 			return nil, &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
 		}
 	}
-	b := &archive.Backup{Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts}
+	b := &archive.Backup{
+		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
+		Predecessors: cluster.info.Predecessors,
+	}
 	if b.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
@@ -89,7 +95,12 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	if err := dir.Commit(b); err != nil {
 		return nil, err
 	}
-	if b.Complete() {
+	c.notes = append(c.notes, c.damageNotes()...)
+	if b.Catalog == nil {
+		c.notes = append(c.notes, "the nodes are older than version 0.3, so the backup has only what export_definitions writes")
+	}
+	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
+	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
 		if err := c.record(ctx, b); err != nil {
 			c.notes = append(c.notes, fmt.Sprintf("the cluster could not record the time of this backup for its metrics: %v", err))
 		}
@@ -183,9 +194,15 @@ func (c *creation) judge(cut bool) (faults bool) {
 			q.failing = time.Time{}
 			continue
 		}
-		if faults, q.faults = true, q.faults+1; cut {
+		faults = true
+		q.faults++
+		switch {
+		case errors.Is(fault, errDamaged): // a copy reports each message once, so this ends
+			q.failing = time.Time{}
+			continue
+		case cut:
 			q.spoiled++
-		} else if q.failing.IsZero() {
+		case q.failing.IsZero():
 			q.failing = time.Now()
 		}
 		if q.spoiled >= maxCuts || !cut && (time.Since(q.failing) > patience || final(fault)) {
@@ -206,6 +223,10 @@ func (c *creation) describe(b *archive.Backup) {
 			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: reason})
 			continue
 		}
+		if lost := q.damaged.Without(q.survey.Held).Count(); lost > 0 {
+			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: fmt.Sprintf(
+				"%d messages are damaged on the cluster's disks, and no copy has them; the backup has all others", lost)})
+		}
 		for i := range q.blocks {
 			block := &q.blocks[i]
 			block.Redelivered, block.Counts = block.Positions.And(q.survey.Redelivered), q.survey.Counts.In(block.Positions)
@@ -216,7 +237,7 @@ func (c *creation) describe(b *archive.Backup) {
 	}
 }
 
-// record tells the cluster of a complete backup.
+// record tells the cluster of a complete backup of all its virtual hosts.
 func (c *creation) record(ctx context.Context, b *archive.Backup) error {
 	value, err := json.Marshal(admin.LastBackup{
 		ID: b.ID, Time: b.Finished.Unix(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,

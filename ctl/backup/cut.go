@@ -28,6 +28,10 @@ var (
 
 // cut leaves each queue with the blocks of the backup, or at least one queue with a fault.
 func (c *creation) cut(ctx context.Context, b *archive.Backup) error {
+	earlier, err := exportCatalog(ctx, c.cluster)
+	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return err
+	}
 	defer c.unwatch(ctx)
 	if err := c.watch(ctx, b); err != nil || c.faulty() {
 		return err
@@ -43,11 +47,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup) error {
 			return err
 		}
 	}
-	all, err := exportDefinitions(ctx, c.cluster)
-	if err == nil {
-		b.Definitions, err = EncodeDefinitions(all, b.VHosts, c.Version)
-	}
-	if err != nil {
+	if err := c.saveDefinitions(ctx, b, earlier); err != nil {
 		return err
 	}
 	return c.confirm(ctx, b, queues)

@@ -9,24 +9,20 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions"
-	"warren/metadata/parameter"
-	"warren/metadata/state"
 )
 
-// object is a definition with the fields that say what it is about.
+// A backup has its definitions twice: as a catalog, from which it is restored, and as JSON, for import_definitions and
+// for releases before 0.3.
+
+// object is a JSON definition with the fields that say what it is about.
 type object struct {
 	admin.Definition `json:"-"`
 
-	VHost           string `json:"vhost"`
-	Name            string `json:"name"`
-	User            string `json:"user"`
-	Exchange        string `json:"exchange"`
-	Component       string `json:"component"`
-	Type            string `json:"type"`
-	Source          string `json:"source"`
-	Destination     string `json:"destination"`
-	DestinationType string `json:"destination_type"`
+	VHost string `json:"vhost"`
+	Name  string `json:"name"`
+	User  string `json:"user"`
 }
 
 func readObjects(all []admin.Definition) ([]object, error) {
@@ -41,27 +37,6 @@ func readObjects(all []admin.Definition) ([]object, error) {
 		}
 	}
 	return objects, nil
-}
-
-// key is the same for two definitions of one thing.
-func (o *object) key() [6]string {
-	if o.Section == admin.SectionBindings {
-		return [6]string{o.Section, o.JSON}
-	}
-	return [6]string{o.Section, o.VHost, o.Name, o.User, o.Exchange, o.Component}
-}
-
-func (o *object) String() string {
-	text := fmt.Sprintf("%s: %q", o.Section, o.Name+o.User)
-	if o.VHost != "" && o.Section != admin.SectionVHosts {
-		text += fmt.Sprintf(" in vhost %q", o.VHost)
-	}
-	return text
-}
-
-// startsTransfers reports whether the definition may set messages moving.
-func (o *object) startsTransfers() bool {
-	return o.Section == admin.SectionParameters && (o.Component == parameter.ComponentShovel || o.Component == parameter.ComponentUpstream)
 }
 
 func exportDefinitions(ctx context.Context, c *cluster) (all []admin.Definition, err error) {
@@ -112,64 +87,6 @@ func ofVHosts(objects []object, vhosts []string) []object {
 	})
 }
 
-// ofQueue chooses what one queue needs in a cluster that lacks it: the queue or the exchange that owns it, and its bindings with their
-// exchanges. Under another name it gets no bindings. A virtual host that is missing comes with its policies.
-func ofQueue(objects []object, q archive.Name, newName string, hasVHost bool) (chosen []object, err error) {
-	bound := func(o object) bool {
-		return newName == "" && o.Section == admin.SectionBindings && o.DestinationType == string(state.KindQueue) && o.Destination == q.Name
-	}
-	objects = slices.DeleteFunc(objects, func(o object) bool { return o.VHost != q.VHost })
-	sources := map[string]bool{}
-	for _, o := range objects {
-		if bound(o) {
-			sources[o.Source] = true
-		}
-	}
-	for _, o := range objects {
-		isQueue := o.Section == admin.SectionQueues && o.Name == q.Name
-		if isQueue && newName != "" {
-			if o, err = renamed(o, newName); err != nil {
-				return nil, err
-			}
-		}
-		if isQueue || bound(o) || o.Section == admin.SectionExchanges && (sources[o.Name] || state.OwnQueue(o.Name, o.Type) == q.Name) ||
-			!hasVHost && (o.Section == admin.SectionVHosts || o.Section == admin.SectionPolicies) {
-			chosen = append(chosen, o)
-		}
-	}
-	return chosen, nil
-}
-
-func renamed(o object, name string) (object, error) {
-	var fields map[string]json.RawMessage
-	err := json.Unmarshal([]byte(o.JSON), &fields)
-	if err == nil {
-		fields["name"], err = json.Marshal(name)
-	}
-	if err != nil {
-		return o, err
-	}
-	text, err := json.Marshal(fields)
-	o.Name, o.JSON = name, string(text)
-	return o, err
-}
-
-// absent returns those of the wanted definitions that a cluster lacks, and names those that it has in another form.
-func absent(wanted, present []object) (lacking []object, differing []string) {
-	has := make(map[[6]string]string, len(present))
-	for _, o := range present {
-		has[o.key()] = o.JSON
-	}
-	for _, o := range wanted {
-		if text, exists := has[o.key()]; !exists {
-			lacking = append(lacking, o)
-		} else if text != o.JSON {
-			differing = append(differing, o.String())
-		}
-	}
-	return lacking, differing
-}
-
 // vhostsIn lists the virtual hosts that a backup defines.
 func vhostsIn(b *archive.Backup) (names []string, _ error) {
 	var file struct{ VHosts []struct{ Name string } }
@@ -180,4 +97,76 @@ func vhostsIn(b *archive.Backup) (names []string, _ error) {
 		names = append(names, v.Name)
 	}
 	return names, nil
+}
+
+// exportCatalog asks each node at most once: during an upgrade, some may not know the request. Error: CodeUnsupported
+// if none does.
+func exportCatalog(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
+	for range c.info.Addresses {
+		err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+			all, err = admin.BackupObjects.All(ctx, n, admin.None{})
+			return err
+		})
+		if admin.CodeOf(err) != admin.CodeUnsupported {
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("export the metadata: %w", err)
+	}
+	return all, nil
+}
+
+// saveDefinitions gives a backup the cluster's definitions in both forms. earlier are its objects before the cut.
+func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earlier []catalog.Object) error {
+	all, err := exportDefinitions(ctx, c.cluster)
+	if err != nil {
+		return err
+	}
+	if b.Definitions, err = EncodeDefinitions(all, b.VHosts, c.Version); err != nil {
+		return err
+	}
+	objects, err := exportCatalog(ctx, c.cluster)
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		b.Catalog = nil
+		return nil
+	}
+	if err == nil {
+		err = catalog.SetPositions(objects, earlier)
+	}
+	if err != nil {
+		return err
+	}
+	b.Catalog, err = catalog.Pack(catalog.OfVHosts(objects, b.VHosts))
+	return err
+}
+
+// catalogOf returns the objects of a backup, and names the definitions of an older one that cannot be read.
+func catalogOf(b *archive.Backup) (objects []catalog.Object, lost []string, err error) {
+	if b.Catalog != nil {
+		objects, err = catalog.Unpack(b.Catalog)
+	} else {
+		var all []admin.Definition
+		if all, err = definitions.Parse(b.Definitions); err == nil {
+			objects, lost, err = catalog.FromDefinitions(all, b.ClusterName)
+		}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("backup %s: %w", b.ID, err)
+	}
+	return objects, lost, nil
+}
+
+// presentObjects returns the cluster's objects in a form that compares with those of b. JSON has lost the types of
+// arguments, so that a binding would otherwise be made a second time.
+func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catalog.Object, error) {
+	if b.Catalog != nil {
+		return exportCatalog(ctx, c)
+	}
+	all, err := exportDefinitions(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	objects, _, err := catalog.FromDefinitions(all, c.info.Name)
+	return objects, err
 }

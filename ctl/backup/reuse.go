@@ -16,18 +16,12 @@ type earlier map[string][]archive.Block
 
 // loadEarlier finds the blocks that b may use again: for each queue those of its newest backup, and those of interrupted backups.
 func (c *creation) loadEarlier(b *archive.Backup) error {
-	sizes, err := c.dir.DataFiles()
-	if err != nil {
-		return err
-	}
 	c.earlier = map[uint64]earlier{}
 	add := func(queue uint64, term string, block archive.Block) {
 		if c.earlier[queue] == nil {
 			c.earlier[queue] = earlier{}
 		}
-		if sizes[block.File] >= block.Offset+int64(block.Size) { // the messages of a file that is gone are copied again
-			c.earlier[queue][term] = append(c.earlier[queue][term], block)
-		}
+		c.earlier[queue][term] = append(c.earlier[queue][term], block)
 	}
 	ids, err := c.dir.IDs()
 	if err != nil {
@@ -42,6 +36,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 		if old.Cluster != b.Cluster || old.FromData {
 			continue
 		}
+		c.dir.Learn(old)
 		for _, q := range old.Queues {
 			if c.earlier[q.ID] == nil {
 				for _, block := range q.Blocks {
@@ -75,7 +70,8 @@ func (c *creation) reuse(ctx context.Context, q *source) error {
 		return nil
 	}
 	for term, blocks := range q.earlier {
-		if blocks = current(blocks, &q.survey); term != q.Term && len(blocks) > 0 {
+		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.isUnfit)
+		if term != q.Term && len(blocks) > 0 {
 			same, fault := c.sameHistory(ctx, q, blocks[len(blocks)-1])
 			if fault != nil {
 				q.fail(fault)
@@ -90,6 +86,25 @@ func (c *creation) reuse(ctx context.Context, q *source) error {
 	}
 	q.earlier = nil
 	return nil
+}
+
+// isUnfit reports whether a block lies in a file that is damaged or gone. All messages of such a file are copied again,
+// so that it is needed no longer than the older backups are.
+func (c *creation) isUnfit(b archive.Block) bool {
+	err := c.dir.Check(b.File, archive.TrustFor)
+	if err != nil {
+		c.unfit.Store(b.File, err)
+	}
+	return err != nil
+}
+
+// damageNotes names the files for which isUnfit held.
+func (c *creation) damageNotes() (notes []string) {
+	for _, err := range c.unfit.Range {
+		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, but older backups need it", err))
+	}
+	slices.Sort(notes)
+	return notes
 }
 
 // sameHistory reports whether the queue holds the last message of a block at the same position.

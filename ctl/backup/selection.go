@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"warren/ctl/backup/archive"
 	"warren/metadata/state"
@@ -10,7 +12,7 @@ import (
 
 // Selection says what of a directory is restored.
 type Selection struct {
-	ID     string   // empty: the newest backup that has what is asked for
+	ID     string   // empty: that of an unfinished restore, or else the newest that has what is asked for
 	VHosts []string // empty: all; with Queue, the default virtual host
 	// Queue is the only queue to restore, and ToQueue the name that it is restored under; both may be empty.
 	Queue, ToQueue string
@@ -47,53 +49,150 @@ func (s *Selection) Normalise() error {
 	return nil
 }
 
-// choose loads the backup to restore. It never passes over a newer backup that it cannot read.
-func (s *Selection) choose(dir *archive.Dir) (_ *archive.Backup, notes []string, _ error) {
-	if err := s.Normalise(); err != nil {
-		return nil, nil, err
-	}
+// shelf is what a directory offers for a selection.
+type shelf struct {
+	dir *archive.Dir
+	ids []string
+	// newest has, of each cluster, the newest backup with what is asked for; the newest of all comes first.
+	newest []*archive.Backup
+	// several: the directory has backups of more than one cluster.
+	several bool
+	// notes are about the first of newest.
+	notes []string
+}
+
+// look finds the backups that may be meant. It never passes over a newer backup that it cannot read.
+func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
 	ids, err := dir.IDs()
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, err
 	case len(ids) == 0:
-		return nil, nil, noSuch("%s has no finished backup", dir.Path())
+		return nil, noSuch("%s has no finished backup", dir.Path())
 	case s.ID != "" && !slices.Contains(ids, s.ID):
-		return nil, nil, noSuch("%s has no backup %q; warren backup list shows which it has", dir.Path(), s.ID)
-	case s.ID != "":
+		return nil, noSuch("%s has no backup %q; warren backup list shows which it has", dir.Path(), s.ID)
+	}
+	sh := &shelf{dir: dir, ids: ids}
+	if s.ID != "" {
 		ids = []string{s.ID}
 	}
 	var lacks error
+	clusters := map[string]bool{}
 	for _, id := range slices.Backward(ids) {
 		b, damaged, err := dir.Load(id)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w; --id chooses another backup", err)
+		if err != nil && len(sh.newest) == 0 {
+			return nil, fmt.Errorf("%w; --id chooses another backup", err)
 		}
-		if why := s.lackedBy(b); why != nil {
-			notes, lacks = append(notes, why.Error()), why
+		if err != nil {
 			continue
 		}
-		for _, err := range damaged {
-			notes = append(notes, err.Error()+"; its copy is used")
+		clusters[b.Cluster] = true
+		why := s.lackedBy(b)
+		switch {
+		case why == nil:
+			sh.offer(b, damaged, len(s.VHosts) == 0)
+		case len(sh.newest) == 0:
+			sh.notes, lacks = append(sh.notes, why.Error()), cmp.Or(lacks, why)
 		}
-		if len(s.VHosts) == 0 && len(b.VHosts) > 0 {
-			notes = append(notes, fmt.Sprintf("backup %s has only the vhosts %q", b.ID, b.VHosts))
+	}
+	sh.several = len(clusters) > 1
+	switch {
+	case len(sh.newest) > 0:
+		return sh, nil
+	case len(ids) > 1:
+		return nil, noSuch("%v; no earlier backup has it either", lacks)
+	}
+	return nil, lacks
+}
+
+// offer takes a backup that is older than those so far. If everything is asked for, a backup of all virtual hosts goes
+// before a newer one of some.
+func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
+	i := slices.IndexFunc(sh.newest, func(other *archive.Backup) bool { return other.Cluster == b.Cluster })
+	switch {
+	case i < 0:
+		i, sh.newest = len(sh.newest), append(sh.newest, b)
+	case everything && len(sh.newest[i].VHosts) > 0 && len(b.VHosts) == 0:
+		if newer := sh.newest[i]; i == 0 {
+			sh.notes = append(sh.notes, fmt.Sprintf("the newer backup %s has only the vhosts %q; --id or --vhost chooses it",
+				newer.ID, newer.VHosts))
 		}
-		return b, notes, nil
+		sh.newest[i] = b
+	default:
+		return
 	}
-	if len(ids) > 1 {
-		return nil, nil, noSuch("%v, nor has any later one", lacks)
+	for _, err := range damaged {
+		if i == 0 {
+			sh.notes = append(sh.notes, err.Error()+"; its copy is used")
+		}
 	}
-	return nil, nil, lacks
+}
+
+// choose returns the newest backup. Those of other clusters make it refuse, unless they were restored into the newest
+// one's cluster, or anyCluster is set.
+func (sh *shelf) choose(anyCluster bool) (*archive.Backup, error) {
+	b := sh.newest[0]
+	unrelated := func(other *archive.Backup) bool { return !slices.Contains(b.Predecessors, other.Cluster) }
+	if !anyCluster && slices.ContainsFunc(sh.newest[1:], unrelated) {
+		lines := []string{fmt.Sprintf("%s has backups of %d clusters, and nothing was restored. Choose one:",
+			sh.dir.Path(), len(sh.newest))}
+		for _, one := range sh.newest {
+			lines = append(lines, fmt.Sprintf("--id %s for cluster %q (ID %s): %d messages in %d queues",
+				one.ID, one.ClusterName, one.Cluster, one.Messages(), len(one.Queues)))
+		}
+		return nil, &SelectionError{strings.Join(lines, "\n")}
+	}
+	if sh.several {
+		sh.notes = append(sh.notes, fmt.Sprintf("backup %s is of cluster %q; the directory also has backups of another "+
+			"cluster, which --id chooses", b.ID, b.ClusterName))
+	}
+	return b, nil
+}
+
+// lastWith returns the ID of the newest backup of b's cluster before b that has each queue in full.
+func (sh *shelf) lastWith(b *archive.Backup) map[archive.Name]string {
+	last := map[archive.Name]string{}
+	for _, id := range sh.ids {
+		if id >= b.ID {
+			break
+		}
+		old, _, err := sh.dir.Load(id)
+		if err != nil || old.Cluster != b.Cluster {
+			continue // it is of no help
+		}
+		for _, q := range old.Queues {
+			if !slices.ContainsFunc(old.Missing, func(m archive.Missing) bool { return m.Name == q.Name }) {
+				last[q.Name] = id
+			}
+		}
+	}
+	return last
+}
+
+// elsewhere names the other virtual hosts in which a backup has a queue of the selected name; empty: there are none.
+func (s *Selection) elsewhere(b *archive.Backup) string {
+	var vhosts []string
+	for _, q := range b.Queues {
+		if q.Name.Name == s.Queue && q.VHost != s.VHosts[0] {
+			vhosts = append(vhosts, q.VHost)
+		}
+	}
+	if len(vhosts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("it has a queue of that name in the vhosts %q, which --vhost chooses", vhosts)
 }
 
 func (s *Selection) lackedBy(b *archive.Backup) error {
 	if s.Queue != "" {
 		name := archive.Name{VHost: s.VHosts[0], Name: s.Queue}
-		if !slices.ContainsFunc(b.Queues, func(q archive.Queue) bool { return q.Name == name }) {
-			return noSuch("backup %s has no %s", b.ID, name)
+		if slices.ContainsFunc(b.Queues, func(q archive.Queue) bool { return q.Name == name }) {
+			return nil
 		}
-		return nil
+		if hint := s.elsewhere(b); hint != "" {
+			return noSuch("backup %s has no %s; %s", b.ID, name, hint)
+		}
+		return noSuch("backup %s has no %s", b.ID, name)
 	}
 	if len(s.VHosts) == 0 {
 		return nil

@@ -14,7 +14,9 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/cold"
+	"warren/ctl/backup/scratch"
 	"warren/ctl/format"
+	"warren/ctl/launch"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/vfs"
 )
@@ -32,9 +34,10 @@ type backupCall struct {
 	*call
 	cc     *cli.Context
 	vhosts []string
+	server launch.Run // nil: the program has no node
 }
 
-func backupCommand(env Env) *cli.Command {
+func backupCommand(env Env, server launch.Run) *cli.Command {
 	var vhosts repeated
 	text := func(name, usage string, aliases ...string) cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, Aliases: aliases}
@@ -54,7 +57,7 @@ func backupCommand(env Env) *cli.Command {
 			Name: name, Usage: usage, ArgsUsage: "DIR", HideHelpCommand: true,
 			Flags: append(flags, &cli.BoolFlag{Name: "quiet", Usage: "show no progress"}, &cli.BoolFlag{Name: "q", Hidden: true}),
 			Action: func(cc *cli.Context) error {
-				c := &backupCall{call: &call{command: &command{name: "backup " + name}, env: env}, cc: cc, vhosts: vhosts}
+				c := &backupCall{call: &call{command: &command{name: "backup " + name}, env: env}, cc: cc, vhosts: vhosts, server: server}
 				if cc.NArg() != 1 && !cc.Bool("from-data") {
 					return &cliUsageError{fmt.Sprintf("backup %s takes one directory; see warren backup %[1]s --help", name)}
 				}
@@ -71,13 +74,20 @@ func backupCommand(env Env) *cli.Command {
 			sub("list", "list the backups in DIR", (*backupCall).list,
 				text("id", "list the queues of the backup with this `ID`"), text("formatter", "table, pretty_table, json or csv")),
 			sub("verify", "read all files in DIR and check their checksums", (*backupCall).verify),
-			sub("prune", "remove old backups from DIR", (*backupCall).prune, &cli.IntFlag{Name: "keep", Usage: "keep the newest `N` backups"}),
+			sub("rehearse", "prove that the newest backup works: restore it into a temporary node, and compare", (*backupCall).rehearse,
+				text("id", "the `ID` of the backup (default: the newest)"),
+				text("work-dir", "`DIR` for the temporary node's files (default: TMPDIR or /tmp)"),
+				text("max-rate", "copy at most `BYTES` per second, such as 50MB")),
+			sub("prune", "remove old backups from DIR", (*backupCall).prune,
+				&cli.IntFlag{Name: "keep", Usage: "keep the newest `N` complete backups"},
+				&cli.BoolFlag{Name: "drop-lost-queues", Usage: "also remove the last backup of a queue that later ones lack"},
+				text("drop-cluster", "remove all backups of the cluster with this `ID`")),
 			sub("restore", "restore a backup into a running cluster", (*backupCall).restore, slices.Concat(ofCluster, []cli.Flag{
 				text("id", "the `ID` of the backup (default: the newest)"), text("queue", "only this `QUEUE`"),
 				text("to-queue", "restore the queue under this `NAME`"),
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
-				&cli.BoolFlag{Name: "dry-run", Usage: "say what would be restored, and change nothing"},
+				&cli.BoolFlag{Name: "dry-run", Usage: "read the backup, say what would be restored, and change nothing"},
 			})...),
 		},
 	}
@@ -96,9 +106,10 @@ func (c *backupCall) failure(err error) error {
 		return errorf(exitTempFail, "%s was interrupted; the same command goes on where this one was", c.command.name)
 	case errors.Is(err, vfs.ErrLocked), errors.Is(err, context.DeadlineExceeded), admin.CodeOf(err) == admin.CodeTimeout:
 		return errorf(exitTempFail, "%v", err)
-	case errors.As(err, &selection), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups):
+	case errors.As(err, &selection), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups),
+		errors.Is(err, archive.ErrNotDroppable):
 		return errorf(exitDataErr, "%v", err)
-	case errors.As(err, &notEmpty):
+	case errors.As(err, &notEmpty), errors.Is(err, scratch.ErrNoRoom):
 		return errorf(exitUnavailable, "%v", err)
 	case errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*unreachableError)):
 		return errorf(exitDataErr, "%v", err)
@@ -260,19 +271,21 @@ func (c *backupCall) prune(context.Context) error {
 	if c.cc.Int("keep") < 1 {
 		return &cliUsageError{"backup prune needs --keep N, with N of 1 or more"}
 	}
+	if err := c.refuseEmpty("drop-cluster"); err != nil {
+		return err
+	}
 	dir, err := archive.OpenForWriting(c.cc.Args().First(), false)
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
-	p, err := dir.Prune(c.cc.Int("keep"))
+	p, err := dir.PruneTo(archive.Retention{
+		Keep: c.cc.Int("keep"), DropLostQueues: c.cc.Bool("drop-lost-queues"), DropCluster: c.cc.String("drop-cluster"),
+	})
 	if err != nil {
 		return err
 	}
-	for _, id := range slices.Backward(p.Removed) {
-		c.say("Removed backup %s", id)
-	}
-	c.say("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
+	c.sayPruned(p)
 	return nil
 }
 
@@ -281,6 +294,7 @@ func (c *backupCall) restore(ctx context.Context) error {
 	o := backup.RestoreOptions{
 		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
 		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
+		Obstacle: func(text string) { c.say("Warning: %s", text) },
 	}
 	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
 		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}

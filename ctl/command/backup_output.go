@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -156,7 +157,7 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	}
 	switch {
 	case len(lines) > 0:
-		return errorf(exitDataErr, "%s\nBring the files back from another copy of %s. Or move them away: the next backup then copies their "+
+		return errorf(exitDataErr, "%s\nBring the files back from another copy of %s. Otherwise the next backup copies their "+
 			"messages again, if the cluster still has them", strings.Join(lines, "\n"), dir.Path())
 	case found.Backups == 0:
 		return errorf(exitDataErr, "%s has no finished backup", dir.Path())
@@ -165,20 +166,67 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	return nil
 }
 
-func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
-	verb := "Restored"
-	if dryRun {
-		verb = "Would restore"
+func (c *backupCall) sayPruned(p archive.Pruned) {
+	for _, err := range p.Damaged {
+		c.say("Note: %v", err)
 	}
+	for _, s := range p.Spared {
+		queues := s.Queues[0].String()
+		if len(s.Queues) > 1 {
+			queues += fmt.Sprintf(" and %d more", len(s.Queues)-1)
+		}
+		c.say("Note: backup %s stays as the last with the messages of %s; --drop-lost-queues lets it go", s.ID, queues)
+	}
+	for _, id := range slices.Sorted(maps.Keys(p.Earlier)) {
+		c.say("Note: the backups of the other cluster %q are counted apart; --drop-cluster %s removes them", p.Earlier[id], id)
+	}
+	for _, id := range slices.Backward(p.Removed) {
+		c.say("Removed backup %s", id)
+	}
+	c.say("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
+}
+
+// accountText is the account of one queue, or of all.
+func accountText(q backup.RestoredQueue, restored string) string {
+	text := fmt.Sprintf("%d messages in the backup, %d %s", q.InBackup, q.Messages, restored)
+	if q.Consumed > 0 {
+		text += fmt.Sprintf(" (%d of them consumed since)", q.Consumed)
+	}
+	if q.Dropped > 0 {
+		text += fmt.Sprintf(", %d dropped by the queue's own rules", q.Dropped)
+	}
+	if q.Lacking() > 0 {
+		text += fmt.Sprintf(", %d NOT %s", q.Lacking(), restored)
+	}
+	return text
+}
+
+// sayAccount prints the notes and the account of a restore, and returns the sum of its queues.
+func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup.RestoredQueue) {
 	if c.sayNotes(r.Notes); r.Resumed {
 		c.say("Note: this goes on with an unfinished restore")
 	}
-	messages := uint64(0)
 	for _, q := range r.Queues {
-		messages += q.Messages
-		c.say("%s: %d messages", q.Name, q.Messages)
+		c.say("%s: %s", q.Name, accountText(q, restored))
+		all.InBackup += q.InBackup
+		all.Messages += q.Messages
+		all.Consumed += q.Consumed
+		all.Dropped += q.Dropped
 	}
-	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, messages, len(r.Queues), r.Definitions, r.Backup.ID)
+	if len(r.Queues) > 1 {
+		c.say("In all: %s", accountText(all, restored))
+	}
+	return all
+}
+
+func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
+	verb, restored := "Restored", "restored"
+	if dryRun {
+		verb, restored = "Would restore", "restorable"
+	}
+	all := c.sayAccount(r, restored)
+	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, all.Messages, len(r.Queues), r.Definitions,
+		r.Backup.ID)
 	switch {
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
@@ -186,5 +234,19 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	case len(r.Losses) > 0:
 		return errorf(exitDataErr, "%s", strings.Join(r.Losses, "\n"))
 	}
+	return nil
+}
+
+func (c *backupCall) sayRehearsed(r *backup.Restored) error {
+	all := c.sayAccount(r, "restored")
+	problems := strings.Join(slices.Concat(r.Losses, r.Failures), "\n")
+	switch {
+	case len(r.Losses) > 0:
+		return errorf(exitDataErr, "%s\nBackup %s does not come back whole", problems, r.Backup.ID)
+	case len(r.Failures) > 0:
+		return errorf(exitUnavailable, "%s\nThe temporary node could not take backup %s", problems, r.Backup.ID)
+	}
+	c.say("Backup %s works: a temporary node took its %d messages in %d queues, and has its definitions", r.Backup.ID,
+		all.InBackup, len(r.Queues))
 	return nil
 }

@@ -101,7 +101,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	commands = append(
 		commands,
 		clusterCommand(env),
-		backupCommand(env),
+		backupCommand(env, server),
 		completionCommand(env),
 		clientCommand(env),
 		&cli.Command{Name: "ctl", Usage: "rabbitmqctl: operate a node or cluster"},

@@ -18,6 +18,7 @@ import (
 func (a *adapter) backupHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.BackupCluster.By(a.backupCluster), admin.BackupQueues.From(a.backupQueues),
+		admin.BackupObjects.From(a.backupObjects), admin.BackupDefine.Changing(a.backupDefine),
 		admin.BackupSurvey.From(addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
 		admin.BackupMark.From(addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
 		admin.BackupRead.By(addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
@@ -62,6 +63,10 @@ func (a *adapter) restoreStep(b queuehost.Backups, ctx context.Context, r snapsh
 	if errors.Is(err, backingqueue.ErrTooLarge) {
 		return p, admin.Errorf(admin.CodeRefused, "a message is too large for the disk of %s", a.cfg.Node)
 	}
+	if q != nil && r.Step == snapshot.StepRewind && err == nil && p.Waiting == "" {
+		a.cfg.Log.Warn("restore of a backup begins anew: the queue has lost messages of it", "node", a.cfg.Node,
+			"queue", q.Name, "vhost", q.Vhost)
+	}
 	if q != nil && (r.Step == snapshot.StepBegin || r.Step == snapshot.StepAppend || r.Step == snapshot.StepReplace) && p.Begun && err == nil {
 		a.cfg.Log.Info("restore of a backup begun", "node", a.cfg.Node, "queue", q.Name, "vhost", q.Vhost, "mode", string(r.Step))
 	}
@@ -77,6 +82,8 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
 			Restores: s.FeatureEnabled(state.FeatureBackup),
 		}
+		_, older := s.Unsupported(state.FeatureRelease3)
+		c.Counts, c.Predecessors = !older, Predecessors(s)
 		for _, n := range s.Nodes() {
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}
@@ -138,6 +145,16 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		}
 	}
 	return b
+}
+
+// Predecessors are the IDs of the clusters whose backups were restored into this one as a whole.
+func Predecessors(s *state.State) (ids []string) {
+	for _, g := range s.Globals() {
+		if g.Name == admin.PredecessorsParameter && json.Unmarshal([]byte(g.Value), &ids) != nil {
+			return nil // an operator has overwritten it
+		}
+	}
+	return ids
 }
 
 // lastBackup is when the last complete backup was finished, in Unix seconds; 0: never.

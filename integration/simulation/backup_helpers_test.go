@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -92,10 +94,15 @@ func (b tool) restore(o backup.RestoreOptions) *backup.Restored {
 }
 
 // serving starts a cluster with roomy disks in the test's bubble.
-func serving(t *testing.T, seed uint64, nodes int) *Cluster {
+func serving(t *testing.T, seed uint64, nodes int, settings ...func(*config.Config)) *Cluster {
 	c := New(t, Options{
 		Seed: seed, Nodes: nodes, Path: Path{Latency: 200 * time.Microsecond, Jitter: 200 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond},
-		DiskSize: 128 << 20, Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 4 << 20} },
+		DiskSize: 128 << 20, Configure: func(c *config.Config) {
+			c.DiskFree = config.Limit{Absolute: 4 << 20}
+			for _, set := range settings {
+				set(c)
+			}
+		},
 	})
 	for _, n := range c.Nodes {
 		n.Start()
@@ -104,6 +111,17 @@ func serving(t *testing.T, seed uint64, nodes int) *Cluster {
 		must(t, n.Connect().Close())
 	}
 	return c
+}
+
+// overwrite damages a file in place, and gives it its old time of modification again.
+func overwrite(t testing.TB, path string, at int64) {
+	t.Helper()
+	before, err := os.Stat(path)
+	must(t, err)
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	must(t, err)
+	_, err = file.WriteAt([]byte("rot"), at)
+	must(t, errors.Join(err, file.Close(), os.Chtimes(path, time.Time{}, before.ModTime())))
 }
 
 func declareQueue(t testing.TB, ch *rabbit.Channel, name string, args rabbit.Table) {

@@ -1,14 +1,15 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
+	"warren/ctl/backup/catalog"
 	snap "warren/dataplane/snapshot"
 )
 
@@ -32,16 +33,16 @@ func TestRestoreCreatesShovelsAndUpstreamsLast(t *testing.T) {
 			defer mu.Unlock()
 			if r, ok := args.(snap.RestoreRequest); ok && r.Step == snap.StepWrite {
 				steps = append(steps, "messages")
-			} else if file, ok := args.(admin.DefinitionsFile); ok {
-				text, _ := file.Text() // the node reports a bad one
-				for _, what := range []string{"q", "shovel", "federation-upstream"} {
-					if strings.Contains(string(text), `"`+what+`"`) && !slices.Contains(steps, what) {
-						steps = append(steps, what)
+			} else if file, ok := args.(admin.BackupDefinitions); ok && !file.DryRun {
+				objects, _ := catalog.Unpack(file.Packed) // the node reports bad ones
+				for _, o := range objects {
+					if o.Kind == catalog.Queue && o.Name == "q" || o.Kind == catalog.Parameter {
+						steps = append(steps, cmp.Or(o.Detail, o.Name))
 					}
 				}
 			}
 		}}.restore(backup.RestoreOptions{})
-		if want := []string{"q", "messages", "shovel", "federation-upstream"}; !slices.Equal(steps, want) {
+		if want := []string{"q", "messages", "federation-upstream", "shovel"}; !slices.Equal(steps, want) {
 			t.Errorf("the restore sent %q, want %q", steps, want)
 		}
 		n.holdsNumbers("q", 0, 3)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -307,10 +306,7 @@ func TestBackupNamesWhatItLacks(t *testing.T) {
 
 		blocks := created.Queues[0].Blocks
 		damaged := blocks[1]
-		file, err := os.OpenFile(filepath.Join(b.dir, "data", damaged.File), os.O_WRONLY, 0)
-		must(t, err)
-		_, err = file.WriteAt([]byte("rot"), damaged.Offset+100)
-		must(t, errors.Join(err, file.Close()))
+		overwrite(t, filepath.Join(b.dir, "data", damaged.File), damaged.Offset+100)
 		_, err = leader.channel().QueuePurge("q", false)
 		must(t, err)
 		r, err := b.tryRestore(context.Background(), backup.RestoreOptions{})

@@ -99,7 +99,7 @@ func TestPrune(t *testing.T) {
 	old := add(func(*Backup) {})
 	write(t, d) // interrupted, and overtaken
 	complete := add(func(*Backup) {}, old.Queues[0].Blocks...)
-	gone, newest := add(partial), add(partial)
+	retried, newest := add(partial), add(partial)
 	write(t, d) // interrupted
 
 	reader, err := Open(d.path)
@@ -111,7 +111,7 @@ func TestPrune(t *testing.T) {
 	p, err := d.Prune(1)
 	must(t, err)
 	ids, _ := d.IDs()
-	if !slices.Equal(p.Removed, []string{gone.ID, old.ID}) || !slices.Equal(ids, []string{ofVHost.ID, complete.ID, newest.ID}) || p.Files != 2 {
+	if !slices.Equal(p.Removed, []string{old.ID}) || !slices.Equal(ids, []string{ofVHost.ID, complete.ID, retried.ID, newest.ID}) || p.Files != 1 {
 		t.Errorf("pruned %+v, left %v", p, ids)
 	}
 	unfinished, _ := d.Unfinished()
@@ -154,5 +154,16 @@ func TestManifestNamesNoFileElsewhere(t *testing.T) {
 	must(t, d.Commit(b))
 	if _, _, err := d.Load(b.ID); !errors.As(err, new(*DamageError)) {
 		t.Errorf("load: %v", err)
+	}
+}
+
+func TestNamesKeepTheirBytes(t *testing.T) {
+	d := newDir(t)
+	b := write(t, d)
+	b.Queues[0].Name = Name{"/", "caf\xe9"}
+	must(t, d.Commit(b))
+	loaded, _, err := d.Load(b.ID)
+	if must(t, err); loaded.Queues[0].Name != b.Queues[0].Name {
+		t.Errorf("got %s", loaded.Queues[0].Name)
 	}
 }

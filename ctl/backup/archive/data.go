@@ -149,6 +149,7 @@ func (d *Dir) Read(b Block, buffer []byte) ([]byte, error) {
 		buffer, err = readBlock(f, b, buffer)
 	}
 	if err != nil {
+		d.distrust(b.File)
 		return nil, &DamageError{path.Join(dataDir, b.File), err}
 	}
 	return buffer, nil
@@ -202,6 +203,7 @@ func (d *Dir) ReadIndex(name string) (index Index, err error) {
 		index, err = readIndex(f)
 	}
 	if err != nil {
+		d.distrust(name)
 		return Index{}, &DamageError{path.Join(dataDir, name), err}
 	}
 	for i := range index.Blocks {

@@ -39,6 +39,11 @@ var ErrNoBackups = errors.New("not a directory of backups")
 type Dir struct {
 	path  string
 	locks []*os.File
+	trust trust
+}
+
+func newDirAt(path string) *Dir {
+	return &Dir{path: path, trust: trust{stamps: map[string]Stamp{}, damaged: map[string]error{}}}
 }
 
 // Path is where the directory is.
@@ -46,7 +51,7 @@ func (d *Dir) Path() string { return d.path }
 
 // Open opens a directory for reading, which may be read-only. It keeps Prune away until Close.
 func Open(path string) (*Dir, error) {
-	d := &Dir{path: path}
+	d := newDirAt(path)
 	if err := d.checkFormat(); err != nil {
 		return nil, err
 	}
@@ -59,7 +64,7 @@ func Open(path string) (*Dir, error) {
 
 // OpenForWriting opens a directory for one writer. With create it makes the directory if that is missing or empty.
 func OpenForWriting(path string, create bool) (_ *Dir, err error) {
-	d := &Dir{path: path}
+	d := newDirAt(path)
 	if create {
 		if err := os.MkdirAll(path, 0o700); err != nil {
 			return nil, fmt.Errorf("create the backup directory: %w", err)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"warren/dataplane/snapshot"
 	"warren/dataplane/vfs"
@@ -30,6 +31,33 @@ type Backup struct {
 	Missing     []Missing       `json:"missing,omitempty"`
 	Queues      []Queue         `json:"queues"`
 	Definitions json.RawMessage `json:"definitions"`
+	// Catalog is the exact form of the definitions, as catalog.Pack compresses it. Releases before 0.3 wrote none.
+	Catalog []byte `json:"catalog,omitempty"`
+	// Predecessors are the IDs of the clusters whose backups had been restored into this one as a whole.
+	Predecessors []string `json:"predecessors,omitempty"`
+	// Verified has a stamp for each data file. Commit fills it in.
+	Verified map[string]Stamp `json:"verified,omitempty"`
+}
+
+// files returns the names of the data files that the backup needs.
+func (b *Backup) files() map[string]bool {
+	names := map[string]bool{}
+	for i := range b.Queues {
+		for _, block := range b.Queues[i].Blocks {
+			names[block.File] = true
+		}
+	}
+	return names
+}
+
+// Bytes is the size of the backup's blocks.
+func (b *Backup) Bytes() (n int64) {
+	for i := range b.Queues {
+		for _, block := range b.Queues[i].Blocks {
+			n += int64(block.Size)
+		}
+	}
+	return n
 }
 
 // Complete reports whether the backup has all that it was to have.
@@ -57,19 +85,48 @@ type Name struct {
 // String is the name as errors have it, with control characters escaped.
 func (n Name) String() string { return fmt.Sprintf("queue %q in vhost %q", n.Name, n.VHost) }
 
-// Missing is a queue that could not be read.
+// RawName is the bytes of a virtual host's and a queue's name where JSON, which has only UTF-8, would change them.
+type RawName [][]byte
+
+func rawOf(n Name) RawName {
+	if utf8.ValidString(n.VHost) && utf8.ValidString(n.Name) {
+		return nil
+	}
+	return RawName{[]byte(n.VHost), []byte(n.Name)}
+}
+
+func (r RawName) or(n Name) Name {
+	if len(r) != 2 {
+		return n
+	}
+	return Name{string(r[0]), string(r[1])}
+}
+
+// eachName calls f with every name of a queue in the backup.
+func (b *Backup) eachName(f func(*Name, *RawName)) {
+	for i := range b.Queues {
+		f(&b.Queues[i].Name, &b.Queues[i].Raw)
+	}
+	for i := range b.Missing {
+		f(&b.Missing[i].Name, &b.Missing[i].Raw)
+	}
+}
+
+// Missing is a queue that could not be read, or not all of it.
 type Missing struct {
 	Name
-	Reason string `json:"reason"`
+	Raw    RawName `json:"raw_name,omitempty"`
+	Reason string  `json:"reason"`
 }
 
 // Queue is the messages of a queue.
 type Queue struct {
 	Name
-	Type  string `json:"type"`
-	ID    uint64 `json:"id"`
-	Term  string `json:"term,omitempty"` // see admin.BackupQueue
-	Moves bool   `json:"moves,omitempty"`
+	Raw   RawName `json:"raw_name,omitempty"`
+	Type  string  `json:"type"`
+	ID    uint64  `json:"id"`
+	Term  string  `json:"term,omitempty"` // see admin.BackupQueue
+	Moves bool    `json:"moves,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue
@@ -178,6 +235,7 @@ func (d *Dir) loadFile(id, file string) (*Backup, error) {
 	if err != nil {
 		return nil, &DamageError{file, err}
 	}
+	b.eachName(func(n *Name, raw *RawName) { *n = raw.or(*n) })
 	return &b, nil
 }
 
@@ -211,6 +269,8 @@ func checksum(b []byte) string {
 
 // Commit finishes a backup. The Writer of its blocks must be closed.
 func (d *Dir) Commit(b *Backup) error {
+	b.Verified = d.stampsOf(b)
+	b.eachName(func(n *Name, raw *RawName) { *raw = rawOf(*n) })
 	var body bytes.Buffer
 	enc := json.NewEncoder(&body)
 	enc.SetEscapeHTML(false)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 
@@ -12,24 +13,52 @@ import (
 	"warren/dataplane/vfs"
 )
 
+// Retention says which backups stay, of each cluster and each choice of virtual hosts.
+type Retention struct {
+	// Keep is how many complete backups stay, with the partial ones that are newer than the oldest of them.
+	Keep int
+	// DropLostQueues lets a backup go although it is the last with the messages of a queue that later ones lack.
+	DropLostQueues bool
+	// DropCluster is the ID of a cluster all of whose backups go. Another cluster must have one.
+	DropCluster string
+}
+
+// ErrNotDroppable refuses Retention.DropCluster.
+var ErrNotDroppable = errors.New("is not the ID of one of several clusters in the directory")
+
 // Pruned is the result of Prune.
 type Pruned struct {
 	Removed []string // IDs, newest first
 	Kept    int
+	// Spared are the backups that stay only because of queues that later ones lack.
+	Spared []Spared
+	// Damaged are the backups that were complete, and are not counted.
+	Damaged []error
+	// Earlier has the name of each cluster, by its ID, that has backups and did not make the newest one.
+	Earlier map[string]string
 	Files   int // data files that were removed
 	Bytes   int64
 }
 
-// Prune keeps the newest keep backups, and the newest complete one, of each cluster and each choice of virtual hosts. It removes the
-// other backups, and the data files that neither a kept nor an interrupted backup needs. The directory must be open for writing.
-func (d *Dir) Prune(keep int) (p Pruned, _ error) {
-	if keep < 1 {
+// Spared is the last backup that has the messages of some queues.
+type Spared struct {
+	ID     string
+	Queues []Name
+}
+
+// Prune is PruneTo with the usual retention.
+func (d *Dir) Prune(keep int) (Pruned, error) { return d.PruneTo(Retention{Keep: keep}) }
+
+// PruneTo removes the backups that are not to stay, and the data files that neither a kept nor an interrupted backup
+// needs. The directory must be open for writing.
+func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
+	if r.Keep < 1 {
 		return p, errors.New("at least one backup must be kept")
 	}
 	if err := d.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {
 		return p, err
 	}
-	needed, err := d.choose(keep, &p)
+	needed, err := d.choose(r, &p)
 	if err != nil {
 		return Pruned{}, fmt.Errorf("nothing was removed: %w", err)
 	}
@@ -58,8 +87,15 @@ func (d *Dir) Prune(keep int) (p Pruned, _ error) {
 	return p, nil
 }
 
+// series are the backups of one cluster and one choice of virtual hosts that Prune has kept so far.
+type series struct {
+	complete int
+	// whole are the IDs of the queues that one of them has in full. A queue that was declared anew has another ID.
+	whole map[uint64]bool
+}
+
 // choose decides which backups go, and returns the data files that stay.
-func (d *Dir) choose(keep int, p *Pruned) (needed map[string]bool, _ error) {
+func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 	ids, err := d.IDs()
 	if err != nil {
 		return nil, err
@@ -72,23 +108,90 @@ func (d *Dir) choose(keep int, p *Pruned) (needed map[string]bool, _ error) {
 	for _, name := range unfinished {
 		needed[name] = true
 	}
-	kept, complete := map[string]int{}, map[string]bool{}
+	all := map[string]*series{}
+	newest, dropped := "", false
+	p.Earlier = map[string]string{}
 	for _, id := range slices.Backward(ids) {
 		b, _, err := d.Load(id)
 		if err != nil {
 			return nil, fmt.Errorf("%w; bring one of the two files back, or delete both", err)
 		}
-		series := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
-		if kept[series] >= keep && (complete[series] || !b.Complete()) {
+		if r.DropCluster != "" && b.Cluster == r.DropCluster {
+			p.Removed, dropped = append(p.Removed, id), true
+			continue
+		}
+		if p.Kept == 0 {
+			newest = b.Cluster
+		} else if b.Cluster != newest {
+			p.Earlier[b.Cluster] = b.ClusterName
+		}
+		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
+		if all[key] == nil {
+			all[key] = &series{whole: map[uint64]bool{}}
+		}
+		if !d.stays(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)
 			continue
 		}
-		kept[series], complete[series], p.Kept = kept[series]+1, complete[series] || b.Complete(), p.Kept+1
-		for _, q := range b.Queues {
-			for _, block := range q.Blocks {
-				needed[block.File] = true
-			}
+		p.Kept++
+		for file := range b.files() {
+			needed[file] = true
 		}
 	}
+	if r.DropCluster != "" && (!dropped || p.Kept == 0) {
+		return nil, fmt.Errorf("%q %w", r.DropCluster, ErrNotDroppable)
+	}
 	return needed, nil
+}
+
+// stays decides on a backup that is older than those of its series so far.
+func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
+	d.Learn(b)
+	recent := s.complete < r.Keep
+	lacking := map[Name]bool{}
+	for _, m := range b.Missing {
+		lacking[m.Name] = true
+	}
+	var damage error
+	var last []Name
+	for i := range b.Queues {
+		q := &b.Queues[i]
+		if lacking[q.Name] || s.whole[q.ID] && !recent {
+			continue
+		}
+		if err := d.checkQueue(q); err != nil {
+			damage = err
+			continue
+		}
+		if !s.whole[q.ID] && len(q.Blocks) > 0 {
+			last = append(last, q.Name)
+		}
+		s.whole[q.ID] = true
+	}
+	switch {
+	case recent && b.Complete() && damage != nil:
+		p.Damaged = append(p.Damaged, fmt.Errorf("backup %s does not count: %w", b.ID, damage))
+	case recent && b.Complete():
+		s.complete++
+	case recent:
+	case len(last) == 0 || r.DropLostQueues:
+		return false
+	default:
+		p.Spared = append(p.Spared, Spared{b.ID, last})
+	}
+	return true
+}
+
+// checkQueue reads those of a queue's data files that have changed. Age alone is no reason: Prune leaves no stamps, and
+// would read the files of older backups every night.
+func (d *Dir) checkQueue(q *Queue) error {
+	for i, block := range q.Blocks {
+		if i > 0 && block.File == q.Blocks[i-1].File {
+			continue
+		}
+		if err := d.Check(block.File, math.MaxInt64); err != nil {
+			return err
+		}
+	}
+	return nil
 }

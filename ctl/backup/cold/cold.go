@@ -16,7 +16,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
 	"warren/ctl/node"
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/snapshot"
 	"warren/metadata/state"
 )
@@ -80,7 +82,8 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: s.ClusterID(), ClusterName: s.ClusterName(), FromData: true, Queues: []archive.Queue{},
-		VHosts: slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
+		Predecessors: node.Predecessors(s),
+		VHosts:       slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
 	}
 	for _, vhost := range b.VHosts {
 		if _, ok := s.Vhost(vhost); !ok {
@@ -94,6 +97,13 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	})
 	if err == nil {
 		b.Definitions, err = backup.EncodeDefinitions(all, b.VHosts, o.Version)
+	}
+	if err != nil {
+		return nil, err
+	}
+	objects, err := catalog.Export(s)
+	if err == nil {
+		b.Catalog, err = catalog.Pack(catalog.OfVHosts(objects, b.VHosts))
 	}
 	return b, err
 }
@@ -149,9 +159,12 @@ func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *arch
 			if err := ctx.Err(); err != nil {
 				return "", err
 			}
-			block, err := snapshot.Collect(p.from.store.Get, p.from.Epochs, left)
+			block, err := snapshot.Collect(getter(p.from, copies), p.from.Epochs, left)
 			if err != nil {
 				return "", err
+			}
+			if len(block.Damaged) > 0 {
+				lacks = "some messages are damaged in every data directory that has them"
 			}
 			if left = left.Without(snapshot.Between(0, block.Next)); len(block.Positions) == 0 {
 				continue
@@ -166,4 +179,23 @@ func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *arch
 		}
 	}
 	return lacks, nil
+}
+
+// getter reads from one copy, and takes a message that is damaged there from another.
+func getter(from *queueCopy, copies []*queueCopy) snapshot.Getter {
+	return func(position uint64) (backingqueue.Entry, bool, error) {
+		e, ok, err := from.store.Get(position)
+		if !errors.Is(err, backingqueue.ErrDamaged) {
+			return e, ok, err
+		}
+		for _, c := range copies {
+			if c.Epochs.Of(position) != from.Epochs.Of(position) {
+				continue
+			}
+			if other, ok, err := c.store.Get(position); ok && err == nil {
+				return other, true, nil
+			}
+		}
+		return e, false, err
+	}
 }

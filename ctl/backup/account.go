@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/snapshot"
+)
+
+// maxRewinds is how often one call begins a queue anew that has lost messages.
+const maxRewinds = 3
+
+// count asks a queue what has become of its messages. If some are not accounted for, the queue is to be filled anew:
+// they were purged, or were transient when all its nodes stopped, or a failover or a disk has lost them.
+func (r *restoration) count(ctx context.Context, q *destination) error {
+	p, err := r.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
+	if err != nil {
+		return err
+	}
+	q.account = p.Account
+	if p.Account.Total() >= q.readable() {
+		return nil
+	}
+	lost := q.readable() - p.Account.Total()
+	if q.rewinds == maxRewinds {
+		return admin.Errorf(admin.CodeRefused, "it has lost %d messages of the backup again, after %d new beginnings", lost, maxRewinds)
+	}
+	q.rewinds++
+	q.claimed, q.filled = false, false
+	q.redelivered = q.redelivered || p.Account.Consumed > 0 || p.Account.Delivering
+	note := fmt.Sprintf("%s had lost %d of its restored messages, by a purge or a crash, so it was restored anew", q.Name, lost)
+	if p.Account.Consumed > 0 {
+		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.out.Notes = append(r.out.Notes, note)
+	return nil
+}
+
+// account completes the result with a line for each queue, and with the reasons for what is lacking.
+func (r *restoration) account() {
+	slices.SortFunc(r.queues, func(a, b *destination) int {
+		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name.Name, b.Name.Name))
+	})
+	for _, q := range r.queues {
+		if q.skipped && q.refusal == "" {
+			continue
+		}
+		line := q.line(r.DryRun)
+		r.out.Queues = append(r.out.Queues, line)
+		switch {
+		case q.refusal != "":
+			r.out.Losses = append(r.out.Losses, q.refusal)
+		case q.failure != nil:
+			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: %v", q.Name, q.failure))
+		case q.behind:
+			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: not all mirrors are synchronised", q.Name))
+		}
+		if q.refusal == "" && line.Lacking() > 0 {
+			r.out.Losses = append(r.out.Losses, q.damage()...)
+		}
+	}
+}
+
+// line is the queue's account. A crash can have a removal counted twice, so the counts are cut to what the backup has.
+func (q *destination) line(dryRun bool) RestoredQueue {
+	line := RestoredQueue{Name: q.Name, InBackup: q.source.Messages()}
+	switch {
+	case q.skipped:
+	case dryRun:
+		line.Messages = q.readable()
+	default:
+		held := min(q.account.Held, line.InBackup)
+		line.Consumed = min(q.account.Consumed, line.InBackup-held)
+		line.Messages = held + line.Consumed
+		line.Dropped = min(q.account.Dropped, line.InBackup-line.Messages)
+	}
+	return line
+}
+
+// readable is how many of the queue's messages are not in blocks that were found damaged.
+func (q *destination) readable() uint64 {
+	n := q.source.Messages()
+	for i := range q.damaged {
+		n -= q.source.Blocks[i].Positions.Count()
+	}
+	return n
+}
+
+// damage has a sentence for each damaged file of the queue.
+func (q *destination) damage() (sentences []string) {
+	var files []string
+	lost, causes := map[string]uint64{}, map[string]error{}
+	for i, b := range q.source.Blocks {
+		if q.damaged[i] == nil {
+			continue
+		}
+		if causes[b.File] == nil {
+			causes[b.File], files = q.damaged[i], append(files, b.File)
+		}
+		lost[b.File] += b.Positions.Count()
+	}
+	for _, file := range files {
+		sentences = append(sentences, fmt.Sprintf("%d messages of %s are not restored: %v", lost[file], q.source.Name, causes[file]))
+	}
+	return sentences
+}
+
+// noteMissing names the selected queues that the backup lacks, and the earlier backups that have them.
+func (r *restoration) noteMissing(sh *shelf) {
+	missing := slices.DeleteFunc(slices.Clone(r.out.Backup.Missing), func(m archive.Missing) bool { return !r.includes(m.Name) })
+	if len(missing) == 0 {
+		return
+	}
+	last := sh.lastWith(r.out.Backup)
+	for _, m := range missing {
+		text := fmt.Sprintf("the backup lacks messages of %s: %s", m.Name, m.Reason)
+		if id := last[m.Name]; id != "" {
+			text += fmt.Sprintf("; restore it with --queue and --id %s", id)
+		}
+		r.out.Losses = append(r.out.Losses, text)
+	}
+}

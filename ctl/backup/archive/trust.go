@@ -1,0 +1,124 @@
+package archive
+
+import (
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A backup builds on a data file only if the file was written, or read and found whole, within TrustFor, and the file
+// system has recorded no change of it since (backup.md, Verification).
+
+// TrustFor is how long a data file that has not changed is taken for whole.
+const TrustFor = 72 * time.Hour
+
+// Stamp says when a data file was known to be whole, and what the file system said of it then.
+type Stamp struct {
+	At time.Time `json:"at"`
+	fileState
+}
+
+// fileState changes with every write to a file, and when it is replaced. No program can set Changed.
+type fileState struct {
+	Size    int64  `json:"size"`
+	Inode   uint64 `json:"inode"`
+	Changed int64  `json:"ctime_ns"`
+}
+
+// trust is what an open directory knows of its data files.
+type trust struct {
+	mu      sync.Mutex
+	stamps  map[string]Stamp
+	damaged map[string]error
+}
+
+func stateOf(path string) (fileState, error) {
+	var s unix.Stat_t
+	if err := unix.Stat(path, &s); err != nil {
+		return fileState{}, &os.PathError{Op: "stat", Path: path, Err: err}
+	}
+	return fileState{Size: s.Size, Inode: s.Ino, Changed: s.Ctim.Nano()}, nil
+}
+
+// Learn takes the stamps of a backup in the directory, unless it has newer ones. A file that was changed in the same
+// tick of the file system's clock as the manifest could have changed again unnoticed, so its stamp does not count.
+func (d *Dir) Learn(b *Backup) {
+	var written int64
+	for _, file := range manifestFiles(b.ID) {
+		if info, err := os.Stat(d.join(file)); err == nil {
+			written = max(written, info.ModTime().UnixNano())
+		}
+	}
+	d.trust.mu.Lock()
+	defer d.trust.mu.Unlock()
+	for file, stamp := range b.Verified {
+		if stamp.Changed < written && stamp.At.After(d.trust.stamps[file].At) {
+			d.trust.stamps[file] = stamp
+		}
+	}
+}
+
+// Check returns nil if a data file is whole. It reads the file unless that is unchanged since a stamp that is younger
+// than maxAge. Error: *DamageError.
+func (d *Dir) Check(file string, maxAge time.Duration) error {
+	t := &d.trust
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.damaged[file]; err != nil {
+		return err
+	}
+	now, err := stateOf(d.join(dataDir, file))
+	if err != nil {
+		return &DamageError{path.Join(dataDir, file), err}
+	}
+	if stamp, ok := t.stamps[file]; ok && stamp.fileState == now {
+		if age := time.Since(stamp.At); age >= 0 && age < maxAge {
+			return nil
+		}
+	}
+	delete(t.stamps, file)
+	if err := d.readWhole(file); err != nil {
+		t.damaged[file] = err
+		return err
+	}
+	t.stamps[file] = Stamp{time.Now().UTC(), now}
+	return nil
+}
+
+func (d *Dir) readWhole(file string) error {
+	index, err := d.ReadIndex(file)
+	var buffer []byte
+	for i := 0; err == nil && i < len(index.Blocks); i++ {
+		buffer, err = d.Read(index.Blocks[i].Block, buffer)
+	}
+	return err
+}
+
+// distrust has the next backup read a file that was found damaged. Setting its mode again moves its change time, and
+// nothing else. Where that fails, the directory is a read-only copy or somebody else's.
+func (d *Dir) distrust(file string) {
+	if info, err := os.Stat(d.join(dataDir, file)); err == nil {
+		_ = os.Chmod(d.join(dataDir, file), info.Mode())
+	}
+}
+
+// stampsOf returns the stamps of a backup's data files: those that it has just written, and those that were checked.
+func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
+	d.trust.mu.Lock()
+	defer d.trust.mu.Unlock()
+	stamps := map[string]Stamp{}
+	for file := range b.files() {
+		if stamp, ok := d.trust.stamps[file]; ok {
+			stamps[file] = stamp
+		} else if strings.HasPrefix(file, b.ID) {
+			if now, err := stateOf(d.join(dataDir, file)); err == nil {
+				stamps[file] = Stamp{time.Now().UTC(), now}
+			}
+		}
+	}
+	return stamps
+}

@@ -1,0 +1,82 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/declare"
+	"warren/metadata/state"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cluster returns the metadata of one node with some feature flags after some commands.
+func cluster(t *testing.T, features []string, cmds ...state.Command) *state.State {
+	trial := state.NewTrial(state.New().Image())
+	for _, cmd := range append([]state.Command{
+		&state.InitCluster{ID: "id", User: "guest", Features: features},
+		&state.NodeUp{Node: "n", Incarnation: 1, Versions: state.Versions{Features: features}},
+	}, cmds...) {
+		_, err := trial.Do(cmd)
+		must(t, err)
+	}
+	return trial.State()
+}
+
+// restore passes the objects of one cluster, packed, to another's check.
+func restore(t *testing.T, from, to *state.State, quotas state.Quotas, extra ...Object) check.Result {
+	objects, err := Export(from)
+	must(t, err)
+	packed, err := Pack(append(objects, extra...))
+	must(t, err)
+	objects, err = Unpack(packed)
+	must(t, err)
+	return check.Restore(Named(objects), to.Image(), quotas, check.Options{Node: declare.Node{Name: "n"}})
+}
+
+func TestOwedHistoryStaysOwed(t *testing.T) {
+	all := state.SupportedFeatures()
+	b := state.Binding{Vhost: "/", Source: "h", Kind: state.KindQueue, Destination: "q"}
+	from := cluster(t, all, &state.DeclareExchange{Vhost: "/", Name: "h", Type: state.HistoryExchange}, &state.DeclareQueue{Vhost: "/", Name: "q"},
+		&state.ReplayHistory{Binding: b, Owner: state.Owner{Node: "n", Incarnation: 1}, Step: state.ReplayClaim})
+	r := restore(t, from, cluster(t, all), state.Quotas{Vhosts: state.NoQuota})
+	if to := cluster(t, all, r.Commands...); !to.OwesHistory(&b) || len(to.ReplayReleases("n", 1)) > 0 {
+		t.Error("the restored binding is not owed its history, or a connection of the old cluster has claimed it")
+	}
+}
+
+func TestWhatAClusterCannotHoldIsNamedWithTheCure(t *testing.T) {
+	stream := []state.Argument{{Key: state.ArgQueueType, Type: "longstr", Text: "stream"}}
+	from := cluster(t, state.SupportedFeatures(), &state.PutVhost{Name: "second"},
+		&state.DeclareQueue{Vhost: "/", Name: "log", Durable: true, Compared: stream}, &state.DeclareQueue{Vhost: "/", Name: "plain"})
+	deletion, err := state.Encode(&state.DeleteVhost{Name: "/"}, state.Request{})
+	must(t, err)
+	r := restore(t, from, cluster(t, []string{state.FeatureOperators}), state.Quotas{Vhosts: 1},
+		Object{Kind: "novelty", Commands: [][]byte{deletion}})
+	for _, want := range []string{"enable_feature_flag " + state.FeatureQueueTypes, "vhost_max", "this version cannot read it"} {
+		if got := r.Report.Refusals(); !strings.Contains(got, want) || r.Report.Refused != 3 {
+			t.Errorf("the refusals %q lack %q, or are not three", got, want)
+		}
+	}
+	if _, ok := cluster(t, nil, r.Commands...).Queue("/", "plain"); !ok {
+		t.Error("the other queue is not restored")
+	}
+}
+
+func TestDefinitionsBeyondTheirLimitAreConverted(t *testing.T) {
+	objects, lost, err := FromDefinitions([]admin.Definition{
+		{Section: admin.SectionVHosts, JSON: `{"name":"v"}`},
+		{Section: admin.SectionParameters, JSON: `{"vhost":"v","component":"vhost-limits","name":"limits","value":{"max-queues":0}}`},
+		{Section: admin.SectionQueues, JSON: `{"vhost":"v","name":"q","durable":true,"type":"classic","arguments":{}}`},
+	}, "old")
+	if must(t, err); len(lost) > 0 || len(objects) != 3 || objects[1].Kind != Queue || objects[2].Kind != VHostLimits {
+		t.Errorf("got %+v, and lost %q", objects, lost)
+	}
+}

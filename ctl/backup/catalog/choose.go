@@ -1,0 +1,219 @@
+package catalog
+
+import (
+	"bytes"
+	"slices"
+
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Which objects a backup has, and which of them a restore creates.
+
+// OfVHosts returns the objects of some virtual hosts and their users, or all objects if vhosts is empty.
+func OfVHosts(objects []Object, vhosts []string) []Object {
+	if len(vhosts) == 0 {
+		return objects
+	}
+	users := map[string]bool{}
+	for _, o := range objects {
+		if (o.Kind == Permission || o.Kind == TopicPermission) && slices.Contains(vhosts, o.VHost) {
+			users[o.Name] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(objects), func(o Object) bool {
+		if o.Kind == User || o.Kind == UserLimits {
+			return !users[o.Name]
+		}
+		return o.Kind == Global || !slices.Contains(vhosts, o.VHost)
+	})
+}
+
+// OfQueue returns what one queue needs in a cluster that lacks it: the queue or the exchange that owns it, its
+// protection, and its bindings with their exchanges. Under a new name it gets the declaration alone. A virtual host
+// that is missing comes with its policies.
+func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (chosen []Object, _ error) {
+	objects = slices.DeleteFunc(slices.Clone(objects), func(o Object) bool { return o.VHost != vhost })
+	sources := map[string]bool{}
+	bound := func(o Object) bool {
+		if newName != "" || o.Name != queue {
+			return false
+		}
+		b, ok := bindingOf(o)
+		if ok && b.Kind == state.KindQueue {
+			sources[b.Source] = true
+		}
+		return ok && b.Kind == state.KindQueue
+	}
+	for _, o := range objects {
+		bound(o)
+	}
+	for _, o := range objects {
+		wanted := false
+		switch o.Kind {
+		case VHost, Policy, OperatorPolicy:
+			wanted = !hasVHost
+		case Exchange:
+			x, ok := command[*state.DeclareExchange](o)
+			wanted = sources[o.Name] || ok && state.OwnQueue(x.Name, x.Type) == queue
+		case Queue:
+			wanted = o.Name == queue
+		case QueueProtection:
+			wanted = o.Name == queue && newName == ""
+		case Binding:
+			wanted = bound(o)
+		}
+		if !wanted {
+			continue
+		}
+		if declaration, ok := command[*state.DeclareQueue](o); ok && newName != "" {
+			declaration.Name = newName
+			data, err := state.Encode(declaration, state.Request{})
+			if err != nil {
+				return nil, err
+			}
+			o.Name, o.Commands = newName, [][]byte{data}
+		}
+		chosen = append(chosen, o)
+	}
+	return chosen, nil
+}
+
+func keyOf(o Object) [4]string { return [4]string{o.Kind, o.VHost, o.Name, o.Detail} }
+
+// Compare returns those of the wanted objects that are not present, and those that are present in another form. With
+// overDefaults, an object that is present as every new cluster has it counts as absent.
+func Compare(wanted, present []Object, overDefaults bool) (absent, differing []Object) {
+	has := make(map[[4]string]Object, len(present))
+	for _, o := range present {
+		has[keyOf(o)] = o
+	}
+	for _, o := range wanted {
+		now, exists := has[keyOf(o)]
+		switch {
+		case exists && same(now, o):
+		case !exists, overDefaults && isDefault(now):
+			absent = append(absent, o)
+		default:
+			differing = append(differing, o)
+		}
+	}
+	return absent, differing
+}
+
+// AroundLimits returns absent objects between the removal and the return of their virtual hosts' limits, where an
+// earlier attempt has restored those. A cluster can have more queues than a limit that was set later.
+func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
+	declares := map[string]bool{}
+	for _, o := range absent {
+		declares[o.VHost] = declares[o.VHost] || o.Kind == Queue || o.Kind == Exchange
+	}
+	var lifted, limits []Object
+	for _, o := range wanted {
+		restored := func(now Object) bool { return keyOf(now) == keyOf(o) && same(now, o) }
+		if o.Kind != VHostLimits || !declares[o.VHost] || !slices.ContainsFunc(present, restored) {
+			continue
+		}
+		lift, err := state.Encode(&state.SetVhostLimits{Vhost: o.VHost}, state.Request{})
+		if err != nil {
+			return nil, err
+		}
+		lifted = append(lifted, Object{Kind: VHostLimits, VHost: o.VHost, Commands: [][]byte{lift}})
+		limits = append(limits, o)
+	}
+	return slices.Concat(lifted, absent, limits), nil
+}
+
+// same compares two forms of an object. A parameter is its value: how far its shovel has come is no difference.
+func same(a, b Object) bool {
+	if a.Kind != Parameter {
+		return slices.EqualFunc(a.Commands, b.Commands, bytes.Equal)
+	}
+	one, ok := command[*state.SetParameter](a)
+	other, alsoOK := command[*state.SetParameter](b)
+	return ok && alsoOK && one.Value == other.Value
+}
+
+// SetPositions gives the shovels among objects the positions that they had in an earlier export, and none if they are
+// newer. A position must not be ahead of the messages that the backup has of the shovel's destination.
+func SetPositions(objects, earlier []Object) error {
+	positions := map[[4]string]*state.Position{}
+	for _, o := range earlier {
+		if o.Kind != Parameter {
+			continue
+		}
+		if set, ok := command[*state.SetParameter](o); ok {
+			positions[keyOf(o)] = set.Position
+		}
+	}
+	for i, o := range objects {
+		if o.Kind != Parameter {
+			continue
+		}
+		set, ok := command[*state.SetParameter](o)
+		if !ok || set.Position == nil {
+			continue
+		}
+		set.Position = positions[keyOf(o)]
+		data, err := state.Encode(set, state.Request{})
+		if err != nil {
+			return err
+		}
+		objects[i].Commands = [][]byte{data}
+	}
+	return nil
+}
+
+const defaultUser = "guest"
+
+// isDefault reports whether a cluster makes such an object by itself, without anybody's choice in it.
+func isDefault(o Object) bool {
+	if v, ok := command[*state.PutVhost](o); ok {
+		return (v.Description == "" || v.Description == "Default virtual host") && len(v.Tags) == 0 && v.DefaultQueueType == ""
+	}
+	if u, ok := command[*state.PutUser](o); ok {
+		return u.User.Name == defaultUser && u.User.CheckPassword(defaultUser)
+	}
+	if p, ok := command[*state.SetPermission](o); ok {
+		return p.Permission == state.Permission{User: defaultUser, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}
+	}
+	return false
+}
+
+// KeepsDefaultUser reports whether the user guest with its well-known password is present, and not wanted.
+func KeepsDefaultUser(wanted, present []Object) bool {
+	isGuest := func(o Object) bool { return o.Kind == User && o.Name == defaultUser }
+	i := slices.IndexFunc(present, isGuest)
+	return i >= 0 && isDefault(present[i]) && !slices.ContainsFunc(wanted, isGuest)
+}
+
+// Transfers reports whether an object is a shovel or a federation upstream.
+func Transfers(o Object) bool {
+	return o.Kind == Parameter && (o.Detail == parameter.ComponentShovel || o.Detail == parameter.ComponentUpstream)
+}
+
+// Publishes reports whether the cluster itself begins to publish to queues once the object exists.
+func Publishes(o Object) bool {
+	if b, ok := bindingOf(o); ok {
+		return b.Source == state.EventExchange || b.Source == state.TraceExchange
+	}
+	return o.Kind == Tracing || Transfers(o)
+}
+
+// QueuesOf returns the names of the queues that a shovel reads from or writes to; none for another object.
+func QueuesOf(o Object) (names []string) {
+	set, ok := command[*state.SetParameter](o)
+	if !ok || set.Component != parameter.ComponentShovel {
+		return nil
+	}
+	s, err := parameter.ParseShovel(set.Value)
+	if err != nil {
+		return nil // it will not run either
+	}
+	for _, name := range []*string{s.Source.Queue, s.Destination.Queue} {
+		if name != nil {
+			names = append(names, *name)
+		}
+	}
+	return names
+}

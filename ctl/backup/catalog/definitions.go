@@ -1,0 +1,124 @@
+package catalog
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// converter builds up metadata from definitions, in a cluster that exists only here.
+type converter struct {
+	trial *state.Trial
+	node  declare.Node
+	lost  []string
+}
+
+// FromDefinitions makes a catalog of the JSON definitions of a backup that has none. lost names the definitions that
+// cannot be read. clusterName is in the names of the queues that shovels and links have at other brokers.
+func FromDefinitions(all []admin.Definition, clusterName string) (objects []Object, lost []string, _ error) {
+	c := &converter{trial: state.NewTrial(state.New().Image()), node: declare.Node{Name: "rabbit@backup"}}
+	for _, cmd := range []state.Command{
+		&state.InitCluster{ID: "backup", Name: clusterName, Features: state.SupportedFeatures(), Default: &state.InitialData{None: true}},
+		&state.NodeUp{Node: c.node.Name, Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}},
+	} {
+		if _, err := c.trial.Do(cmd); err != nil {
+			return nil, nil, fmt.Errorf("convert the definitions: %w", err)
+		}
+	}
+	var first, topology, last []admin.Definition
+	for _, d := range all {
+		switch d.Section {
+		case admin.SectionExchanges, admin.SectionQueues:
+			topology = append(topology, d)
+		case admin.SectionBindings, admin.SectionParameters: // max-queues is a parameter, and may be below the number of queues
+			last = append(last, d)
+		default:
+			first = append(first, d)
+		}
+	}
+	c.importAll(first)
+	for _, d := range topology {
+		if err := c.declare(d); err != nil {
+			c.lost = append(c.lost, fmt.Sprintf("an entry of %q cannot be read: %v", d.Section, err))
+		}
+	}
+	c.importAll(last)
+	objects, err := (&exporter{s: c.trial.State(), unsized: true}).all()
+	return objects, c.lost, err
+}
+
+func (c *converter) importAll(all []admin.Definition) {
+	r := check.File(all, c.trial.State().Image(), check.Options{
+		Node: c.node, Skip: true,
+		Hash: func(string) ([]byte, error) { return nil, errors.New("a backup has no password in clear text") },
+	})
+	for _, line := range r.Report.Lines {
+		if line.Outcome == admin.ImportRefused {
+			c.lost = append(c.lost, fmt.Sprintf("%s cannot be read: %s", line.Subject, line.Reason))
+		}
+	}
+	if err := c.do(r.Commands...); err != nil {
+		c.lost = append(c.lost, err.Error())
+	}
+}
+
+func (c *converter) do(cmds ...state.Command) error {
+	for _, cmd := range cmds {
+		if _, err := c.trial.Do(cmd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declare takes an exchange or a queue as it is written. An import would give a queue the default type, and leave out
+// what federation links have declared.
+func (c *converter) declare(d admin.Definition) error {
+	if d.Section == admin.SectionExchanges {
+		var x info.Exchange
+		if err := json.Unmarshal([]byte(d.JSON), &x); err != nil {
+			return err
+		}
+		return c.declareExchange(x)
+	}
+	var q check.QueueJSON
+	if err := json.Unmarshal([]byte(d.JSON), &q); err != nil {
+		return err
+	}
+	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: amqp.TableOf(q.Arguments)}
+	named := slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType })
+	if t, _ := state.ParseQueueType(q.Type); t != state.Classic && !named {
+		declaration = declare.WithType(declaration, t)
+	}
+	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, c.node, 0)
+	if err != nil {
+		return err
+	}
+	return c.do(cmd)
+}
+
+func (c *converter) declareExchange(x info.Exchange) error {
+	cmd, err := declare.Exchange(x.VHost, amqp.ExchangeDeclare{
+		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
+		Arguments: amqp.TableOf(x.Arguments),
+	}, false)
+	if err != nil {
+		return err
+	}
+	if state.OwnQueue(x.Name, x.Type) == "" {
+		return c.do(cmd)
+	}
+	own, err := declare.HoldingQueue(cmd, c.node, 0)
+	if err != nil {
+		return err
+	}
+	return c.do(cmd, own)
+}

@@ -1,0 +1,178 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/metadata/state"
+)
+
+// exporter collects objects until one cannot be encoded.
+type exporter struct {
+	s       *state.State
+	objects []Object
+	err     error
+	// unsized leaves the number of a queue's members to its arguments and policies.
+	unsized bool
+}
+
+// orNil makes the two forms of an empty list one: they are encoded differently, and objects are compared by their bytes.
+func orNil[S ~[]E, E any](list S) S {
+	if len(list) == 0 {
+		return nil
+	}
+	return list
+}
+
+func (e *exporter) add(o Object, cmds ...state.Command) {
+	for _, cmd := range cmds {
+		data, err := state.Encode(cmd, state.Request{})
+		e.err = cmp.Or(e.err, err)
+		o.Commands = append(o.Commands, data)
+	}
+	e.objects = append(e.objects, o)
+}
+
+// Export lists what the metadata hold for applications, in an order in which it can be created. It leaves out what is
+// about one cluster's nodes, connections, backups and adoptions.
+func Export(s *state.State) ([]Object, error) { return (&exporter{s: s}).all() }
+
+func (e *exporter) all() ([]Object, error) {
+	e.access()
+	for _, g := range e.s.Globals() {
+		e.global(g)
+	}
+	// An import takes all policies before the first exchange or queue. Limits come after the queues, which may exceed them.
+	for _, part := range []func(*state.Vhost){e.policies, e.exchanges, e.queues, e.bindings, e.settings} {
+		for _, v := range e.s.Vhosts() {
+			part(v)
+		}
+	}
+	return e.objects, e.err
+}
+
+func (e *exporter) access() {
+	for _, u := range e.s.Users() {
+		user := *u
+		user.PasswordHash, user.Tags = orNil(u.PasswordHash), orNil(u.Tags)
+		e.add(Object{Kind: User, Name: u.Name}, &state.PutUser{User: user})
+	}
+	for _, l := range e.s.AllUserLimits() {
+		e.add(Object{Kind: UserLimits, Name: l.Owner}, &state.SetUserLimits{User: l.Owner, Limits: l.Limits})
+	}
+	for _, v := range e.s.Vhosts() {
+		e.add(Object{Kind: VHost, VHost: v.Name},
+			&state.PutVhost{Name: v.Name, Description: v.Description, Tags: orNil(v.Tags), DefaultQueueType: v.DefaultQueueType})
+	}
+	for _, p := range e.s.AllPermissions() {
+		e.add(Object{Kind: Permission, VHost: p.Vhost, Name: p.User}, &state.SetPermission{Permission: *p})
+	}
+	for _, p := range e.s.TopicPermissions() {
+		e.add(Object{Kind: TopicPermission, VHost: p.Vhost, Name: p.User, Detail: p.Exchange},
+			&state.SetTopicPermission{Permission: *p})
+	}
+}
+
+func (e *exporter) global(g *state.Global) {
+	if strings.HasPrefix(g.Name, admin.BackupParameters) {
+		return
+	}
+	set := &state.SetGlobalParameter{Name: g.Name, Value: g.Value}
+	if g.Name == state.ClusterNameParameter {
+		set.Text = e.s.ClusterName()
+	}
+	e.add(Object{Kind: Global, Name: g.Name}, set)
+}
+
+func (e *exporter) policies(v *state.Vhost) {
+	for _, p := range e.s.Policies(v.Name, false) {
+		e.add(Object{Kind: Policy, VHost: v.Name, Name: p.Name}, &state.SetPolicy{Policy: *p})
+	}
+	for _, p := range e.s.Policies(v.Name, true) {
+		e.add(Object{Kind: OperatorPolicy, VHost: v.Name, Name: p.Name}, &state.SetPolicy{Policy: *p, Operator: true})
+	}
+}
+
+// exchanges leaves out those that come with the virtual host. An exchange's own queue is part of its object, and comes
+// first: if a limit refuses the queue, the exchange must not exist either.
+func (e *exporter) exchanges(v *state.Vhost) {
+	for _, x := range e.s.Exchanges(v.Name) {
+		if predeclared(x.Name) {
+			continue
+		}
+		var cmds []state.Command
+		if own := state.OwnQueue(x.Name, x.Type); own != "" {
+			if q, ok := e.s.Queue(v.Name, own); ok {
+				cmds = append(cmds, e.declarationOf(q))
+			}
+		}
+		e.add(Object{Kind: Exchange, VHost: v.Name, Name: x.Name}, append(cmds, &state.DeclareExchange{
+			Vhost: v.Name, Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
+			Arguments: x.Arguments, Compared: orNil(x.Compared),
+		})...)
+	}
+}
+
+func predeclared(exchange string) bool {
+	switch exchange {
+	case "", "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.topic", state.TraceExchange:
+		return true
+	}
+	return false
+}
+
+// declarationOf leaves out HadConsumers: an auto-delete queue would delete itself before its consumers are back.
+func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
+	cmd := &state.DeclareQueue{
+		Vhost: q.Vhost, Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments,
+		Compared: orNil(q.Compared),
+	}
+	if !e.unsized {
+		cmd.GroupSize = q.GroupSize
+	}
+	return cmd
+}
+
+func (e *exporter) queues(v *state.Vhost) {
+	for _, q := range e.s.VhostQueues(v.Name) {
+		if _, own := q.HoldsFor(); !own && !q.Exclusive {
+			e.add(Object{Kind: Queue, VHost: v.Name, Name: q.Name}, e.declarationOf(q))
+		}
+		if q.Protected {
+			e.add(Object{Kind: QueueProtection, VHost: v.Name, Name: q.Name}, &state.Protect{Vhost: v.Name, Queue: q.Name, On: true})
+		}
+	}
+}
+
+func (e *exporter) bindings(v *state.Vhost) {
+	for _, b := range e.s.Bindings(v.Name) {
+		if q, ok := e.s.Queue(v.Name, b.Destination); ok && b.Kind == state.KindQueue && q.Exclusive {
+			continue
+		}
+		detail := fmt.Sprintf("%q %s %q %x", b.Source, b.Kind, b.RoutingKey, b.Arguments)
+		var cmd state.Command = &state.Bind{Binding: *b}
+		if e.s.OwesHistory(b) {
+			cmd = &state.ReplayHistory{Binding: *b, Step: state.ReplayClaim}
+		}
+		e.add(Object{Kind: Binding, VHost: v.Name, Name: b.Destination, Detail: detail}, cmd)
+	}
+}
+
+func (e *exporter) settings(v *state.Vhost) {
+	if l := e.s.VhostLimits(v.Name); l != nil {
+		e.add(Object{Kind: VHostLimits, VHost: v.Name}, &state.SetVhostLimits{Vhost: v.Name, Limits: l.Limits})
+	}
+	if v.Protected {
+		e.add(Object{Kind: VHostProtection, VHost: v.Name}, &state.Protect{Vhost: v.Name, On: true})
+	}
+	if v.Tracing {
+		e.add(Object{Kind: Tracing, VHost: v.Name}, &state.SetTracing{Vhost: v.Name, On: true})
+	}
+	for _, p := range e.s.Parameters(v.Name) {
+		if p.Component != state.ComponentAdoption {
+			e.add(Object{Kind: Parameter, VHost: v.Name, Name: p.Name, Detail: p.Component}, e.s.Recreation(p))
+		}
+	}
+}

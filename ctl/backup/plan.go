@@ -1,0 +1,205 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/message"
+	"warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// lookPatience is how long the plan waits for a queue to say whether it is empty. All others wait with it.
+const lookPatience = 10 * time.Second
+
+// plan finds out what is to be done, and changes nothing.
+func (r *restoration) plan(ctx context.Context, sh *shelf) error {
+	if err := r.list(ctx); err != nil {
+		return err
+	}
+	r.noteMissing(sh)
+	r.selectQueues()
+	r.checkTypes()
+	if err := r.checkEmpty(ctx); err != nil {
+		return err
+	}
+	if err := r.verify(ctx); err != nil {
+		return err
+	}
+	return r.planObjects(ctx)
+}
+
+func (r *restoration) note(format string, args ...any) {
+	r.out.Notes = append(r.out.Notes, fmt.Sprintf(format, args...))
+}
+
+func (r *restoration) selectQueues() {
+	b, total := r.out.Backup, uint64(0)
+	for i := range b.Queues {
+		if q := &b.Queues[i]; r.includes(q.Name) && len(q.Blocks) > 0 {
+			name := archive.Name{VHost: q.VHost, Name: cmp.Or(r.ToQueue, q.Name.Name)}
+			r.queues = append(r.queues, &destination{Name: name, source: q, damaged: map[int]error{}})
+			total += q.Messages()
+		}
+	}
+	r.meter.expect(total)
+	if len(r.VHosts) == 0 && len(b.VHosts) > 0 {
+		r.note("backup %s has only the vhosts %q", b.ID, b.VHosts)
+	}
+	if r.Queue == "" {
+		return
+	}
+	if len(r.queues) == 0 {
+		r.note("the backup has no message of the queue; --id chooses an earlier backup")
+	}
+	if hint := r.elsewhere(b); hint != "" {
+		r.note("the queue is taken from vhost %q of the backup; %s", r.VHosts[0], hint)
+	}
+}
+
+// refuse leaves a queue as it is.
+func (r *restoration) refuse(q *destination, format string, args ...any) {
+	q.skipped, q.refusal = true, fmt.Sprintf("%s is left as it is: ", q.Name)+fmt.Sprintf(format, args...)
+	r.announce(q.refusal)
+}
+
+// checkTypes refuses to mix streams and queues: a stream's messages have their time where others have their expiry.
+func (r *restoration) checkTypes() {
+	for _, q := range r.queues {
+		if now, exists := r.records[q.Name]; exists && isStream(now.Type) != isStream(q.source.Type) {
+			r.refuse(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
+				"use --queue with --to-queue and a new name", cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))
+		}
+	}
+}
+
+func isStream(queueType string) bool { return queueType == state.Stream.String() }
+
+// checkEmpty applies IfNotEmpty to the queues that have messages of others than this restore.
+func (r *restoration) checkEmpty(ctx context.Context) error {
+	existing := filter(r.active(), func(q *destination) bool { _, ok := r.records[q.Name]; return ok })
+	err := r.insist(ctx, existing, lookPatience, func(ctx context.Context, q *destination) error {
+		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+		if err == nil && !p.Begun {
+			q.occupied = uint64(p.Messages)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var refused NotEmptyError
+	for _, q := range existing {
+		if q.failure != nil {
+			r.announce(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
+			q.failure, q.unknown, q.stall = nil, true, stall{}
+		}
+		if q.occupied == 0 {
+			continue
+		}
+		if r.IfNotEmpty == Refuse {
+			refused.Queues = append(refused.Queues, RestoredQueue{Name: q.Name, Messages: q.occupied})
+		}
+		q.skipped = r.IfNotEmpty == Skip
+		r.note("%s has %d messages: %s", q.Name, q.occupied, r.IfNotEmpty)
+		if isStream(q.source.Type) && !q.skipped {
+			r.note("%s has passed the offsets of the backup: its readers get the messages again, at new offsets", q.Name)
+		}
+	}
+	if len(refused.Queues) > 0 {
+		return &refused
+	}
+	return nil
+}
+
+// purges reports whether the restore is going to drop the messages that a queue has.
+func (r *restoration) purges(q *destination) bool {
+	return r.IfNotEmpty == Replace && (q.occupied > 0 || q.unknown)
+}
+
+// verify reads the messages of the queues that are to be purged, and in a dry run those of all.
+func (r *restoration) verify(ctx context.Context) error {
+	queues := filter(r.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
+	err := each(ctx, readers, queues, func(ctx context.Context, q *destination) error {
+		var buffer []byte
+		for i, b := range q.source.Blocks {
+			data, err := r.dir.Read(b, buffer)
+			if err == nil {
+				buffer = data
+				err = snapshot.Decode(data, b.Positions, func(uint64, message.Message) {})
+			}
+			if err != nil {
+				q.damaged[i] = err
+			}
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, q := range queues {
+		if len(q.damaged) > 0 && r.purges(q) {
+			r.refuse(q, "%s; bring the file back, choose another backup with --id, or take what is left with --if-not-empty append",
+				q.damage()[0])
+		}
+	}
+	return nil
+}
+
+// planObjects finds the objects of the selection that the cluster lacks.
+func (r *restoration) planObjects(ctx context.Context) error {
+	b := r.out.Backup
+	if r.Queue != "" {
+		if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}]; exists && !r.out.Resumed {
+			return nil
+		}
+	}
+	all, lost, err := catalogOf(b)
+	if err != nil {
+		return err
+	}
+	if r.Queue == "" {
+		r.wanted = catalog.OfVHosts(all, r.VHosts)
+		r.out.Losses = append(r.out.Losses, lost...)
+	} else {
+		hasVHost := slices.Contains(r.cluster.info.VHosts, r.VHosts[0])
+		if r.wanted, err = catalog.OfQueue(all, r.VHosts[0], r.Queue, r.ToQueue, hasVHost); err != nil {
+			return err
+		}
+	}
+	present, err := presentObjects(ctx, r.cluster, b)
+	if err != nil {
+		return err
+	}
+	foreign := b.Cluster != r.cluster.info.ID
+	absent, differing := catalog.Compare(r.wanted, present, foreign)
+	for _, o := range differing {
+		r.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
+	}
+	if !r.rehearsal && len(r.VHosts) == 0 && len(b.VHosts) == 0 && catalog.KeepsDefaultUser(r.wanted, present) {
+		r.note("this cluster has the user guest with its default password, and the backup has no such user; " +
+			"rabbitmqctl delete_user guest removes it")
+	}
+	for _, o := range absent {
+		if catalog.Publishes(o) {
+			r.late = append(r.late, o)
+		} else {
+			r.early = append(r.early, o)
+		}
+	}
+	if !r.out.Resumed {
+		return nil
+	}
+	lacking := len(r.early)
+	r.early, err = catalog.AroundLimits(r.early, r.wanted, present)
+	r.out.Definitions -= len(r.early) - lacking // the limits exist, and do not count as created
+	return err
+}

@@ -1,0 +1,47 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+)
+
+// RehearseOptions say which backup Rehearse tries, and where.
+type RehearseOptions struct {
+	// Start is called with the backup that was chosen. It returns the way to a new cluster that serves nobody else.
+	Start func(context.Context, *archive.Backup) (Dial, error)
+	ID    string // empty: the newest
+	Meter
+}
+
+// Rehearse restores a backup into an empty cluster, and compares that with the manifest. Shovels and federation
+// upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
+func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restored, error) {
+	r := &restoration{dir: dir, rehearsal: true, RestoreOptions: RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter}}
+	sh, err := r.look(dir)
+	if err != nil {
+		return nil, err
+	}
+	if r.Dial, err = o.Start(ctx, sh.newest[0]); err != nil {
+		return nil, err
+	}
+	return r.perform(ctx, sh)
+}
+
+// compare reads the metadata back from the cluster of a rehearsal.
+func (r *restoration) compare(ctx context.Context) error {
+	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	if err != nil {
+		return err
+	}
+	absent, differing := catalog.Compare(slices.DeleteFunc(r.wanted, catalog.Transfers), present, false)
+	for _, o := range absent {
+		r.out.Losses = append(r.out.Losses, catalog.Describe(o)+" has not come back")
+	}
+	for _, o := range differing {
+		r.out.Losses = append(r.out.Losses, catalog.Describe(o)+" has come back in another form")
+	}
+	return nil
+}

@@ -1,0 +1,221 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/snapshot"
+)
+
+// A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.
+
+const (
+	// waitPatience is how long a queue may wait for an alarm, a synchronisation or a slow disk without taking a message.
+	waitPatience = 10 * time.Minute
+	// minAttempts is how often a queue is tried before it is given up, however long the rounds take.
+	minAttempts = 4
+)
+
+var (
+	errNoQueue   = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name")
+	errReplaced  = admin.Errorf(admin.CodeRefused, "the queue was deleted and declared again")
+	errForgotten = admin.Errorf(admin.CodeRefused,
+		"the queue has lost its progress: another restore has replaced its messages, or it lost all copies")
+	errDown = errors.New("the queue is down")
+)
+
+// waitingError is a queue's reason for taking nothing at present.
+type waitingError string
+
+func (e waitingError) Error() string { return string(e) }
+
+// stall is a time in which a queue has made no progress.
+type stall struct {
+	since    time.Time
+	attempts int
+}
+
+// destination is a queue while it is restored. One goroutine at a time works on it.
+type destination struct {
+	archive.Name
+	source *archive.Queue
+	id     uint64 // in the cluster; 0 until it is found
+
+	occupied uint64 // messages of others that it had
+	unknown  bool   // it did not say whether it has any
+	skipped  bool   // it is left as it is
+	refusal  string // why, unless the operator has asked for it
+
+	claimed, filled bool
+	number          uint64        // of the last message that it has taken
+	checked         int           // blocks that were read
+	damaged         map[int]error // by block
+	account         snapshot.Account
+	rewinds         int
+	redelivered     bool // consumers may have had its messages before a rewind
+	behind          bool // a mirror is not synchronised
+
+	stall   stall
+	waiting string // the last reason that the operator was told
+	failure error  // why it was given up
+}
+
+func filter(queues []*destination, keep func(*destination) bool) (kept []*destination) {
+	for _, q := range queues {
+		if keep(q) {
+			kept = append(kept, q)
+		}
+	}
+	return kept
+}
+
+// active are the queues that are neither skipped nor given up.
+func (r *restoration) active() []*destination {
+	return filter(r.queues, func(q *destination) bool { return !q.skipped && q.failure == nil })
+}
+
+func (r *restoration) unfilled() []*destination {
+	return filter(r.active(), func(q *destination) bool { return !q.filled })
+}
+
+// work is done on a queue, and may be repeated.
+type work func(context.Context, *destination) error
+
+// round does work once on each queue, and returns those that are to be tried again. A queue is given up when its error is
+// final, or it has made no progress for limit.
+func (r *restoration) round(ctx context.Context, atOnce int, queues []*destination, limit time.Duration, w work) ([]*destination, error) {
+	err := each(ctx, atOnce, queues, func(ctx context.Context, q *destination) error {
+		err := w(ctx, q)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err == nil:
+			q.stall = stall{}
+		default:
+			r.putOff(ctx, q, limit, err)
+		}
+		return nil
+	})
+	return filter(queues, func(q *destination) bool { return q.failure == nil && q.stall.attempts > 0 }), err
+}
+
+func (r *restoration) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
+	if q.stall.attempts++; q.stall.since.IsZero() {
+		q.stall.since = time.Now()
+	}
+	var reason waitingError
+	if !errors.As(err, &reason) {
+		r.relist(ctx)
+	} else if reason != snapshot.WaitingForSync {
+		limit = waitPatience
+	}
+	if reason != "" && string(reason) != q.waiting && r.Waiting != nil {
+		q.waiting = string(reason)
+		r.Waiting(q.Name, q.waiting)
+	}
+	if final(err) || time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts {
+		q.failure = err
+	}
+}
+
+// insist does work on queues, round after round, until it has succeeded on each or that is given up.
+func (r *restoration) insist(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
+	for {
+		left, err := r.round(ctx, queuesAtOnce, queues, limit, w)
+		if err != nil || len(left) == 0 {
+			return err
+		}
+		if err := r.rest(ctx); err != nil {
+			return err
+		}
+		queues = left
+	}
+}
+
+// rest is the pause between two rounds.
+func (r *restoration) rest(ctx context.Context) error {
+	if err := pause(ctx, retryPause); err != nil {
+		return err
+	}
+	return r.list(ctx)
+}
+
+// list brings the records of the queues up to date.
+func (r *restoration) list(ctx context.Context) error {
+	all, err := r.cluster.queues(ctx)
+	if err != nil {
+		return err
+	}
+	records := make(map[archive.Name]admin.BackupQueue, len(all))
+	for _, q := range all {
+		records[archive.Name{VHost: q.VHost, Name: q.Name}] = q
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.records, r.listed = records, time.Now()
+	return nil
+}
+
+// relist is list within a round, in which many queues may fail at once: one of them lists.
+func (r *restoration) relist(ctx context.Context) {
+	if !r.listing.TryLock() {
+		return
+	}
+	defer r.listing.Unlock()
+	r.mu.Lock()
+	stale := time.Since(r.listed) >= time.Second
+	r.mu.Unlock()
+	if stale {
+		_ = r.list(ctx) // the queue's own error says more
+	}
+}
+
+// ask sends one request to the queue's master, in as many pieces as its data need.
+func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.RestoreRequest) (p snapshot.Progress, err error) {
+	r.mu.Lock()
+	record, exists := r.records[q.Name]
+	r.mu.Unlock()
+	switch {
+	case !exists:
+		return p, errNoQueue
+	case record.Down:
+		return p, errDown
+	case q.id == 0:
+		q.id = record.ID
+	case q.id != record.ID:
+		return p, errReplaced
+	}
+	request.Address = snapshot.Address{Node: record.Master.Node, Session: r.run.Run}
+	request.Queue, request.Source = q.id, q.source.ID
+	data := request.Data
+	for request.Size = len(data); ; {
+		request.Data = data[request.Offset:min(len(data), request.Offset+snapshot.PieceBytes)]
+		err = r.cluster.at(ctx, request.Node, func(ctx context.Context, n admin.Node) (err error) {
+			p, err = admin.BackupRestore.Ask(ctx, n, request)
+			return err
+		})
+		if request.Offset += len(request.Data); err != nil || request.Offset == len(data) {
+			return p, err
+		}
+	}
+}
+
+// step is ask for a queue that has begun the restore. It notes how far the queue is.
+func (r *restoration) step(ctx context.Context, q *destination, request snapshot.RestoreRequest) (snapshot.Progress, error) {
+	p, err := r.ask(ctx, q, request)
+	switch {
+	case err != nil:
+		return p, err
+	case !p.Begun && p.Waiting == "":
+		return p, errForgotten
+	case p.Number > q.number:
+		q.stall = stall{}
+	}
+	if q.number = p.Number; p.Waiting != "" {
+		return p, waitingError(p.Waiting)
+	}
+	return p, nil
+}

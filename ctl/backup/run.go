@@ -1,0 +1,155 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/info"
+	"warren/dataplane/snapshot"
+)
+
+// runRecord is the global parameter of an unfinished restore. While it exists, the same command has the same backup and
+// the same run, by which the queues recognise the messages that they have.
+type runRecord struct {
+	Backup string `json:"backup"`
+	Run    uint64 `json:"run,string"`
+	// Selection tells whose record it is after the backup has been pruned.
+	Selection string `json:"selection,omitempty"`
+}
+
+// run is a restore over all its attempts.
+type run struct {
+	runRecord
+	// superseded are the names of the records of the same selection from other backups.
+	superseded []string
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+func (s *Selection) text() string { return fmt.Sprintf("%q %q %q", s.VHosts, s.Queue, s.ToQueue) }
+
+func (s *Selection) recordName(b *archive.Backup) string {
+	return admin.RestoreParameters + digest(b.Cluster+" "+b.ID+" "+s.text())
+}
+
+// findRun chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
+func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
+	var all []info.Parameter
+	err := r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("look for an unfinished restore: %w", err)
+	}
+	r.run.runRecord = runRecord{Run: rand.Uint64(), Selection: digest(r.text())}
+	for _, p := range all {
+		if strings.HasPrefix(p.Name, admin.RestoreParameters) {
+			if err := r.consider(p); err != nil {
+				return err
+			}
+		}
+	}
+	if !r.out.Resumed {
+		if r.out.Backup, err = sh.choose(r.rehearsal); err != nil {
+			return err
+		}
+	}
+	if newest := sh.newest[0].ID; r.out.Backup.ID == newest {
+		r.out.Notes = sh.notes
+	} else {
+		r.out.Notes = []string{fmt.Sprintf("the unfinished restore began with backup %s; --id %s begins another with the newest",
+			r.out.Backup.ID, newest)}
+	}
+	r.run.Backup = r.out.Backup.ID
+	return nil
+}
+
+// consider looks at the record of an unfinished restore.
+func (r *restoration) consider(p info.Parameter) error {
+	var record runRecord
+	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
+		return fmt.Errorf("read the global parameter %s: %w; clear it", p.Name, err)
+	}
+	b, _, err := r.dir.Load(record.Backup)
+	here := err == nil && r.recordName(b) == p.Name
+	switch {
+	case !here && record.Selection != r.run.Selection:
+	case here && !r.out.Resumed && (r.ID == "" || r.ID == b.ID):
+		r.out.Backup, r.out.Resumed, r.run.Run = b, true, record.Run
+	case here || r.ID != "":
+		r.run.superseded = append(r.run.superseded, p.Name)
+	default:
+		return noSuch("the cluster has an unfinished restore of backup %q, which cannot be read from %s; bring it back, or "+
+			"begin anew with --id and --if-not-empty replace", record.Backup, r.dir.Path())
+	}
+	return nil
+}
+
+func (r *restoration) setGlobal(ctx context.Context, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: name, Value: info.JSON(text)})
+	})
+}
+
+func (r *restoration) clearGlobal(ctx context.Context, name string) error {
+	err := r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.ClearGlobalParameter.Do(ctx, n, admin.Named{Name: name})
+	})
+	if admin.CodeOf(err) == admin.CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+func (r *restoration) begin(ctx context.Context) error {
+	for _, name := range r.run.superseded {
+		if err := r.clearGlobal(ctx, name); err != nil {
+			return fmt.Errorf("give up an unfinished restore of another backup: %w", err)
+		}
+	}
+	if err := r.setGlobal(ctx, r.recordName(r.out.Backup), r.run.runRecord); err != nil {
+		return fmt.Errorf("record the beginning of the restore: %w", err)
+	}
+	return nil
+}
+
+// end clears the record. After a whole backup of another cluster, this cluster is that one's successor.
+func (r *restoration) end(ctx context.Context) error {
+	b, own := r.out.Backup, r.cluster.info
+	if len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
+		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster})
+		slices.Sort(ids)
+		if err := r.setGlobal(ctx, admin.PredecessorsParameter, slices.Compact(ids)); err != nil {
+			return fmt.Errorf("record where the cluster's contents are from: %w", err)
+		}
+	}
+	if err := r.clearGlobal(ctx, r.recordName(b)); err != nil {
+		return fmt.Errorf("record the end of the restore: %w", err)
+	}
+	return nil
+}
+
+// release has the queues forget a restore that has ended. One that does not hear of it keeps a few bytes.
+func (r *restoration) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = each(ctx, queuesAtOnce, r.active(), func(ctx context.Context, q *destination) error {
+		_, _ = r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
+		return nil
+	})
+}

@@ -1,0 +1,57 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/scratch"
+)
+
+// rehearse is "warren backup rehearse".
+func (c *backupCall) rehearse(ctx context.Context) (err error) {
+	if err := c.refuseEmpty("id", "work-dir"); err != nil {
+		return err
+	}
+	if c.server == nil {
+		return errorf(exitSoftware, "this program cannot run a node; use warren")
+	}
+	progress := c.showProgress("messages")
+	o := backup.RehearseOptions{ID: c.cc.String("id")}
+	if o.Meter, err = c.meter(progress); err != nil {
+		return err
+	}
+	dir, err := archive.Open(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	var node *scratch.Node
+	o.Start = func(ctx context.Context, b *archive.Backup) (_ backup.Dial, err error) {
+		node, err = c.startScratch(ctx, b)
+		return func(ctx context.Context, _, _ string) (backup.Connection, error) { return node.Dial(ctx) }, err
+	}
+	restored, err := backup.Rehearse(ctx, dir, o)
+	progress.end()
+	if node != nil {
+		err = errors.Join(err, node.Close())
+	}
+	if err != nil {
+		return err
+	}
+	return c.sayRehearsed(restored)
+}
+
+func (c *backupCall) startScratch(ctx context.Context, b *archive.Backup) (*scratch.Node, error) {
+	parent := os.TempDir()
+	if c.cc.IsSet("work-dir") {
+		parent = c.cc.String("work-dir")
+	}
+	return scratch.Start(ctx, scratch.Options{
+		Run: c.server, Parent: parent, Bytes: b.Bytes(), Version: Version,
+		Log: slog.NewTextHandler(c.env.Stderr, &slog.HandlerOptions{Level: slog.LevelError}),
+	})
+}

@@ -1,0 +1,203 @@
+package check
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/metadata/placement"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// The objects of a backup. They were valid in their cluster, so only what this one cannot hold is refused.
+
+// Restorable is an object of a backup: its name for operators, and the encoded commands that create it.
+type Restorable struct {
+	Subject  string
+	Commands [][]byte
+}
+
+// obstacle is a refusal with its cure.
+type obstacle struct{ reason, cure string }
+
+func (o *obstacle) Error() string { return o.reason }
+
+// Restore checks objects against the metadata. The result has the commands of those that are not refused.
+func Restore(objects []Restorable, now *state.Image, quotas state.Quotas, o Options) Result {
+	c := &checker{o: o, trial: state.NewTrial(now), left: map[object]int{}}
+	c.s = c.trial.State()
+	for _, one := range objects {
+		before := len(c.out.Commands)
+		if err := c.restore(one, quotas); err != nil {
+			c.out.Commands = c.out.Commands[:before]
+			c.out.Report.Refused++
+			reason, cure := explainRestore(err)
+			c.note(admin.ImportRefused, one.Subject, reason, cure)
+			continue
+		}
+		c.out.Report.Created++
+	}
+	c.finish()
+	return c.out
+}
+
+func (c *checker) restore(one Restorable, quotas state.Quotas) error {
+	for _, data := range one.Commands {
+		cmd, _, _, err := state.Decode(data)
+		if err != nil || !restorable(cmd) {
+			return &obstacle{"this version cannot read it", "upgrade the cluster to the version that made the backup"}
+		}
+		if err := c.fit(one.Subject, cmd); err != nil {
+			return err
+		}
+		if refused := quotas.Check(c.s, cmd); refused != nil {
+			return &obstacle{refused.Detail, "raise it in the configuration"}
+		}
+		if c.o.Memory > 0 && c.memory+c.memoryOf(cmd) > c.o.Memory {
+			return &obstacle{
+				fmt.Sprintf("the new queues and vhosts need more than %d MiB of memory on each node", c.o.Memory>>20),
+				"give the nodes more memory, or raise vm_memory_high_watermark",
+			}
+		}
+		_, err = c.trial.Do(cmd)
+		switch {
+		case errors.Is(err, state.ErrQueueDown): // an earlier attempt has declared it
+		case err != nil:
+			return err
+		default:
+			c.memory += c.memoryOf(cmd)
+			c.out.Commands = append(c.out.Commands, cmd)
+		}
+	}
+	return nil
+}
+
+// restorable reports whether a backup may hold the command. None of these removes anything, or is about nodes.
+func restorable(cmd state.Command) bool {
+	switch cmd.(type) {
+	case *state.PutUser, *state.SetUserLimits, *state.PutVhost, *state.SetVhostLimits, *state.SetPermission,
+		*state.SetTopicPermission, *state.SetGlobalParameter, *state.SetParameter, *state.SetPolicy, *state.DeclareExchange,
+		*state.DeclareQueue, *state.Bind, *state.ReplayHistory, *state.Protect, *state.SetTracing:
+		return true
+	}
+	return false
+}
+
+// fit fills in what a command needs to know of this cluster.
+func (c *checker) fit(subject string, cmd state.Command) error {
+	var needs []string
+	switch cmd := cmd.(type) {
+	case *state.SetParameter:
+		if !c.s.FeatureEnabled(state.FeatureRelease3) && cmd.Position == nil {
+			c.dropSite(subject, cmd)
+		}
+	case *state.SetPolicy:
+		c.mapNodes(subject, cmd.Policy.Definition)
+	case *state.DeclareQueue:
+		cmd.Node, cmd.Locator = c.o.Node.Name, placement.MinMasters
+		if !c.s.FeatureEnabled(state.FeatureRelease3) {
+			cmd.GroupSize = 0
+		}
+		switch (&state.Queue{Compared: cmd.Compared}).DeclaredType() {
+		case state.Stream:
+			needs = append(needs, state.FeatureQueueTypes)
+		case state.Quorum:
+			if c.o.Node.Types.RefuseQuorum {
+				return &obstacle{
+					"quorum queues are switched off", "remove warren.quorum_queues_as_mirrored = false from the configuration",
+				}
+			}
+		}
+	}
+	for _, flag := range append(needs, state.FeaturesOf(cmd)...) {
+		if !c.s.FeatureEnabled(flag) {
+			return &obstacle{"it needs a feature flag", "run rabbitmqctl enable_feature_flag " + flag}
+		}
+	}
+	return nil
+}
+
+// dropSite lets a cluster that cannot store the site of a parameter use its own name.
+func (c *checker) dropSite(subject string, cmd *state.SetParameter) {
+	if cmd.Site != "" && cmd.Site != c.s.ClusterName() {
+		c.note(admin.ImportChanged, subject, fmt.Sprintf("it will not find its queues at other brokers, which are named after "+
+			"the cluster %q", cmd.Site), "first run rabbitmqctl enable_feature_flag "+state.FeatureRelease3)
+	}
+	cmd.Site = ""
+}
+
+// mapNodes is checker.nodes for a definition, which it changes.
+func (c *checker) mapNodes(subject string, d policy.Definition) {
+	keys := map[string]json.RawMessage{}
+	for _, e := range d {
+		keys[e.Key] = json.RawMessage(e.Value)
+	}
+	if !c.nodes(subject, keys) {
+		return
+	}
+	for i := range d {
+		d[i].Value = string(keys[d[i].Key])
+	}
+}
+
+func explainRestore(err error) (reason, cure string) {
+	var own *obstacle
+	var refused *state.Error
+	reason, cure = explain(err)
+	switch {
+	case errors.As(err, &own):
+		return own.reason, own.cure
+	case errors.As(err, &refused) && (refused.Code == state.CodeLimit || refused.Code == state.CodeNoNode):
+		return reason, cure
+	case errors.As(err, &refused) && refused.Code == state.CodeNotFound:
+		return reason, fmt.Sprintf("restore or create that %s first", refused.Kind)
+	}
+	return reason, "delete what is in its way"
+}
+
+// NoteShortQueues adds a line to a result's report for each policy whose queues, once the commands are executed, have
+// fewer members than ha-min-in-sync asks for. Only queues of vhosts and of the name queue count, unless these are empty.
+func NoteShortQueues(r *Result, now *state.Image, vhosts []string, queue string, interrupted func() error) error {
+	trial := state.NewTrial(now)
+	all, err := state.NewImport(r.Commands)
+	if err != nil {
+		return err
+	}
+	matched, err := state.Gather(all, trial.State()).Complete(interrupted)
+	if err == nil {
+		_, err = trial.Do(matched)
+	}
+	if err != nil {
+		return err
+	}
+	var order [][2]string
+	short := map[[2]string][]*state.Queue{} // by virtual host and policy
+	for _, q := range trial.State().Queues() {
+		if !q.LacksMembers() || len(vhosts) > 0 && !slices.Contains(vhosts, q.Vhost) || queue != "" && q.Name != queue {
+			continue
+		}
+		key := [2]string{q.Vhost, cmp.Or(q.Policy, q.OperatorPolicy)}
+		if short[key] == nil {
+			order = append(order, key)
+		}
+		short[key] = append(short[key], q)
+	}
+	for _, key := range order[:min(len(order), admin.MaxImportLines)] {
+		q := short[key][0]
+		subject := fmt.Sprintf("queue %q in vhost %q", q.Name, q.Vhost)
+		if others := len(short[key]) - 1; others > 0 {
+			subject += fmt.Sprintf(", and %d more of its policy", others)
+		}
+		r.Report.Lines = append(r.Report.Lines, admin.ImportLine{
+			Outcome: admin.ImportChanged, Subject: subject,
+			Reason: fmt.Sprintf("it gets its messages, but will refuse publishes: policy %q has ha-min-in-sync %d, and the queue "+
+				"has %s here", key[1], q.MinCopies(), counted(len(q.Members), "copy", "copies")),
+			Cure: "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy",
+		})
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/ctl/definitions"
+	"warren/ctl/definitions/check"
+	"warren/metadata/state"
+)
+
+// currentImage is the metadata with every change that was answered before.
+func (a *adapter) currentImage(ctx context.Context) (now *state.Image, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	a.n.View(func(s *state.State) { now = s.Image() })
+	return now, nil
+}
+
+func (a *adapter) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+	now, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return catalog.Export(now.State())
+}
+
+func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (admin.ImportReport, error) {
+	objects, err := catalog.Unpack(d.Packed)
+	if err != nil {
+		return admin.ImportReport{}, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	}
+	sessions, err := a.n.Sessions()
+	if err != nil {
+		return admin.ImportReport{}, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	o := check.Options{
+		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
+	}
+	for attempt := 1; ; attempt++ {
+		now, err := a.currentImage(ctx)
+		if err != nil {
+			return admin.ImportReport{}, err
+		}
+		r := check.Restore(catalog.Named(objects), now, a.cfg.Config.Quotas, o)
+		if d.Survey {
+			if err := check.NoteShortQueues(&r, now, d.VHosts, d.Queue, ctx.Err); err != nil {
+				return r.Report, accessRefusal(err)
+			}
+		}
+		if d.DryRun {
+			return r.Report, nil
+		}
+		err = a.execute(ctx, r.Commands)
+		var refused *state.Error
+		switch {
+		case err == nil:
+			r.Report.Imported = true
+			return r.Report, nil
+		case !errors.As(err, &refused):
+			return r.Report, admin.Errorf(admin.CodeUnavailable, "%v", err)
+		case attempt == importAttempts: // before that, somebody may have changed what it was checked against
+			return r.Report, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
+		}
+	}
+}

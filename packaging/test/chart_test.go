@@ -61,7 +61,7 @@ func TestChart(t *testing.T) {
 	n.kubernetes()
 	for _, settings := range []string{
 		"replicas=3",
-		"backup.enabled=true,backup.maxRate=50MB,backup.storageClass=slow,nodeSelector.a=b",
+		"backup.enabled=true,backup.rehearse=true,backup.dropLostQueues=true,backup.maxRate=50MB,backup.storageClass=slow,nodeSelector.a=b",
 		"tls.secret=t,tls.only=true,config=heartbeat = 5,auth.existingSecret=mine,image.pullSecrets[0].name=x,nodeSelector.a=b," +
 			"tolerations[0].operator=Exists,service.annotations.a=b,podAnnotations.a=b,persistence.storageClass=fast",
 	} {

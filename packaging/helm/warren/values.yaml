@@ -58,7 +58,11 @@ backup:
   # A CronJob that runs "warren backup create" and "prune" on a volume. Copy that elsewhere, or use a claim that is kept elsewhere.
   enabled: false
   schedule: "30 2 * * *"
-  keep: 7
+  keep: 7 # complete backups
+  # Also remove the last backup of a queue that was deleted with messages in it. For clusters whose durable queues come and go.
+  dropLostQueues: false
+  # Prove each backup with "warren backup rehearse". The pod then needs ephemeral storage for all messages, and more memory.
+  rehearse: false
   maxRate: "" # bytes per second, such as 100MB
   size: 20Gi
   storageClass: "" # the cluster's default

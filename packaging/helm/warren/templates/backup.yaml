@@ -57,7 +57,7 @@ spec:
           tolerations:
             {{- toYaml . | nindent 12 }}
           {{- end }}
-          # Old backups are removed only after a complete new one.
+          # Old backups are removed only after a complete new one, and after its rehearsal if there is one.
           initContainers:
             - name: create
               command:
@@ -78,14 +78,33 @@ spec:
                       name: {{ include "warren.secret" . }}
                       key: cookie
               {{- include "warren.backupContainer" . | nindent 14 }}
+            {{- if .Values.backup.rehearse }}
+            - name: rehearse
+              command: ["warren", "backup", "rehearse", "--work-dir=/rehearsal", "/backup/warren"]
+              {{- include "warren.backupContainer" . | nindent 14 }}
+                - name: rehearsal
+                  mountPath: /rehearsal
+            {{- end }}
           containers:
             - name: prune
-              command: ["warren", "backup", "prune", "--keep={{ .Values.backup.keep }}", "/backup/warren"]
+              command:
+                - warren
+                - backup
+                - prune
+                - --keep={{ .Values.backup.keep }}
+                {{- if .Values.backup.dropLostQueues }}
+                - --drop-lost-queues
+                {{- end }}
+                - /backup/warren
               {{- include "warren.backupContainer" . | nindent 14 }}
           volumes:
             - name: backup
               persistentVolumeClaim:
                 claimName: {{ .Values.backup.existingClaim | default (printf "%s-backup" $name) }}
+            {{- if .Values.backup.rehearse }}
+            - name: rehearsal
+              emptyDir: {}
+            {{- end }}
 {{- end }}
 
 {{- define "warren.backupContainer" -}}

@@ -165,7 +165,8 @@ func TestBackupPageAsWritten(t *testing.T) {
 	awaitCopiesAt(t, old, 1, "orders", "both mirrors are synchronised", inSync(2))
 	publishOrders(t, old, 1, 0, 20)
 	began := time.Now().Truncate(time.Second)
-	p.says(p.run(old, "A nightly backup"), "is complete: 20 messages in 1 queues", "No damage in 1 backups")
+	p.says(p.run(old, "A nightly backup"), "is complete: 20 messages in 1 queues")
+	p.says(p.run(old, "Prove that a backup works"), "works: a temporary node took its 20 messages", "No damage in 1 backups")
 	if at := lastBackupMetric(t, old, 2); at.Before(began) || at.After(time.Now()) {
 		t.Errorf("the metric says that the last backup was at %v", at)
 	}

@@ -51,8 +51,9 @@ func dataOpensWhole(t *testing.T, old string, nodes int, end func(*cluster.Clust
 					fmt.Sprintf("running %d 0 false", storedMessages-takenMessages)
 			})
 		}
-		const builtIn = "amq.rabbitmq.trace\ttopic\ttrue\t[]\n" // which the releases do not have
-		if after := strings.Replace(definitionsOf(t, c, cluster.Binary(t)), builtIn, "", 1); after != before {
+		const builtIn = "amq.rabbitmq.trace\ttopic\ttrue\t[]\n" // which the first releases do not have
+		after := strings.Replace(definitionsOf(t, c, cluster.Binary(t)), builtIn, "", 1)
+		if after != strings.Replace(before, builtIn, "", 1) {
 			t.Fatalf("the definitions are\n%s\nand were\n%s", after, before)
 		}
 		enableAllFlags(t, c)

@@ -15,7 +15,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestUpgrades runs the tests of this file and of data_upgrade_test.go for each release of testdata/releases.txt.
+// TestUpgrades runs the tests of the files *_upgrade_test.go for each release of testdata/releases.txt.
 func TestUpgrades(t *testing.T) {
 	releases, err := os.ReadFile(filepath.Join("testdata", "releases.txt"))
 	if err != nil {
@@ -28,6 +28,9 @@ func TestUpgrades(t *testing.T) {
 			t.Run("data of a killed cluster", func(t *testing.T) { dataOpensWhole(t, old, 3, (*cluster.Cluster).Kill) })
 			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
 			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
+			if hasBackups(t, old) {
+				t.Run("backup", func(t *testing.T) { backupComesBack(t, old) })
+			}
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
 		})
 	}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/info"
 	"warren/dataplane/places"
 )
@@ -126,13 +125,17 @@ func TestSamplesOfAnAnswerAreLimited(t *testing.T) {
 	}
 }
 
+// This test runs in real time, as the others of the package that match patterns; see brokertest.Run.
 func TestSlowFilterIsGivenUp(t *testing.T) {
-	brokertest.Run(t, func(t *testing.T) {
-		slow := list[string]{all: make([]string, 100), name: func(*string) string { time.Sleep(100 * time.Millisecond); return "q" }}
-		began := time.Now()
-		_, err := slow.answer(t.Context(), url.Values{"page": {"1"}, "name": {"q"}, "use_regex": {"true"}})
-		if !strings.Contains(fmt.Sprint(err), "takes more than 1s") || time.Since(began) > 2*time.Second {
-			t.Errorf("got %v after %v", err, time.Since(began))
-		}
-	})
+	t.Parallel()
+	asked := 0
+	slow := list[string]{all: make([]string, 100), name: func(*string) string {
+		asked++
+		<-time.After(100 * time.Millisecond)
+		return "q"
+	}}
+	_, err := slow.answer(t.Context(), url.Values{"page": {"1"}, "name": {"q"}, "use_regex": {"true"}})
+	if !strings.Contains(fmt.Sprint(err), "takes more than 1s") || asked > 20 {
+		t.Errorf("got %v after %d names", err, asked)
+	}
 }

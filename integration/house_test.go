@@ -58,7 +58,7 @@ func under(path, dir string) bool { return path == dir || strings.HasPrefix(path
 func forbidden(from, to string) string {
 	pure := []string{
 		"warren/dataplane/gm", "warren/metadata/state", "warren/metadata/policy", "warren/metadata/placement",
-		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/transfer",
+		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/transfer", "warren/metadata/forecast",
 	}
 	timed := []string{"warren/dataplane/broker/mastership"} // see TestClocksAreArguments
 	impure := []string{"net", "os", "time", "sync", "math/rand", "math/rand/v2", "log", "log/slog"}

@@ -27,8 +27,8 @@ const (
 	// JoinCluster makes the node a member of the cluster of the node named. Errors: CodeRefused while the application runs or if it is the
 	// node itself, CodeAlreadyExists if it is a member, CodeUnreachable with one reason a line.
 	JoinCluster Action[Named] = "join_cluster"
-	// ForgetNode takes another node out of the cluster. Errors: CodeNotFound, CodeInUse while it is up.
-	ForgetNode Action[Named] = "forget_cluster_node"
+	// ForgetNode takes another node out of the cluster. Errors: CodeNotFound, CodeInUse while it is up, CodeUnsafe.
+	ForgetNode Action[Removal] = "forget_cluster_node"
 	// OnlyCopies lists the queues that have no copy but on the node named: they are deleted with it.
 	OnlyCopies Query[Named, []QueueName] = "only_copies"
 	// Drain puts this node into maintenance and Revive takes it out again. Both return when it is done.
@@ -57,6 +57,8 @@ type Cluster struct {
 	HasLeader    bool            `msgpack:"has_leader"` // the metadata group has a leader that this node knows
 	Paused       string          `msgpack:"paused"`     // why this node serves no clients; empty: it serves
 	Waiting      string          `msgpack:"waiting"`    // what keeps a node that starts from being up, if it knows
+
+	Knowledge Knowledge `msgpack:"knowledge"`
 }
 
 // FeatureFlag is a capability that the whole cluster has or has not.
@@ -80,6 +82,8 @@ type NodeStatus struct {
 	State       string        `msgpack:"state"`   // starting, running, paused, stopping
 	Maintenance bool          `msgpack:"maintenance"`
 	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
+
+	Knowledge Knowledge `msgpack:"knowledge"`
 
 	Processors       int           `msgpack:"processors"`
 	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // without a sign of life

@@ -13,8 +13,6 @@ const (
 	ListSynchronisations List[None, Synchronisation] = "list_synchronisations"
 	// History lists what happened, as this node knows it, newest first.
 	History List[history.Query, history.Event] = "history"
-	// TryStop says what the cluster would decide if a node went down now. It changes nothing. Error: CodeNotFound.
-	TryStop Query[StopTrial, StopOutcome] = "try_stop"
 	// TryPolicy says what setting a policy would do. It changes nothing. Errors: those of SetPolicy.
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
 )
@@ -45,23 +43,6 @@ type Synchronisation struct {
 	Queue   info.Queue `msgpack:"queue"`
 	Mirrors []string   `msgpack:"mirrors"`
 	Manual  bool       `msgpack:"manual"`
-}
-
-// StopTrial names a node. Failure: it fails, and is not stopped in good order.
-type StopTrial struct {
-	Node    string `msgpack:"node"`
-	Failure bool   `msgpack:"failure"`
-}
-
-// StopOutcome is what would become of queues: which would move to another node, which of these would lose messages, which would be down
-// until the node is back, and which would be deleted. Alone are those that run on, but have no synchronised mirror until it is back; of a node
-// that is down, they are those that have none now.
-type StopOutcome struct {
-	Move   Fates `msgpack:"move" json:"move"`
-	Lose   Fates `msgpack:"lose" json:"lose"`
-	Stop   Fates `msgpack:"stop" json:"stop"`
-	Delete Fates `msgpack:"delete" json:"delete"`
-	Alone  Fates `msgpack:"alone" json:"alone"`
 }
 
 // Fates are queues that have something in common: how many, and the first of them.

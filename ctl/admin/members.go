@@ -7,12 +7,13 @@ const (
 	MemberStatus List[Membership, MemberState] = "member_status"
 	// AddMember gives a node a copy, and returns before that is synchronised. Error: CodeRefused with the reason.
 	AddMember Action[Membership] = "add_member"
-	// DeleteMember takes a node's copy away, after moving the leader if it is there. Error: CodeRefused with the reason.
+	// DeleteMember takes a node's copy away, after moving the leader if it is there. Errors: CodeRefused with the reason,
+	// CodeUnsafe.
 	DeleteMember Action[Membership] = "delete_member"
 	// Grow adds a member on a node to quorum queues. Errors: CodeValidation for a pattern, CodeNotFound for the node.
 	Grow List[Growth, Resized] = "grow"
 	// Shrink deletes the members that quorum queues have on a node. Error: CodeNotFound.
-	Shrink List[Named, Resized] = "shrink"
+	Shrink List[Removal, Resized] = "shrink"
 	// QuorumCritical lists the queues that would be without a majority if this node stopped.
 	QuorumCritical Query[None, Critical] = "quorum_critical"
 	// PolicyPassedOver says in sentences for which queues a policy is passed over because of their type.
@@ -28,6 +29,7 @@ type Membership struct {
 	Name  string `msgpack:"name"`
 	Type  string `msgpack:"type"`
 	Node  string `msgpack:"node"`
+	Force bool   `msgpack:"force"` // DeleteMember: also if that is unsafe
 }
 
 // MemberState is one member in the terms of RabbitMQ's quorum_status. The indexes count the operations of the leader's present term.
@@ -107,6 +109,8 @@ type Resized struct {
 	Name  string `msgpack:"name"`
 	Size  int    `msgpack:"size"`
 	Error string `msgpack:"error"`
+	// Unsafe: the error is that of CodeUnsafe.
+	Unsafe bool `msgpack:"unsafe"`
 }
 
 // CheckMembership says what is wrong with the membership that an operator asks for a new member; "" is nothing. A new member always counts

@@ -91,6 +91,13 @@ type Critical struct {
 	Queues []QueueName `msgpack:"queues"`
 	// Types has the type of each queue, unless the node is of an earlier version.
 	Types []string `msgpack:"types,omitempty"`
+	// Refusing says of each queue whether it would run on below its ha-min-in-sync.
+	Refusing []bool `msgpack:"refusing,omitempty"`
+	// Costs says in clauses what forbids the stop. Cluster is the part of it that concerns the cluster as a whole.
+	Costs   []string `msgpack:"costs,omitempty"`
+	Cluster []string `msgpack:"cluster,omitempty"`
+	// Unmirrored says what the stop costs the queues that are meant to have one copy. That does not forbid it.
+	Unmirrored []string `msgpack:"unmirrored,omitempty"`
 }
 
 // PromotionPlan is one possible promotion. Vouched: nothing that was confirmed is lost. Messages: how many the copy holds, -1
@@ -155,6 +162,9 @@ type RingInfo struct {
 	MinCopies int    `msgpack:"min_copies" json:"min_copies"`
 	Voters    int    `msgpack:"voters" json:"voters"`
 
+	// Doubt says what the node that answers does not know; see Knowledge.
+	Doubt string `msgpack:"doubt" json:"doubt,omitempty"`
+
 	// Zones has an entry for each zone of the cluster. Misplaced: rebalancing would spread the copies over them better.
 	Zones     []ZoneFate `msgpack:"zones" json:"zones,omitempty"`
 	Misplaced bool       `msgpack:"misplaced" json:"misplaced,omitempty"`
@@ -182,10 +192,16 @@ type RingMember struct {
 	Zone string `msgpack:"zone" json:"zone,omitempty"`
 }
 
-// Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised.
+// Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few
+// copies to confirm a publish. NoMajority and NoService are as in StopOutcome.
 type Successor struct {
 	Node string `msgpack:"node" json:"node"`
 	Loss bool   `msgpack:"loss" json:"loss"`
+
+	Refuse     bool `msgpack:"refuse" json:"refuse"`
+	Deleted    bool `msgpack:"deleted" json:"deleted"`
+	NoMajority bool `msgpack:"no_majority" json:"no_majority"`
+	NoService  bool `msgpack:"no_service" json:"no_service"`
 }
 
 // AsideSet is a set of messages of one queue that a copy of it had to give up. VHost and Queue are empty if the node does not know

@@ -3,17 +3,14 @@ package admin
 // TryZone says what the cluster would decide if all nodes of a zone, which Name names, failed now. It changes nothing. Error: CodeNotFound.
 const TryZone Query[Named, ZoneOutcome] = "try_zone"
 
-// ZoneOutcome is a StopOutcome for the nodes of a zone that are up. NoMajority: too few voters would be left, so all other nodes would pause
-// until the zone is back, whatever the rest says. Refuse are the queues that would run with too few copies to confirm a publish.
+// ZoneOutcome is a StopOutcome for the nodes of a zone that are up. Its queues move as if the majority held, whatever NoMajority says.
 type ZoneOutcome struct {
 	StopOutcome `msgpack:",inline"`
 	Nodes       []string `msgpack:"nodes" json:"nodes"`
-	NoMajority  bool     `msgpack:"no_majority" json:"no_majority"`
-	Refuse      Fates    `msgpack:"refuse" json:"refuse"`
 }
 
 // ZoneFate is what would become of one queue if a zone failed. Master is empty if the queue would be down or Deleted. The other fields are as in
-// ZoneOutcome and Successor.
+// Successor.
 type ZoneFate struct {
 	Zone       string `msgpack:"zone" json:"zone"`
 	Master     string `msgpack:"master" json:"master"`

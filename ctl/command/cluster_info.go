@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -56,36 +57,35 @@ func reportCommand() command {
 		summary: "Prints the output of all status commands, without secrets, for a support request",
 		banner:  line(func(c *call) string { return fmt.Sprintf("Reporting server status of node %s ...\n", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			sub := func(vhost, name string, args ...string) error {
+			var missing []string // a node in trouble reports what it can
+			sub := func(vhost, name string) {
 				cmd := newTool(toolCtl, c.tool.script).find(name)
-				if cmd == nil {
-					return nil
-				}
 				one := *c
-				one.command, one.vhost, one.args = cmd, vhost, args
+				one.command, one.vhost, one.args = cmd, vhost, nil
 				one.set = map[string]bool{}
 				shown := redact.NewWriter(c.env.Stdout)
 				one.env.Stdout = shown
 				one.printBanner()
 				err := cmp.Or(cmd.run(ctx, &one), shown.Flush())
 				print(c.env.Stdout, "\n")
-				return err
+				if err != nil {
+					missing = append(missing, name+": "+admin.TextOf(err))
+				}
 			}
 			for _, name := range []string{"status", "cluster_status", "environment", "list_connections", "list_channels", "list_users"} {
-				if err := sub("/", name); err != nil {
-					return err
-				}
+				sub("/", name)
 			}
 			vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 			if err != nil {
-				return err
+				missing = append(missing, "list_vhosts: "+admin.TextOf(err))
 			}
 			for _, v := range vhosts {
 				for _, name := range []string{"list_queues", "list_exchanges", "list_bindings", "list_consumers", "list_permissions", "list_policies", "list_parameters"} {
-					if err := sub(v.Name, name); err != nil {
-						return err
-					}
+					sub(v.Name, name)
 				}
+			}
+			if len(missing) > 0 {
+				return errorf(exitUnavailable, "the report lacks these parts:\n%s", redact.Text(strings.Join(missing, "\n")))
 			}
 			return nil
 		}),

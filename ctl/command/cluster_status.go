@@ -63,8 +63,11 @@ func alarmTexts(alarms []info.NodeText) (lines []string) {
 }
 
 func maintenance(n info.Node) string {
-	if n.Status == "draining" {
+	switch n.Status {
+	case "draining":
 		return "marked for maintenance"
+	case admin.StatusUnreachable:
+		return "unknown"
 	}
 	return "not under maintenance"
 }
@@ -81,6 +84,9 @@ func clusterText(cluster admin.Cluster) string {
 	}
 	if cluster.Paused != "" {
 		s.line("This node is paused: %s", cluster.Paused)
+	}
+	if doubt := cluster.Knowledge.Doubt(); doubt != "" {
+		s.line("%s", doubt)
 	}
 	if cluster.Waiting != "" {
 		s.line("This node is starting: %s", cluster.Waiting)
@@ -108,7 +114,11 @@ func clusterText(cluster admin.Cluster) string {
 		s.line("Node: %s, status: %s", n.Name, maintenance(n))
 	}
 	s.title("Alarms")
-	s.lines(alarmTexts(cluster.Alarms))
+	alarms := alarmTexts(cluster.Alarms)
+	for _, silent := range cluster.Knowledge.Unreachable {
+		alarms = append(alarms, "Unknown on node "+silent.Node)
+	}
+	s.lines(alarms)
 	s.title("Network Partitions")
 	s.lines(nodeTexts(cluster.Unreachable, "Node "+cluster.Node+" cannot communicate with %s (%s)"))
 	s.title("Listeners")
@@ -165,6 +175,7 @@ func clusterDocument(s admin.Cluster) map[string]any {
 		"alarms":             textList(alarmTexts(s.Alarms)),
 		"cluster_name":       s.ClusterName,
 		"disk_nodes":         textList(members(s, func(n info.Node) bool { return !n.Witness })),
+		"doubt":              s.Knowledge.Doubt(),
 		"feature_flags":      flagDocuments(s.FeatureFlags),
 		"metadata_leader":    leader,
 		"metadata_voters":    textList(members(s, func(n info.Node) bool { return n.Voter })),
@@ -174,6 +185,7 @@ func clusterDocument(s admin.Cluster) map[string]any {
 		"paused":             s.Paused,
 		"ram_nodes":          format.List{},
 		"running_nodes":      textList(members(s, running)),
+		"unreachable_nodes":  textList(members(s, func(n info.Node) bool { return n.Status == admin.StatusUnreachable })),
 		"versions":           versions,
 		"witness_nodes":      textList(members(s, func(n info.Node) bool { return n.Witness })),
 	}

@@ -65,6 +65,9 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 	err := withNode(ctx, env, n, func(node Client) error {
 		return awaitMirrors(ctx, r.Progress, n.Name, func() ([]admin.QueueName, error) {
 			critical, err := admin.CriticalQueues.Ask(ctx, node, admin.None{})
+			if len(critical.Cluster) > 0 {
+				return nil, fmt.Errorf("%s is not upgraded: if it were stopped, %s; 'warren doctor' says what to mend", n.Name, clauses(critical.Cluster))
+			}
 			return critical.Queues, err
 		})
 	})

@@ -31,7 +31,7 @@ func commands() []command {
 		promoteCommand(), rebalanceCommand(), salvageCommand(), transferCommand(),
 		cancelSyncQueueCommand(), setSyncThroughputCommand(), syncQueueCommand(),
 		listBindingsCommand(), listExchangesCommand(),
-		pingCommand(), statusCommand(),
+		doctorCommand(), pingCommand(), statusCommand(),
 	}
 	for _, family := range [][]command{
 		userCommands(), permissionCommands(), vhostCommands(), limitCommands(), parameterCommands(), shovelCommands(), federationCommands(),

@@ -82,6 +82,13 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if local {
 				kind = "local alarms"
 			}
+			if doubt := cluster.Knowledge.Doubt(); doubt != "" && !local {
+				if check && len(all) == 0 {
+					return c.unhealthy("Error:\nWhether the cluster has alarms is unknown. " + doubt)
+				}
+				c.warnOfDoubt(cluster.Knowledge)
+				kind = "local alarms"
+			}
 			switch {
 			case !check && c.format == format.FormatJSON:
 				return c.document(map[string]any{"alarms": textList(all), "node": c.node, "result": "ok"})

@@ -112,7 +112,7 @@ func describeRefusal(e *admin.Error) *exitError {
 		return errorf(exitUnavailable, "not_found")
 	case admin.CodeAlreadyExists:
 		return errorf(exitSoftware, "%s", e.Text)
-	case admin.CodeUnavailable, admin.CodeRefused, admin.CodeNotEmpty, admin.CodeInUse:
+	case admin.CodeUnavailable, admin.CodeRefused, admin.CodeNotEmpty, admin.CodeInUse, admin.CodeUnsafe:
 		return errorf(exitUnavailable, "%s", e.Text)
 	case admin.CodeUnsupported:
 		return errorf(exitUnavailable, "%s; it may run a different version from this tool", e.Text)

@@ -32,7 +32,7 @@ func (f *fakeNode) onlyCopies(context.Context, admin.Named) ([]admin.QueueName, 
 	return f.critical, nil
 }
 
-func (f *fakeNode) forgetNode(_ context.Context, t admin.Named) error {
+func (f *fakeNode) forgetNode(_ context.Context, t admin.Removal) error {
 	if t.Name == f.lost {
 		return nil
 	}

@@ -48,6 +48,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.Status.By(f.nodeStatus), admin.ClusterStatus.By(f.clusterStatus), admin.ListListeners.From(f.listListeners), admin.Stop.By(f.stop), admin.StopApp.By(f.stopApp),
 		admin.StartApp.By(f.startApp), admin.Reset.By(f.reset), admin.JoinCluster.By(f.joinCluster), admin.ForgetNode.By(f.forgetNode),
 		admin.OnlyCopies.By(f.onlyCopies),
+		admin.Forecast.By(func(context.Context, admin.Plan) (admin.StopOutcome, error) { return admin.StopOutcome{}, nil }),
 		admin.Drain.By(f.drain), admin.Revive.By(f.revive), admin.EnableFeature.By(f.enableFeature), admin.CriticalQueues.By(f.criticalQueues),
 	}, []admin.Handler{
 		admin.SetPolicy.By(f.setPolicy), admin.ClearPolicy.By(f.clearPolicy), admin.ListPolicies.From(f.listPolicies),

@@ -116,12 +116,8 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 			}
 			return nil
 		}},
-		&cli.Command{Name: "adopt", Usage: "take over from a running RabbitMQ cluster", SkipFlagParsing: true, HideHelp: true, Action: func(cc *cli.Context) error {
-			if status := runTool(cc.Context, newTool(toolCtl, name+" ctl"), append([]string{"adopt"}, cc.Args().Slice()...), env); status != 0 {
-				return &exitError{status: status}
-			}
-			return nil
-		}},
+		shortcut(name, env, "adopt", "take over from a running RabbitMQ cluster"),
+		shortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and cures"),
 		&cli.Command{Name: "version", Usage: "print the version", Action: func(*cli.Context) error {
 			print(env.Stdout, versionText()+"\n")
 			return nil
@@ -139,6 +135,16 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	}
 	prepareCommands(app.Commands)
 	return app
+}
+
+// shortcut makes a command of rabbitmqctl one of warren itself, which was called as script.
+func shortcut(script string, env Env, name, usage string) *cli.Command {
+	return &cli.Command{Name: name, Usage: usage, SkipFlagParsing: true, HideHelp: true, Action: func(cc *cli.Context) error {
+		if status := runTool(cc.Context, newTool(toolCtl, script+" ctl"), append([]string{name}, cc.Args().Slice()...), env); status != 0 {
+			return &exitError{status: status}
+		}
+		return nil
+	}}
 }
 
 // prepareCommands makes wrong flags and unknown subcommands errors with an exit status, instead of the library's own answers.

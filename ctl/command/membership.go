@@ -15,9 +15,9 @@ import (
 // membershipCommands are those of this file, in the order of the help.
 func membershipCommands() []command {
 	return []command{
-		resetCommand(false), startAppCommand(), stopAppCommand(),
-		changeNodeTypeCommand(), forceBootCommand(), resetCommand(true), forgetNodeCommand(), joinClusterCommand(),
-		renameNodeCommand(), retireNodesCommand(), updateNodesCommand(),
+		forcible(resetCommand(false)), startAppCommand(), stopAppCommand(),
+		changeNodeTypeCommand(), forceBootCommand(), resetCommand(true), forcible(forgetNodeCommand()), joinClusterCommand(),
+		renameNodeCommand(), forcible(retireNodesCommand()), updateNodesCommand(),
 	}
 }
 
@@ -98,6 +98,11 @@ func resetCommand(force bool) command {
 		require: requireStopped,
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Resetting node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			if !force && !c.set["force"] {
+				if err := checkReset(ctx, c, node); err != nil {
+					return err
+				}
+			}
 			err := admin.Reset.Do(ctx, node, admin.ResetQuery{Force: force})
 			if admin.CodeOf(err) == admin.CodeUnreachable {
 				return errorf(exitUnavailable, "cannot remove %s from its cluster: no other member can be reached: %s\n"+
@@ -207,7 +212,7 @@ func forgetNodeCommand() command {
 				return err
 			}
 			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // an older node does not say
-			err = admin.ForgetNode.Do(ctx, node, admin.Named{Name: target})
+			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {
 			case admin.CodeNotFound:
 				return errorf(exitUnavailable, "{:not_a_cluster_node, 'The node selected is not in the cluster.'}")

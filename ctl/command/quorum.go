@@ -23,6 +23,7 @@ func quorumCommands() []command {
 	add.flags, add.check = []flag{{"membership", 0, flagText}}, checkMembership
 	remove := aboutQuorumQueue("delete_member", "Replication", "Takes a node's copy of a quorum queue away",
 		"Removing a replica of queue %[1]s on node %[2]s...", "[--vhost <vhost>] <queue> <node>", changeMember(admin.DeleteMember, "quorum"))
+	remove = forcible(remove)
 	peek := aboutQuorumQueue("peek", groupMonitoring, "Shows the message at a position of a quorum queue, which stays there",
 		"Peeking at quorum queue %[1]s at position %[2]s on node %[3]s ...", "[--vhost <vhost>] <queue> <position> [--timeout <timeout>]", peekQuorum)
 	peek.check = func(c *call) error {
@@ -43,7 +44,7 @@ func quorumCommands() []command {
 	for _, cmd := range []*command{&status, &reclaim} {
 		cmd.tools, cmd.least, cmd.most = []string{toolQueues, toolDiagnostics}, 1, 1
 	}
-	return []command{add, remove, peek, status, reclaim, growCommand(), shrinkCommand()}
+	return []command{add, remove, peek, status, reclaim, growCommand(), forcible(shrinkCommand())}
 }
 
 // aboutQuorumQueue is a command with two arguments, of which the first is a queue. The banner may use both, and the node.
@@ -53,6 +54,13 @@ func aboutQuorumQueue(name, group, summary, banner, usage string, run func(conte
 		details: []string{"<queue>", "quorum queue name"}, least: 2, most: 2, run: withClient(run),
 		banner: line(func(c *call) string { return fmt.Sprintf(banner, c.args[0], c.args[len(c.args)-1], c.node) }),
 	}
+}
+
+// forcible gives a command that takes copies away its option --force. The line of usage stays that of RabbitMQ.
+func forcible(cmd command) command {
+	cmd.flags = append(cmd.flags, flag{"force", 0, flagBool})
+	cmd.details = append(cmd.details, "--force", "go on even if that costs a majority or the last complete copies")
+	return cmd
 }
 
 func checkMembership(c *call) error {
@@ -80,7 +88,7 @@ func groupMembers(ctx context.Context, c *call, node Client, kind, otherType str
 
 func changeMember(action admin.Action[admin.Membership], kind string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		err := action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1]})
+		err := action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: kind, Node: c.args[1], Force: c.set["force"]})
 		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
 			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
 		}
@@ -208,12 +216,16 @@ func shrinkCommand() command {
 		flags:  []flag{{"errors-only", 0, flagBool}},
 		banner: line(func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...", c.args[0]) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			queues, err := admin.Shrink.All(ctx, node, admin.Named{Name: c.args[0]})
+			queues, err := admin.Shrink.All(ctx, node, admin.Removal{Name: c.args[0], Force: c.set["force"]})
 			if admin.CodeOf(err) == admin.CodeNotFound { // scripts shrink nodes that they have removed already
 				print(c.env.Stderr, fmt.Sprintf("Warning: node %s is not a member of the cluster\n", c.args[0]))
 				err = nil
 			}
-			return c.resized(queues, err)
+			unsafe := slices.ContainsFunc(queues, func(q admin.Resized) bool { return q.Unsafe })
+			if err := c.resized(queues, err); err != nil || !unsafe {
+				return err
+			}
+			return errorf(exitUnavailable, "node %s keeps the members that their queues cannot do without", c.args[0])
 		}),
 	}
 }
@@ -248,7 +260,7 @@ func (c *call) resized(queues []admin.Resized, err error) error {
 func awaitQuorumCommand() command {
 	return command{
 		name: "await_online_quorum_plus_one", tools: []string{toolUpgrade}, group: "Upgrade",
-		summary: "Waits until every quorum queue keeps a majority without the node, so that the node can be stopped",
+		summary: "Waits until the cluster and every quorum queue keep their majorities without the node, so that the node can be stopped",
 		guides:  []string{"quorum-queues", "upgrade"},
 		limit:   awaitMirrorLimit,
 		running: true,
@@ -263,26 +275,43 @@ func awaitQuorumCommand() command {
 // awaitUncritical waits until no queue forbids stopping the node.
 func awaitUncritical(request admin.Query[admin.None, admin.Critical], timeUp string) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
-		alone := false
-		err := waitFor(ctx, func() (_ bool, err error) {
-			var queues []health.Endangered
-			queues, alone, err = health.Critical(ctx, node, request)
-			return len(queues) == 0, err
+		var last health.Verdict
+		err := waitFor(ctx, func() (bool, error) {
+			verdict, err := health.Critical(ctx, node, request)
+			if err != nil {
+				return false, err
+			}
+			last = verdict
+			return verdict.Safe(), nil
 		})
-		switch {
-		case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
+		switch late := errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout; {
+		case late && len(last.Costs) > 0:
+			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(last.Costs))
+		case late:
 			return errorf(exitUnavailable, "%s", timeUp)
-		case err == nil && alone:
+		case err == nil && last.Alone:
 			return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
+		case err == nil:
+			c.warnOfUnmirrored(last)
 		}
 		return err
 	})
 }
 
+func (c *call) ifStopped(costs []string) string {
+	return fmt.Sprintf("If node %s is stopped now, %s", c.node, clauses(costs))
+}
+
+func (c *call) warnOfUnmirrored(v health.Verdict) {
+	if len(v.Unmirrored) > 0 {
+		c.warn("some queues have their only copy on this node. " + c.ifStopped(v.Unmirrored))
+	}
+}
+
 func quorumCriticalCommand() command {
 	return command{
 		name: "check_if_node_is_quorum_critical", tools: []string{toolQueues, toolDiagnostics}, group: "Observability",
-		summary: "Fails when stopping the node would leave a quorum queue without a majority",
+		summary: "Fails when stopping the node would leave the cluster or a quorum queue without a majority",
 		usage:   timeoutUsage,
 		running: true,
 		banner: line(func(c *call) string {
@@ -300,25 +329,35 @@ type criticalWords struct{ none, some, each string }
 
 func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalWords) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
-		queues, alone, err := health.Critical(ctx, node, request)
+		verdict, err := health.Critical(ctx, node, request)
 		switch {
 		case err != nil:
 			return err
-		case alone:
+		case verdict.Alone:
 			return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
-		case len(queues) == 0:
+		case verdict.Safe():
+			c.warnOfUnmirrored(verdict)
 			return c.passed(fmt.Sprintf(words.none, c.node))
 		}
 		var lines []string
+		message := fmt.Sprintf(words.some, c.node)
+		if len(verdict.Cluster) > 0 {
+			message = c.ifStopped(verdict.Cluster)
+			lines = append(lines, message)
+		}
 		list := format.List{}
-		for _, q := range queues {
-			lines = append(lines, fmt.Sprintf(words.each, q.ReadableName, c.node))
+		for i, q := range verdict.Endangered {
+			each := words.each
+			if i < len(verdict.Refusing) && verdict.Refusing[i] {
+				each = "%s would have fewer synchronised copies than ha-min-in-sync demands if node %s is stopped"
+			}
+			lines = append(lines, fmt.Sprintf(each, q.ReadableName, c.node))
 			list = append(list, map[string]any{"name": q.Name, "readable_name": q.ReadableName, "type": q.Type, "virtual_host": q.VirtualHost})
 		}
 		if c.format != format.FormatJSON {
 			return c.unhealthy(strings.Join(lines, "\n"))
 		}
-		text, err := format.JSON(map[string]any{"result": "error", "queues": list, "message": fmt.Sprintf(words.some, c.node)})
+		text, err := format.JSON(map[string]any{"result": "error", "queues": list, "message": message})
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -18,7 +19,7 @@ func retireNodesCommand() command {
 	return command{
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
-		usage:   "<node> [<node> ...] [--timeout <timeout>]",
+		usage:   "<node> [<node> ...] [--force] [--timeout <timeout>]",
 		details: []string{"<node>", "node to retire, other than --node; skipped if it has already left"},
 		guides:  []string{"clustering"},
 		least:   1,
@@ -26,7 +27,7 @@ func retireNodesCommand() command {
 		limit:   retireLimit,
 		running: true,
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			return retirement{c, node}.run(ctx)
+			return retirement{call: c, staying: node}.run(ctx)
 		}),
 	}
 }
@@ -35,6 +36,7 @@ func retireNodesCommand() command {
 type retirement struct {
 	*call
 	staying Client
+	leaving []string
 }
 
 func (r retirement) run(ctx context.Context) error {
@@ -46,6 +48,14 @@ func (r retirement) run(ctx context.Context) error {
 		if err := r.check(ctx, n); err != nil {
 			return err
 		}
+		r.leaving = append(r.leaving, n.Name)
+	}
+	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: r.leaving})
+	if err != nil {
+		return err
+	}
+	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil {
+		return err
 	}
 	for _, n := range nodes {
 		if err := r.message("Taking node " + n.Name + " out of the cluster ..."); err != nil {
@@ -58,6 +68,19 @@ func (r retirement) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// accept refuses a retirement that has costs, unless it is forced.
+func (r retirement) accept(nodes string, costs []string) error {
+	switch {
+	case len(costs) == 0:
+		return nil
+	case r.set["force"]:
+		r.warn("without " + nodes + ", " + clauses(costs))
+		return nil
+	}
+	return errorf(exitUnavailable, "cannot retire %s: %s. 'warren doctor' lists what to mend first; --force goes on regardless",
+		nodes, clauses(costs))
 }
 
 // members are those of the named nodes that are in the cluster.
@@ -84,11 +107,11 @@ func (r retirement) members(ctx context.Context) (nodes []info.Node, err error) 
 	return nodes, nil
 }
 
-// on runs a step on a leaving node, with a connection of its own: connections end when the application stops.
-func (r retirement) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
-	there := *r.call
+// on runs a step on another node, with a connection of its own: connections end when the application stops.
+func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
+	there := *c
 	there.node, there.dialled, there.text = n.Name, nil, map[string]string{"address": n.Address}
-	for name, value := range r.text {
+	for name, value := range c.text {
 		if name != "address" {
 			there.text[name] = value
 		}
@@ -98,7 +121,7 @@ func (r retirement) on(ctx context.Context, n info.Node, step func(context.Conte
 		return err
 	}
 	defer node.Close()
-	// The node at that address is going to be emptied.
+	// The node at that address may be about to be emptied.
 	if s, err := admin.Status.Ask(ctx, node, admin.None{}); err != nil {
 		return err
 	} else if s.Name != n.Name {
@@ -155,7 +178,7 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 }
 
 func (r retirement) retire(ctx context.Context, n info.Node) error {
-	for _, step := range []func(context.Context, *call, Client) error{r.moveMasters, stopApp, r.empty} {
+	for _, step := range []func(context.Context, *call, Client) error{r.moveMasters, r.moveMirrors, stopApp, r.empty} {
 		if err := r.on(ctx, n, step); err != nil {
 			return err
 		}
@@ -192,6 +215,30 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 	return err
 }
 
+// moveMirrors returns when the queues of a node without masters are complete on the nodes that stay.
+func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) error {
+	if !r.set["force"] {
+		err := admin.Vacate.Do(ctx, r.staying, admin.Vacancy{Node: there.node, Leaving: r.leaving})
+		switch {
+		case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
+			return errorf(exitTempFail, "time is up, and the copies that take the place of those on %s are not complete yet; "+
+				"they go on being filled", there.node)
+		case err != nil && admin.CodeOf(err) != admin.CodeUnsupported: // foresee says that
+			return err
+		}
+	}
+	return r.checkRemoval(ctx, there.node)
+}
+
+// checkRemoval asks the forecast once more, since nodes may have failed while copies were filled.
+func (r retirement) checkRemoval(ctx context.Context, node string) error {
+	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: []string{node}})
+	if err != nil {
+		return err
+	}
+	return r.accept(node, outcome.Unsafe)
+}
+
 // empty resets the stopped node. It looks at the queues once more: another node's failure may have made it a master again.
 func (r retirement) empty(ctx context.Context, there *call, node Client) error {
 	err := waitFor(ctx, func() (bool, error) {
@@ -207,6 +254,9 @@ func (r retirement) empty(ctx context.Context, there *call, node Client) error {
 	}
 	if len(left) > 0 {
 		return fmt.Errorf("queue '%s' in vhost '%s' has its master on %s again", left[0].Name, left[0].VHost, there.node)
+	}
+	if err := r.checkRemoval(ctx, there.node); err != nil {
+		return err
 	}
 	return admin.Reset.Do(ctx, node, admin.ResetQuery{})
 }

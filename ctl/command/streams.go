@@ -23,7 +23,7 @@ func streamCommands() []command {
 	status.tools = append(status.tools, toolDiagnostics)
 	const why = "retention comes from arguments and policies; set max-age with set_policy"
 	retention := absent("set_stream_retention_policy", "Policies", "Not supported: "+why, "", 0, anyNumber, nil, why, toolStreams)
-	return []command{add, remove, restart, status, retention}
+	return []command{add, forcible(remove), restart, status, retention}
 }
 
 func aboutStream(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
@@ -34,7 +34,7 @@ func aboutStream(name, group, summary, banner, usage string, run func(context.Co
 
 func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
-		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1]}), otherType)
+		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
 	}
 }
 

@@ -35,7 +35,7 @@ func drainCommand() command {
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Will put node %s into maintenance mode. The node will no longer serve any client traffic!", c.node)}
 		},
-		run: withClient(func(ctx context.Context, _ *call, node Client) error { return admin.Drain.Do(ctx, node, admin.None{}) }),
+		run: withClient(drain),
 	}
 }
 
@@ -78,7 +78,7 @@ func postUpgradeCommand() command {
 func awaitMirrorCommand() command {
 	return command{
 		name: "await_online_synchronized_mirror", tools: []string{toolUpgrade}, group: "Upgrade",
-		summary: "Waits until every mirrored queue of the node has a synchronised mirror elsewhere, so that the node can be stopped",
+		summary: "Waits until the cluster and every mirrored queue can go on without the node, so that the node can be stopped",
 		guides:  []string{"ha", "upgrade"},
 		limit:   awaitMirrorLimit,
 		running: true,
@@ -93,7 +93,7 @@ func awaitMirrorCommand() command {
 func mirrorCriticalCommand() command {
 	return command{
 		name: "check_if_node_is_mirror_sync_critical", tools: []string{toolQueues, toolDiagnostics}, group: "Observability",
-		summary: "Fails when stopping the node would leave a mirrored queue without a synchronised copy",
+		summary: "Fails when stopping the node would cost the cluster its majority, or a mirrored queue the copies that it needs",
 		usage:   "[--timeout <timeout>]",
 		running: true,
 		banner: func(c *call) []string {

@@ -80,22 +80,32 @@ type Endangered struct {
 	VirtualHost  string `json:"virtual_host"`
 }
 
-// Critical asks a node which queues forbid stopping it: admin.CriticalQueues or admin.QuorumCritical. alone: the cluster has no other node,
-// so the check passes.
-func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (queues []Endangered, alone bool, err error) {
+// Verdict says whether a node may stop.
+type Verdict struct {
+	admin.Critical
+	Endangered []Endangered
+}
+
+// Safe reports whether nothing forbids the stop.
+func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
+
+// Critical asks a node what forbids stopping it: admin.CriticalQueues or admin.QuorumCritical. Nothing does if the cluster has no
+// other node.
+func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
 	critical, err := request.Ask(ctx, node, admin.None{})
 	if request == admin.QuorumCritical && admin.CodeOf(err) == admin.CodeUnsupported {
-		return nil, false, nil // a node of an earlier version: no queue needs a majority yet
+		return Verdict{}, nil // a node of an earlier version: no queue needs a majority yet
 	}
 	if err != nil || critical.Alone {
-		return nil, critical.Alone, err
+		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
 	}
+	v := Verdict{Critical: critical, Endangered: []Endangered{}}
 	for i, q := range critical.Queues {
 		kind := "classic"
 		if request == admin.QuorumCritical && i < len(critical.Types) {
 			kind = "rabbit_" + critical.Types[i] + "_queue"
 		}
-		queues = append(queues, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
+		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
 	}
-	return queues, false, nil
+	return v, nil
 }

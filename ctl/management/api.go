@@ -143,6 +143,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if err := req.admit(w, e); err != nil {
 		return err
 	}
+	if m.right.tag() != nobody {
+		req.markStale(w)
+	}
 	result, err := m.run(req)
 	if err != nil {
 		return err

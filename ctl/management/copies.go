@@ -13,9 +13,9 @@ import (
 type copiesOf struct {
 	VHost    string           `json:"vhost"`
 	Name     string           `json:"name"`
-	Messages uint64           `json:"messages"`
+	Messages *uint64          `json:"messages"` // null while the master does not answer
 	Policy   *string          `json:"policy"`
-	State    string           `json:"state"` // running, down
+	State    string           `json:"state"` // running, down, unknown
 	Mirrored bool             `json:"mirrored"`
 	Wanted   int              `json:"copies_wanted"` // by its policy, the master included
 	Risk     int              `json:"risk"`
@@ -173,7 +173,7 @@ func (r *request) countMessages(all []copiesOf) error {
 	}
 	err := r.measure(queues)
 	for i := range all {
-		all[i].Messages = queues[i].Messages
+		all[i].Messages = queues[i].Total
 	}
 	return err
 }

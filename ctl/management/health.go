@@ -46,6 +46,9 @@ func (r *request) alarms(node string) ([]alarm, error) {
 
 func (r *request) checkAlarms() (any, error) {
 	all, err := r.alarms("")
+	if doubt := r.knowledge().Doubt(); err == nil && len(all) == 0 && doubt != "" {
+		return unhealthy("Whether the cluster has alarms is unknown. "+doubt, nil)
+	}
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
 	}
@@ -84,6 +87,9 @@ func (r *request) checkNode() (any, error) {
 	if !cluster.Nodes[i].Running() {
 		return unhealthy("node "+name+" is "+cluster.Nodes[i].Status, nil)
 	}
+	if cluster.Knowledge.Stale {
+		return unhealthy(cluster.Knowledge.Doubt(), nil)
+	}
 	all, err := r.alarms(name)
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
@@ -101,11 +107,19 @@ func (r *request) checkVHosts() (any, error) {
 
 // checkCritical fails if stopping this node would leave a mirrored queue without a synchronised copy.
 func (r *request) checkCritical() (any, error) {
-	queues, _, err := health.Critical(r.Context(), r.node(), admin.CriticalQueues)
-	if err != nil || len(queues) == 0 {
+	return r.checkStop(admin.CriticalQueues, "There are classic mirrored queues without online synchronised mirrors")
+}
+
+// checkStop fails if something forbids stopping this node. reason is RabbitMQ's for queues that do.
+func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], reason string) (any, error) {
+	verdict, err := health.Critical(r.Context(), r.node(), request)
+	if err != nil || verdict.Safe() {
 		return healthyUnless(err)
 	}
-	return unhealthy("There are classic mirrored queues without online synchronised mirrors", map[string]any{"queues": queues})
+	if len(verdict.Cluster) > 0 {
+		reason = "If this node is stopped now, " + strings.Join(verdict.Cluster, ", and ")
+	}
+	return unhealthy(reason, map[string]any{"queues": verdict.Endangered})
 }
 
 func (r *request) checkPort() (any, error) {
@@ -172,6 +186,9 @@ func (r *request) checkInService() (any, error) {
 			return unhealthy("the node refuses the clients that it passes through: it cannot reach the old cluster (warren adopt status)", nil)
 		}
 		return healthyUnless(err)
+	}
+	if s.Maintenance && s.Running {
+		s.State = "in maintenance"
 	}
 	return unhealthy("the node does not serve clients: it is "+s.State, nil)
 }

@@ -7,18 +7,17 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
 )
 
 func memberEndpoints() []endpoint {
 	return []endpoint{
 		{"queues/quorum/{vhost}/{queue}/status", []method{get(inVHost, "the members of a quorum queue", (*request).memberStatus)}},
 		{"queues/quorum/{vhost}/{queue}/replicas/add", []method{post(admins, "add a member on `node`", unlessMembersFixed((*request).addMember))}},
-		{"queues/quorum/{vhost}/{queue}/replicas/delete", []method{remove(admins, "delete the member on `node`", unlessMembersFixed((*request).deleteMember))}},
+		{"queues/quorum/{vhost}/{queue}/replicas/delete", []method{remove(admins, "delete the member on `node`; `?force=true` also if that is unsafe", unlessMembersFixed((*request).deleteMember))}},
 		{"queues/quorum/replicas/on/{node}/grow", []method{
 			post(admins, "add a member there to the queues of `vhost_pattern`, `queue_pattern` and `strategy`", unlessMembersFixed((*request).grow)),
 		}},
-		{"queues/quorum/replicas/on/{node}/shrink", []method{remove(admins, "delete all members there", unlessMembersFixed((*request).shrink))}},
+		{"queues/quorum/replicas/on/{node}/shrink", []method{remove(admins, "delete all members there; `?force=true` also if that is unsafe", unlessMembersFixed((*request).shrink))}},
 	}
 }
 
@@ -63,10 +62,14 @@ func (r *request) changeMember(action admin.Action[admin.Membership]) error {
 	if err := r.memberFields(map[string]*string{"node": &t.Node}); err != nil {
 		return err
 	}
+	var err error
+	if t.Force, err = flagOf(r.URL.Query(), "force"); err != nil {
+		return err
+	}
 	switch err := action.Do(r.Context(), r.node(), t); admin.CodeOf(err) {
 	case admin.CodeQueueType:
 		return unavailable(typeReason(err))
-	case admin.CodeRefused:
+	case admin.CodeRefused, admin.CodeUnsafe:
 		return unavailable(admin.TextOf(err))
 	default:
 		return err
@@ -111,7 +114,11 @@ func (r *request) grow() (any, error) {
 }
 
 func (r *request) shrink() (any, error) {
-	return accepted, unchanged(admin.Shrink.All(r.Context(), r.node(), admin.Named{Name: r.path["node"]}))
+	force, err := flagOf(r.URL.Query(), "force")
+	if err != nil {
+		return nil, err
+	}
+	return accepted, unchanged(admin.Shrink.All(r.Context(), r.node(), admin.Removal{Name: r.path["node"], Force: force}))
 }
 
 // unchanged makes an error of the queues that grow or shrink could not change: a script must not take a node for empty that is not.
@@ -128,11 +135,7 @@ func unchanged(queues []admin.Resized, err error) error {
 }
 
 func (r *request) checkQuorumCritical() (any, error) {
-	queues, _, err := health.Critical(r.Context(), r.node(), admin.QuorumCritical)
-	if err != nil || len(queues) == 0 {
-		return healthyUnless(err)
-	}
-	return unhealthy("There are quorum queues that would lose their quorum if the target node is shut down", map[string]any{"queues": queues})
+	return r.checkStop(admin.QuorumCritical, "There are quorum queues that would lose their quorum if the target node is shut down")
 }
 
 // unlessMembersFixed keeps to management.restrictions.quorum_queue_replica_operations.disabled.

@@ -47,7 +47,7 @@ type node struct {
 	Memory         *memory       `json:"memory,omitempty"`
 	unmeasured
 	nodeChurn
-	WarrenStatus   string `json:"warren_status"` // running, draining, stopped, down
+	WarrenStatus   string `json:"warren_status"` // running, draining, paused, starting, unreachable, stopped, down
 	WarrenVersion  string `json:"warren_version"`
 	MetadataLeader bool   `json:"warren_metadata_leader"`
 	MetadataVoter  bool   `json:"warren_metadata_voter"`
@@ -168,7 +168,13 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	}
 	s, ok := statuses[n.Name]
 	if !ok {
+		if out.Running { // it was heard a moment ago, and has not answered this request
+			out.Running, out.WarrenStatus = false, admin.StatusUnreachable
+		}
 		return out
+	}
+	if s.State == "paused" {
+		out.WarrenStatus = s.State
 	}
 	out.OSPID, out.Uptime, out.Processors, out.NetTickTime = strconv.Itoa(s.PID), s.Uptime.Milliseconds(), s.Processors, int(s.UnreachableAfter.Seconds())
 	out.BeingDrained = out.BeingDrained || s.Maintenance

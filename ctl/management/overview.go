@@ -36,6 +36,8 @@ type overview struct {
 	Alarms            []info.NodeText  `json:"warren_alarms"`
 	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
 	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
+	Doubt             string           `json:"warren_doubt"`                     // what this node does not know; see admin.Knowledge
+	UnknownQueues     int              `json:"warren_unknown_queues"`            // whose masters did not answer: the totals lack them
 	Unconsumed        int              `json:"warren_unconsumed_queues"`         // that hold ready messages and have no consumer
 }
 
@@ -84,6 +86,7 @@ func (r *request) overview() (any, error) {
 		ErlangFullVersion: runtime.Version() + ", not Erlang", SupportStatus: "supported",
 		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.NodeText{}, cluster.Alarms...),
 	}
+	o.Doubt = cluster.Knowledge.Doubt()
 	statuses := r.api.statuses(r.Context(), cluster.Nodes)
 	for _, n := range cluster.Nodes {
 		for _, l := range statuses[n.Name].Listeners {
@@ -160,6 +163,9 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 		o.ObjectTotals.Queues++
 		o.ObjectTotals.Consumers += int(q.Consumers)
 		o.QueueTotals.count(q)
+		if !q.Known {
+			o.UnknownQueues++
+		}
 		if q.MessagesReady > 0 && q.Consumers == 0 {
 			o.Unconsumed++
 		}
@@ -172,7 +178,7 @@ func sumsQueues(path []string) bool {
 	if path[0] == "object_totals" {
 		return len(path) == 1 || path[1] == "consumers"
 	}
-	return path[0] == "queue_totals" || path[0] == "warren_unconsumed_queues"
+	return path[0] == "queue_totals" || path[0] == "warren_unconsumed_queues" || path[0] == "warren_unknown_queues"
 }
 
 // partial passes over the error that ends a list of which some rows are missing: the API answers with what there is.

@@ -36,6 +36,15 @@ type queue struct {
 	MessagesUnacknowledgedRAM uint64    `json:"messages_unacknowledged_ram"`
 	process
 	changes
+	// Counts are absent while the master does not answer, as in RabbitMQ. They hide those of info.Queue.
+	Total          *uint64 `json:"messages,omitempty"`
+	Ready          *uint64 `json:"messages_ready,omitempty"`
+	Unacknowledged *uint64 `json:"messages_unacknowledged,omitempty"`
+	Bytes          *uint64 `json:"message_bytes,omitempty"`
+	ConsumerCount  *uint64 `json:"consumers,omitempty"`
+	LostCount      *uint64 `json:"messages_lost,omitempty"`
+	FiguresKnown   bool    `json:"warren_figures_known"`
+
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
@@ -61,6 +70,11 @@ func describeQueue(q info.Queue) queue {
 	}
 	if out.EffectivePolicyDefinition == "" {
 		out.EffectivePolicyDefinition = "{}"
+	}
+	if f := &q.Figures; f.Known {
+		counts := [...]uint64{f.Messages, f.MessagesReady, f.MessagesUnacknowledged, f.MessageBytes, f.Consumers, f.Lost}
+		out.Total, out.Ready, out.Unacknowledged, out.Bytes = &counts[0], &counts[1], &counts[2], &counts[3]
+		out.ConsumerCount, out.LostCount, out.FiguresKnown = &counts[4], &counts[5], true
 	}
 	out.add(q.MessageStats)
 	out.IdleSince = idleSince(q.MessageStats)
@@ -166,7 +180,7 @@ func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	return *out, err
 }
 
-// eachQueue lists the queues of virtual hosts: by name, or with figures as their masters answer. One whose master does not has zeros.
+// eachQueue lists the queues of virtual hosts: by name, or with figures as their masters answer. One whose master does not has none.
 func (r *request) eachQueue(ctx context.Context, vhosts []string, figures bool, row func(info.Queue) error) error {
 	if len(vhosts) == 0 {
 		return nil
@@ -174,7 +188,7 @@ func (r *request) eachQueue(ctx context.Context, vhosts []string, figures bool, 
 	return partial(admin.ListQueues.Each(ctx, r.node(), admin.QueueQuery{VHost: vhosts[0], MoreVHosts: vhosts[1:], Figures: figures}, row))
 }
 
-// measure fills in the figures of queues. A queue whose master does not answer keeps zeros.
+// measure fills in the figures of queues. A queue whose master does not answer gets none.
 func (r *request) measure(all []*queue) error {
 	names := make([]admin.QueueName, len(all))
 	at := make(map[admin.QueueName]int, len(all))

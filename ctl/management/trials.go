@@ -8,15 +8,21 @@ import (
 // What-if: what the cluster would decide, without a change.
 
 func (r *request) tryStop() (any, error) {
-	trial := admin.StopTrial{Node: r.path["node"]}
+	var plan admin.Plan
+	node := []string{r.path["node"]}
 	switch reason := r.URL.Query().Get("reason"); reason {
 	case "", "shutdown":
+		plan.Stop = node
 	case "failure":
-		trial.Failure = true
+		plan.Fail = node
+	case "lost-disk":
+		plan.LoseDisks = node
+	case "removal":
+		plan.Remove = node
 	default:
-		return nil, badRequest("reason must be shutdown or failure, not %q", reason)
+		return nil, badRequest("reason must be shutdown or failure, lost-disk or removal, not %q", reason)
 	}
-	return admin.TryStop.Ask(r.Context(), r.node(), trial)
+	return admin.Forecast.Ask(r.Context(), r.node(), plan)
 }
 
 func (k policyKind) try(r *request) (any, error) {

@@ -63,6 +63,7 @@ func (c *collector) collect() error {
 			c.sendAs("warren_"+e.Name+"_total", ofEvents[e.Name], float64(e.Count), reason)
 		}
 	}
+	c.knowledge(&f)
 	c.bridges()
 	for _, m := range ofNode {
 		if c.wants(m.family) {
@@ -178,7 +179,7 @@ func (c *collector) queues(f *figures) error {
 			continue
 		}
 		some, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: v.Name, Local: true, Figures: true})
-		if err != nil && admin.CodeOf(err) != admin.CodeTimeout { // queues that do not answer count as empty
+		if err != nil && admin.CodeOf(err) != admin.CodeTimeout { // queues that do not answer are counted as such
 			return err
 		}
 		all = append(all, some...)
@@ -188,10 +189,12 @@ func (c *collector) queues(f *figures) error {
 		orphans = append(orphans, some...)
 	}
 	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
-	objects(c, c.prefix(), ofQueue, all, of)
+	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known })
+	objects(c, c.prefix(), ofQueue, measured, of)
 	objects(c, "warren_", ofMirrors, all, of)
 	objects(c, "warren_", ofOutages, append(all, orphans...), of)
-	objects(c, "warren_", ofDiscards, all, of)
+	objects(c, "warren_", ofUnknown, append(all, orphans...), of)
+	objects(c, "warren_", ofDiscards, measured, of)
 	c.worst(all, of)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)

@@ -29,8 +29,8 @@ func node() admin.Node {
 		Channels:    []info.Channel{{PID: info.PID{Node: "n", ID: 1, Serial: 1}, Consumers: 2, MessageStats: messages}},
 	}
 	queues := []info.Queue{
-		{Name: "a", VHost: "v", Mirrored: true, CopiesWanted: 2, Figures: info.Figures{MirrorLag: 7, MirrorWindow: 0.5, Messages: 5, MessagesReady: 3, MessagesUnacknowledged: 2}},
-		{Name: "b\"", VHost: "v", Figures: info.Figures{Messages: 7, MessagesReady: 7}},
+		{Name: "a", VHost: "v", Mirrored: true, CopiesWanted: 2, Figures: info.Figures{Known: true, MirrorLag: 7, MirrorWindow: 0.5, Messages: 5, MessagesReady: 3, MessagesUnacknowledged: 2}},
+		{Name: "b\"", VHost: "v", Figures: info.Figures{Known: true, Messages: 7, MessagesReady: 7}},
 	}
 	return admin.NewHandlers(nil, []admin.Handler{
 		admin.Activity.By(func(context.Context, admin.None) (admin.NodeActivity, error) {

@@ -22,9 +22,9 @@ type adapter struct {
 // node is the node for operators.
 func (a *adapter) node() admin.Node {
 	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.memberHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
-		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers())
+		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers(), a.forecastHandlers())
 	return admin.NewHandlers(nil, ofMetadata, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.historyHandlers(), a.clientHandlers(),
-		a.jobHandlers(), a.adoptionHandlers()).Audited(a.audit)
+		a.jobHandlers(), a.adoptionHandlers(), a.doctorHandlers()).Audited(a.audit)
 }
 
 // caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.

@@ -83,6 +83,10 @@ func (a *adapter) closeConnections(ctx context.Context, q admin.CloseQuery) (uin
 	case q.Here:
 		nodes = []string{a.cfg.Node}
 	}
-	closed, _ := a.n.Clients.Close(ctx, query, nodes...)
+	closed, silent := a.n.Clients.Close(ctx, query, nodes...)
+	if silent > 0 && q.PID.Node == "" {
+		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %d nodes did not answer, and theirs may "+
+			"still be open; try again", closed, silent)
+	}
 	return closed, nil
 }

@@ -12,7 +12,7 @@ import (
 func (a *adapter) copyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListCopies.From(a.listCopies), admin.ListSynchronisations.From(a.listSynchronisations),
-		admin.TryStop.By(a.tryStop), admin.TryZone.By(a.tryZone), admin.TryPolicy.By(a.tryPolicy),
+		admin.TryPolicy.By(a.tryPolicy),
 	}
 }
 
@@ -28,12 +28,14 @@ func (a *adapter) listCopies(_ context.Context, t admin.Named) (out []admin.Queu
 		}
 	})
 	out = slices.Grow(out, len(queues))
+	knowledge := a.knowledge()
 	for _, q := range queues {
 		c := admin.QueueCopies{
-			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: q.Status.String(), Master: q.Master, Mirrored: q.Mirrored(),
+			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: statusAsKnown(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
 			Exclusive: q.Exclusive, Wanted: q.CopiesWanted(nodes), Copies: slices.Grow([]admin.Copy(nil), len(q.Members)),
 		}
 		for _, m := range q.Members {
+			m = memberAsKnown(m, knowledge)
 			c.Copies = append(c.Copies, admin.Copy{Node: m.Node, State: m.State.String(), Synchronised: m.Synchronised})
 		}
 		out = append(out, c)
@@ -59,7 +61,7 @@ func (a *adapter) listSynchronisations(ctx context.Context, _ admin.None) (out [
 			}
 		}
 	})
-	var d describer
+	d := a.describer()
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors[q.ID], Manual: q.Effective.HA().SyncMode != "automatic"})
 		return nil

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"slices"
 
+	"warren/ctl/admin"
 	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 	"warren/metadata/policy"
@@ -15,11 +16,14 @@ import (
 
 // describer describes the queues of one list. Most have the arguments and the policy of the one before, which they then share.
 type describer struct {
+	knowledge  admin.Knowledge
 	encoded    []byte
 	arguments  info.Arguments
 	definition policy.Definition
 	policy     info.JSON
 }
+
+func (a *adapter) describer() *describer { return &describer{knowledge: a.knowledge()} }
 
 // queueInfo describes a queue by its record and what its master said.
 func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
@@ -61,6 +65,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	for _, node := range synchronised {
 		out.InSync = append(out.InSync, pid(node))
 	}
+	doubt(&out, d.knowledge)
 	return out
 }
 

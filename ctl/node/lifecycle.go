@@ -27,6 +27,7 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 	runs := admin.Errorf(admin.CodeRefused, "the application is running; stop it with stop_app first")
 	return []admin.Handler{
 		admin.Status.By(a.status), admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
+		admin.Freshness.By(func(context.Context, admin.None) (admin.Knowledge, error) { return a.knowledge(), nil }),
 		admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
 		admin.Stop.By(func(context.Context, admin.None) error { a.n.Stop(); return nil }),
 		admin.StopApp.By(func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
@@ -39,7 +40,12 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 	}
 }
 
-func (a *adapter) forgetNode(ctx context.Context, t admin.Named) error {
+func (a *adapter) forgetNode(ctx context.Context, t admin.Removal) error {
+	if !t.Force {
+		if err := a.checkRemoval(ctx, t.Name); err != nil {
+			return err
+		}
+	}
 	err := a.n.Maintenance.Forget(ctx, t.Name)
 	switch {
 	case errors.Is(err, maintenance.ErrNotMember):
@@ -55,11 +61,6 @@ func (a *adapter) onlyCopies(_ context.Context, t admin.Named) (out []admin.Queu
 		out = append(out, admin.QueueName{VHost: q.Vhost, Name: q.Name})
 	}
 	return out, nil
-}
-
-func (a *adapter) criticalQueues(context.Context, admin.None) (out admin.Critical, _ error) {
-	queues, alone := a.n.Masters.Critical()
-	return criticalOf(queues, alone), nil
 }
 
 func (a *adapter) enableFeature(ctx context.Context, t admin.Named) error {
@@ -142,6 +143,7 @@ func (p *stopped) node() admin.Node {
 	refusal := admin.Errorf(admin.CodeUnavailable, "the application is stopped on this node; start it with start_app")
 	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
 		admin.Status.By(p.status), admin.ClusterStatus.By(p.clusterStatus), admin.Reset.By(p.reset), admin.JoinCluster.By(p.joinCluster),
+		admin.Examine.By(p.examine), admin.BundleFiles.From(p.bundleFiles),
 		admin.Stop.By(func(context.Context, admin.None) error { p.s.Stop(); return nil }),
 		admin.StartApp.By(func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
 		admin.StopApp.By(func(context.Context, admin.None) error { return nil }),

@@ -9,6 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
 	"warren/dataplane/stream"
 	"warren/metadata/policy"
@@ -16,31 +17,34 @@ import (
 )
 
 func (a *adapter) memberHandlers() []admin.Handler {
-	change := func(do func(context.Context, *state.Queue, string) error) func(context.Context, admin.Membership) error {
+	change := func(do memberChange) func(context.Context, admin.Membership) error {
 		return func(ctx context.Context, t admin.Membership) error {
 			q, err := a.queueOfType(t)
 			if err != nil {
 				return err
 			}
-			return memberRefusal(do(ctx, q, t.Node))
+			return memberRefusal(do(ctx, q, t))
 		}
 	}
 	return []admin.Handler{
 		admin.MemberStatus.From(a.memberStatus), admin.Grow.Changing(a.grow), admin.Shrink.Changing(a.shrink),
 		admin.AddMember.By(change(a.addMember)), admin.DeleteMember.By(change(a.deleteMember)),
-		admin.QuorumCritical.By(a.quorumCritical), admin.PolicyPassedOver.By(a.policyPassedOver),
+		admin.PolicyPassedOver.By(a.policyPassedOver),
 	}
 }
 
-func (a *adapter) addMember(ctx context.Context, q *state.Queue, node string) error {
-	return a.n.Masters.AddMember(ctx, q, node)
+// memberChange adds or deletes the member that t names.
+type memberChange func(ctx context.Context, q *state.Queue, t admin.Membership) error
+
+func (a *adapter) addMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+	return a.n.Masters.AddMember(ctx, q, t.Node)
 }
 
-func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, node string) error {
-	if _, has := q.Member(node); !has && !a.hasNode(node) {
-		return errors.New("node " + node + " is not a member of the cluster")
+func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+	if _, has := q.Member(t.Node); !has && !a.hasNode(t.Node) {
+		return errors.New("node " + t.Node + " is not a member of the cluster")
 	}
-	return a.n.Masters.DeleteMember(ctx, q, node)
+	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force)
 }
 
 func (a *adapter) hasNode(name string) (known bool) {
@@ -50,6 +54,9 @@ func (a *adapter) hasNode(name string) (known bool) {
 
 // memberRefusal gives the reason alone where the metadata have one: the operator has named the queue.
 func memberRefusal(err error) error {
+	if e, ok := errors.AsType[*masters.UnsafeError](err); ok {
+		return admin.Errorf(admin.CodeUnsafe, "%s", e.Text)
+	}
 	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" && e.Code != state.CodeFeature {
 		return admin.Errorf(admin.CodeRefused, "%s", e.Detail)
 	}
@@ -73,8 +80,9 @@ func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []a
 	for _, mark := range marks {
 		committed = min(committed, mark.Persisted)
 	}
-	readers := a.streamReaders(ctx, q)
+	readers, knowledge := a.streamReaders(ctx, q), a.knowledge()
 	for _, m := range q.Members {
+		m = memberAsKnown(m, knowledge)
 		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
 		if mark, ok := marks[m.Node]; ok {
 			one.Answered, one.Received, one.Persisted, one.Committed = true, mark.Received, mark.Persisted, committed
@@ -143,18 +151,19 @@ func (a *adapter) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, er
 	if err != nil {
 		return nil, err
 	}
-	return a.resize(ctx, g.Node, 1, a.addMember, func(q *state.Queue, member bool) bool {
+	return a.resize(ctx, admin.Membership{Node: g.Node}, 1, a.addMember, func(q *state.Queue, member bool) bool {
 		return !member && (!g.Even || len(q.Members)%2 == 0) && matches(q)
 	})
 }
 
-func (a *adapter) shrink(ctx context.Context, t admin.Named) ([]admin.Resized, error) {
-	return a.resize(ctx, t.Name, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
+func (a *adapter) shrink(ctx context.Context, t admin.Removal) ([]admin.Resized, error) {
+	return a.resize(ctx, admin.Membership{Node: t.Name, Force: t.Force}, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
 }
 
 // resize changes by one member each of the quorum queues that chosen selects. One that cannot change holds up no other.
-func (a *adapter) resize(ctx context.Context, node string, by int, change func(context.Context, *state.Queue, string) error,
+func (a *adapter) resize(ctx context.Context, t admin.Membership, by int, change memberChange,
 	chosen func(q *state.Queue, member bool) bool) (out []admin.Resized, _ error) {
+	node := t.Node
 	if !a.hasNode(node) {
 		return nil, admin.Errorf(admin.CodeNotFound, "%s", node)
 	}
@@ -165,28 +174,15 @@ func (a *adapter) resize(ctx context.Context, node string, by int, change func(c
 			continue
 		}
 		one := admin.Resized{VHost: q.Vhost, Name: q.Name, Size: len(q.Members) + by}
-		if err := change(ctx, q, node); ctx.Err() != nil {
+		if err := change(ctx, q, t); ctx.Err() != nil {
 			return out, refusal(ctx.Err())
 		} else if err != nil {
-			one.Size, one.Error = len(q.Members), admin.TextOf(memberRefusal(err))
+			err = memberRefusal(err)
+			one.Size, one.Error, one.Unsafe = len(q.Members), admin.TextOf(err), admin.CodeOf(err) == admin.CodeUnsafe
 		}
 		out = append(out, one)
 	}
 	return out, nil
-}
-
-func (a *adapter) quorumCritical(context.Context, admin.None) (out admin.Critical, _ error) {
-	queues, alone := a.n.Masters.QuorumCritical()
-	return criticalOf(queues, alone), nil
-}
-
-func criticalOf(queues []*state.Queue, alone bool) admin.Critical {
-	out := admin.Critical{Alone: alone}
-	for _, q := range queues {
-		out.Queues = append(out.Queues, admin.QueueName{VHost: q.Vhost, Name: q.Name})
-		out.Types = append(out.Types, q.DeclaredType().String())
-	}
-	return out
 }
 
 func (a *adapter) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
@@ -197,15 +193,19 @@ func (a *adapter) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]st
 	return a.passedOver(&set.Policy), nil
 }
 
-// passedOver says for which queues of its virtual host a policy is passed over.
-func (a *adapter) passedOver(p *state.Policy) []string {
+// passedOver says for which queues of its virtual host a policy is passed over, and whether its queues refuse every publish.
+func (a *adapter) passedOver(p *state.Policy) (sentences []string) {
 	var queues []*state.Queue
+	var nodes []*state.Node
 	byType := false
 	a.n.View(func(s *state.State) {
-		queues, byType = s.VhostQueues(p.Vhost), s.FeatureEnabled(state.FeatureQueueTypes)
+		queues, nodes, byType = s.VhostQueues(p.Vhost), s.Nodes(), s.FeatureEnabled(state.FeatureQueueTypes)
 	})
-	if !byType {
-		return nil
+	if byType {
+		sentences = check.PassedOver(p, queues)
 	}
-	return check.PassedOver(p, queues)
+	if sentence, fatal := check.Unmet(p, nodes); fatal {
+		sentences = append(sentences, sentence)
+	}
+	return sentences
 }

@@ -14,7 +14,7 @@ func (a *adapter) mirroringHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SyncQueue.By(a.syncQueue), admin.CancelSyncQueue.By(a.cancelSyncQueue), admin.TransferQueue.By(a.transferQueue),
 		admin.PlanPromotion.By(a.planPromotion), admin.PromoteQueue.By(a.promoteQueue), admin.Rebalance.Changing(a.rebalance),
-		admin.Ring.By(a.ring), admin.CriticalQueues.By(a.criticalQueues), admin.ListSalvage.From(a.listSalvage),
+		admin.Ring.By(a.ring), admin.ListSalvage.From(a.listSalvage),
 		admin.PublishSalvage.Changing(a.salvage),
 	}
 }

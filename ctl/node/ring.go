@@ -16,10 +16,10 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 	if err != nil {
 		return admin.RingInfo{}, err
 	}
-	ha := q.Effective.HA()
+	ha, knowledge := q.Effective.HA(), a.knowledge()
 	ring := admin.RingInfo{
-		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: q.Status.String(), Master: q.Master,
-		Epoch: q.Epoch, View: q.ViewVersion, OnFailure: successor(q, state.ReasonFailure), OnShutdown: successor(q, state.ReasonShutdown),
+		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
+		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(),
 	}
 	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
 	for _, note := range declare.Ineffective(args) {
@@ -45,15 +45,16 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 			return ring, refusal(err)
 		}
 	}
-	a.addZones(&ring, q)
+	a.addForecasts(&ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
 		for _, m := range q.Members {
+			m = memberAsKnown(m, knowledge)
 			out := admin.RingMember{
 				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
 			}
 			if n, ok := s.Node(m.Node); ok {
-				out.NodeStatus, out.Zone = n.Status.String(), n.Zone
+				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
 			}
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
@@ -83,12 +84,4 @@ func (a *adapter) policiesPassedOver(q *state.Queue) (sentences []string) {
 		}
 	}
 	return sentences
-}
-
-func successor(q *state.Queue, reason state.Reason) admin.Successor {
-	node, loss, ok := q.Successor(reason)
-	if !ok {
-		return admin.Successor{}
-	}
-	return admin.Successor{Node: node, Loss: loss}
 }

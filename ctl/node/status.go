@@ -37,7 +37,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		Processors: runtime.GOMAXPROCS(0), UnreachableAfter: a.cfg.Config.Timing.UnreachableAfter, AuthMechanisms: a.cfg.Config.AuthMechanisms,
 		Goroutines: uint64(runtime.NumGoroutine()), Connections: a.connections(), Listeners: a.listeners(),
 	}
-	s.ConfigFiles = a.cfg.ConfigFiles
+	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
 	if a.cfg.LogFile != "" {
 		s.LogFiles = []string{a.cfg.LogFile}
 	}
@@ -116,8 +116,12 @@ func (a *adapter) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 	if err != nil {
 		return admin.Cluster{}, fmt.Errorf("read the members of the metadata group: %w", err)
 	}
-	leader := a.n.Leader()
+	leader, knowledge := a.n.Leader(), a.knowledge()
+	if unreachable(knowledge, leader) {
+		leader = ""
+	}
 	s := admin.Cluster{FeatureFlags: a.featureFlags(), Node: a.cfg.Node, HasLeader: leader != "", Paused: a.n.Paused(), Waiting: a.n.Waiting(), Listeners: a.listeners()}
+	s.Knowledge = knowledge
 	a.n.View(func(st *state.State) {
 		s.ClusterName = st.ClusterName()
 		for _, m := range members {
@@ -125,8 +129,10 @@ func (a *adapter) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 			if !ok {
 				n = &state.Node{Name: m.Name, Addresses: state.Addresses{Internode: m.Addr}, Status: state.NodeDown}
 			}
-			s.Nodes = append(s.Nodes, nodeInfo(n, m, leader))
-			if ok && n.Status.Up() && m.Name != a.cfg.Node {
+			about := nodeInfo(n, m, leader)
+			about.Status = a.statusOf(n, knowledge)
+			s.Nodes = append(s.Nodes, about)
+			if about.Running() && m.Name != a.cfg.Node {
 				s.Listeners = append(s.Listeners, remoteListeners(n)...)
 			}
 		}
@@ -134,10 +140,8 @@ func (a *adapter) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 	for _, alarm := range a.n.Alarms.List() {
 		s.Alarms = append(s.Alarms, info.NodeText{Node: alarm.Node, Text: alarmText(alarm)})
 	}
-	for _, n := range s.Nodes {
-		if n.Name != a.cfg.Node && n.Running() && !a.n.Reachable(n.Name) {
-			s.Unreachable = append(s.Unreachable, info.NodeText{Node: n.Name, Text: "no heartbeat from it for a second"})
-		}
+	for _, silence := range knowledge.Unreachable {
+		s.Unreachable = append(s.Unreachable, info.NodeText{Node: silence.Node, Text: "no answer for " + admin.Span(silence.For)})
 	}
 	return s, nil
 }

@@ -45,69 +45,6 @@ func fate(all *admin.Fates, q *state.Queue, to string) {
 
 func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
-func noOutcome() admin.StopOutcome {
-	return admin.StopOutcome{Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Alone: noFates()}
-}
-
-func (a *adapter) tryStop(ctx context.Context, t admin.StopTrial) (admin.StopOutcome, error) {
-	out := noOutcome()
-	var node *state.Node
-	known := false
-	a.n.View(func(s *state.State) {
-		if node, known = s.Node(t.Node); !known || node.Status.Up() {
-			return
-		}
-		for _, q := range s.Queues() {
-			if m, has := q.Member(t.Node); has && m.State == state.MemberAway && isAlone(q) {
-				fate(&out.Alone, q, "")
-			}
-		}
-	})
-	if !known {
-		return out, admin.Errorf(admin.CodeNotFound, "%s", t.Node)
-	}
-	if !node.Status.Up() {
-		return out, nil
-	}
-	reason := state.ReasonShutdown
-	if t.Failure {
-		reason = state.ReasonFailure
-	}
-	changes, _, err := a.try(ctx, &state.NodesDown{Nodes: []state.DownNode{{Node: node.Name, Incarnation: node.Incarnation, Reason: reason, Fenced: true}}})
-	if err != nil {
-		return out, refusal(err)
-	}
-	noteFates(&out, changes, []string{node.Name})
-	return out, nil
-}
-
-// noteFates sorts the queues by what the end of some nodes changes for them.
-func noteFates(out *admin.StopOutcome, changes []state.Change, nodes []string) {
-	for _, c := range changes {
-		if c.Kind == state.QueueChanged && isAlone(c.Queue) && !isAlone(c.OldQueue) {
-			fate(&out.Alone, c.Queue, "")
-		}
-		switch {
-		case c.Kind == state.QueueDeleted:
-			fate(&out.Delete, c.OldQueue, "")
-		case c.Kind != state.QueueChanged || !slices.Contains(nodes, c.OldQueue.Master) || c.OldQueue.Status != state.QueueRunning:
-		case c.Queue.Status == state.QueueDown:
-			fate(&out.Stop, c.Queue, "")
-		default:
-			fate(&out.Move, c.Queue, c.Queue.Master)
-			if c.Queue.LastLossEpoch > c.OldQueue.LastLossEpoch {
-				fate(&out.Lose, c.Queue, c.Queue.Master)
-			}
-		}
-	}
-}
-
-// isAlone tells whether a queue runs without a synchronised mirror.
-func isAlone(q *state.Queue) bool {
-	spare := func(m state.Member) bool { return m.Node != q.Master && m.State == state.MemberUp && m.Synchronised }
-	return q.Status == state.QueueRunning && !slices.ContainsFunc(q.Members, spare)
-}
-
 func (a *adapter) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
 	out := admin.PolicyOutcome{Matches: noFates(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)

@@ -31,6 +31,7 @@ const (
 	Mirror      = "mirror"  // set a policy that mirrors the queue
 	Promote     = "promote" // go on from the copy of a mirror
 	Enable      = "enable"  // enable a feature flag
+	Examine     = "examine" // find out what is wrong with the cluster
 )
 
 // Cure is what an operator can do about a reason. Command is a line for the shell.
@@ -42,6 +43,9 @@ type Cure struct {
 // Explain explains a queue's copies: first its policy, then each copy, then what comes next.
 func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	all := mirroring(queue, r)
+	if r.Status == admin.StateUnknown {
+		all = slices.Insert(all, 0, Reason{Kind: Bad, Cure: &Cure{Examine, "warren doctor"}, Text: "The queue's state is unknown. " + r.Doubt})
+	}
 	for _, text := range r.Ineffective {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
@@ -62,6 +66,9 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 			kind = OK
 		}
 		all = append(all, Reason{Kind: kind, Text: lossPhrase(r)})
+	}
+	if r.Status == admin.StateUnknown {
+		return all
 	}
 	if r.Status != "running" {
 		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
@@ -85,7 +92,7 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 			policyPhrase(r, "no policy applies to it", "policy '%s' does not set ha-mode"))}
 		if r.Policy == "" {
 			reason.Cure = &Cure{Mirror, ctl("set_policy", admin.Named{VHost: queue.VHost, Name: "mirror-" + queue.Name}) + " " +
-				quote("^"+regexp.QuoteMeta(queue.Name)+"$") + ` '{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}' --apply-to queues`}
+				Quote("^"+regexp.QuoteMeta(queue.Name)+"$") + ` '{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}' --apply-to queues`}
 		}
 		return []Reason{reason}
 	case "all":
@@ -104,7 +111,7 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 }
 
 func kindOf(s admin.Successor) string {
-	if s.Node == "" || s.Loss {
+	if s.Node == "" || s.Loss || s.Refuse || s.NoMajority || s.NoService {
 		return Warn
 	}
 	return OK
@@ -190,6 +197,10 @@ func Lacks(m admin.RingMember, text string) string {
 func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 	mirror := func(m admin.RingMember) bool { return m.State == "up" && m.Node != r.Master }
 	switch {
+	case s.NoMajority:
+		return "the cluster loses its majority, and all nodes pause until enough voters are back"
+	case s.Deleted:
+		return "the queue is deleted"
 	case s.Node == "" && !slices.ContainsFunc(r.Members, mirror):
 		return "nobody is promoted, and the queue is down until the node is back (no mirror is running)"
 	case s.Node == "":
@@ -198,22 +209,29 @@ func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 	case s.Loss:
 		return s.Node + ", the oldest mirror, is promoted though it is not synchronised, and the messages that it lacks are lost (" + key + " is always)"
 	}
-	return s.Node + ", the oldest synchronised mirror, is promoted; nothing confirmed is lost"
+	promoted := s.Node + ", the oldest synchronised mirror, is promoted; nothing confirmed is lost"
+	switch {
+	case s.NoService:
+		return promoted + ", but no node serves clients, since all others are down or in maintenance"
+	case s.Refuse:
+		return promoted + ", but too few synchronised copies are left to confirm a publish"
+	}
+	return promoted
 }
 
 // ctl is a call of rabbitmqctl about a queue or another thing in a virtual host.
 func ctl(command string, of admin.Named) string {
 	line := "rabbitmqctl " + command
 	if of.VHost != "/" {
-		line += " -p " + quote(of.VHost)
+		line += " -p " + Quote(of.VHost)
 	}
-	return line + " " + quote(of.Name)
+	return line + " " + Quote(of.Name)
 }
 
 var plain = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// quote quotes an argument where the shell needs it.
-func quote(text string) string {
+// Quote quotes an argument where the shell needs it.
+func Quote(text string) string {
 	if plain.MatchString(text) {
 		return text
 	}

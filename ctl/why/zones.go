@@ -17,7 +17,7 @@ func zones(queue admin.Named, r admin.RingInfo) (all []Reason) {
 		all = append(all, Reason{Kind: kind, Text: fmt.Sprintf("If zone %s fails: %s.", f.Zone, text)})
 	}
 	if r.Misplaced {
-		exactly := func(name string) string { return quote("^" + regexp.QuoteMeta(name) + "$") }
+		exactly := func(name string) string { return Quote("^" + regexp.QuoteMeta(name) + "$") }
 		all = append(all, Reason{Kind: Warn, Text: "Its copies are not spread over the zones as well as they could be.", Cure: &Cure{
 			Rebalance, "rabbitmq-queues rebalance all --vhost-pattern " + exactly(queue.VHost) + " --queue-pattern " + exactly(queue.Name),
 		}})

@@ -24,6 +24,9 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	if reason != nil {
 		text = "the node left the cluster temporarily: " + reason.Error()
 	}
+	if reason == nil && inc.ctx.Err() == nil {
+		inc.logCostOfStop()
+	}
 	if reason == nil && inc.ctx.Err() == nil || failed {
 		inc.stepDown()
 	}

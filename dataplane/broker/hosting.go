@@ -202,6 +202,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
 		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: present{n}.upNodes, Reachable: func(node string) bool { return n.detector.Reachable(node) },
+		Silent: n.Silent,
 		Server: func() *clients.Server {
 			if inc := n.current.Load(); inc != nil {
 				return inc.clients

@@ -158,7 +158,7 @@ func (n *Node) openParts() {
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Nodes: n.detector, Links: n.links, Up: here.context,
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
-	n.Masters = masters.New(n.cfg.Node, n.log, n.Proposer, queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues})
+	n.Masters = masters.New(n.cfg.Node, n.log, n.Proposer, queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n)
 	n.Salvage = salvage.New(salvage.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage,
 		Blocked: func() bool { return n.Alarms.All() != 0 },

@@ -123,7 +123,7 @@ func askMember(n *Node, c Change) Outcome {
 	case Find:
 		known, err = membership.Knows(context.Background(), outsider{n.c.client}, at, name)
 	default:
-		return outcome(n, admin.ForgetNode, admin.Named{Name: name})
+		return outcome(n, admin.ForgetNode, admin.Removal{Force: true, Name: name})
 	}
 	switch {
 	case err != nil:

@@ -39,7 +39,7 @@ func drain(n *Node, _ *rand.Rand) (mend func()) {
 // forget removes a node that is lost. A new machine takes its name, and finds the cluster by its list of peers.
 func forget(n *Node, rng *rand.Rand) (mend func()) {
 	n.wipe()
-	insist(n.other(rng), admin.ForgetNode, admin.Named{Name: n.Name()})
+	insist(n.other(rng), admin.ForgetNode, admin.Removal{Force: true, Name: n.Name()})
 	return n.ensure
 }
 

@@ -376,7 +376,7 @@ func TestStagedSuccessorWithASlowClock(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
 		leader, lost, _ := c.roles()
 		lost.wipe()
-		insist(leader, admin.ForgetNode, admin.Named{Name: lost.Name()})
+		insist(leader, admin.ForgetNode, admin.Removal{Force: true, Name: lost.Name()})
 		lost.ahead.Store(int64(-time.Hour))
 		lost.ensure()
 		time.Sleep(20 * time.Second)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/forecast"
 	"warren/metadata/placement"
 	"warren/metadata/state"
 )
@@ -232,49 +233,18 @@ func (s *Store) transfer(ctx context.Context, to Member) error {
 // its end, it gives up its vote, and so do members that stopped in good order before it. They get their votes back when
 // they are up again. This node must not lead (StepDown).
 func (s *Store) Yield(ctx context.Context, staying []string) error {
-	ms, err := s.Members()
-	if err != nil {
-		return err
-	}
-	stopped := map[string]bool{s.cfg.Self: true}
+	var stopped []string
 	s.View(func(st *state.State) {
 		for _, n := range st.Nodes() {
 			if n.Status == state.NodeStopped {
-				stopped[n.Name] = true
+				stopped = append(stopped, n.Name)
 			}
 		}
 	})
-	for _, name := range yielding(ms, stopped, staying, s.cfg.Self) {
+	for _, name := range forecast.Yielding(s.Voters(), stopped, staying, s.cfg.Self) {
 		if _, err := s.ask(ctx, request{Kind: kindDemote, Name: name}); err != nil {
 			return fmt.Errorf("give up the vote of %s: %w", name, err)
 		}
 	}
 	return nil
-}
-
-// yielding are the voters whose votes have to go so that those who stay are a majority, self last; none if they are one
-// anyway, or cannot become one.
-func yielding(ms []Member, stopped map[string]bool, staying []string, self string) (names []string) {
-	voters, stay, own := 0, 0, false
-	for _, m := range ms {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		switch {
-		case m.Name == self:
-			own = true
-		case slices.Contains(staying, m.Name):
-			stay++
-		case stopped[m.Name]:
-			names = append(names, m.Name)
-		}
-	}
-	if own {
-		names = append(names, self)
-	}
-	if stay == 0 || stay > voters/2 || stay <= (voters-len(names))/2 {
-		return nil
-	}
-	return names
 }

@@ -275,32 +275,6 @@ func TestYield(t *testing.T) {
 	c.sameEverywhere()
 }
 
-func TestYielding(t *testing.T) {
-	ms := func(voters string) (out []Member) {
-		for _, v := range strings.Fields(voters) {
-			out = append(out, Member{Peer{Name: v}, true})
-		}
-		return out
-	}
-	for _, tc := range []struct{ voters, stopped, staying, want string }{
-		{"a b", "", "b", "a"},
-		{"a b c", "", "b c", ""},
-		{"a b c", "b", "c", "b a"},
-		{"a b c", "", "c", ""}, // b crashed: it may come back, and c alone would not be a majority without a either
-		{"a b c", "b c", "", ""},
-		{"a b c d e", "b", "c d e", ""},
-		{"a b c d e", "b c", "d e", "b c a"},
-	} {
-		stopped := map[string]bool{"a": true}
-		for _, s := range strings.Fields(tc.stopped) {
-			stopped[s] = true
-		}
-		if got := strings.Join(yielding(ms(tc.voters), stopped, strings.Fields(tc.staying), "a"), " "); got != tc.want {
-			t.Errorf("%+v: %q", tc, got)
-		}
-	}
-}
-
 // Nine nodes: seven vote, two follow and take proposals as the others do. When a voter is forgotten, one of the two gets its seat; when
 // one only crashes, it keeps it.
 func TestNonVoters(t *testing.T) {

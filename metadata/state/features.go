@@ -100,6 +100,9 @@ func FeatureOf(cmd Command) string {
 	if u, ok := cmd.(*MirrorUnsynchronised); ok && (u.Unwritten || u.Written) {
 		return FeatureUnwritten
 	}
+	if d, ok := cmd.(*DeleteMember); ok && d.View != 0 {
+		return FeatureRelease3
+	}
 	switch n := cmd.number(); {
 	case n == numPromoteMirror, n >= numPutVhost && n <= numSetUserPassword:
 		return FeatureOperators

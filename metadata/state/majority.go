@@ -22,10 +22,12 @@ type AddMember struct {
 
 // DeleteMember takes a node's copy of a quorum queue or stream away; the group shrinks by one. A node without a copy changes nothing.
 // CodeInUse for the master, which has to be moved first; CodeInvalid for a classic queue, the last member, and a group that a policy keeps at
-// its size; CodeQueueDown.
+// its size; CodeQueueDown; CodeStale for another View.
 type DeleteMember struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
+	// View (FeatureRelease3) is the version of the view in which the removal was found to be safe; 0: any will do.
+	View uint64 `msgpack:"v,omitempty"`
 }
 
 func (*AddMember) number() uint16    { return numAddMember }
@@ -178,6 +180,8 @@ func (s *State) deleteMember(index uint64, c *DeleteMember) Result {
 		return r
 	}
 	switch {
+	case c.View != 0 && c.View != q.ViewVersion:
+		return unfit(q, "view is %d, not %d", q.ViewVersion, c.View)
 	case len(q.Members) == 1:
 		return groupRefusal(q, CodeInvalid, "the last node cannot be removed")
 	case c.Node == q.Master:

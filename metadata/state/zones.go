@@ -80,35 +80,3 @@ func (s *State) Zones() []string {
 	delete(zones, "")
 	return slices.Sorted(maps.Keys(zones))
 }
-
-// ZoneFailure is the command that the failure of a zone would bring. It names no node if none of the zone is up.
-func (s *State) ZoneFailure(zone string) *NodesDown {
-	c := &NodesDown{}
-	for _, n := range s.nodes.vals {
-		if n.Zone == zone && n.Status.Up() {
-			c.Nodes = append(c.Nodes, DownNode{Node: n.Name, Incarnation: n.Incarnation, Reason: ReasonFailure})
-		}
-	}
-	return c
-}
-
-// WithoutZone is the record that a queue would have if a zone failed now; ok is false if it would be deleted.
-func (s *State) WithoutZone(q *Queue, zone string) (after *Queue, ok bool) {
-	trial := New()
-	trial.nodes, trial.features = s.nodes, s.features
-	trial.nodes.unshare()
-	trial.putQueue(q)
-	trial.closeNodes(s.index+1, s.ZoneFailure(zone).Nodes)
-	return trial.queues.get(q.ID)
-}
-
-// MajorityWithout says whether enough of the voters would be up if a zone failed now.
-func (s *State) MajorityWithout(zone string, voters []string) bool {
-	left := 0
-	for _, name := range voters {
-		if n, ok := s.nodes.get(name); ok && n.Status.Up() && n.Zone != zone {
-			left++
-		}
-	}
-	return left > len(voters)/2
-}

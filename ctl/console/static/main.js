@@ -4,8 +4,8 @@ import * as api from './lib/api.js';
 import { draw, h } from './lib/dom.js';
 import { compact } from './lib/format.js';
 import { answerTo, follow } from './lib/live.js';
-import { button } from './lib/parts.js';
-import { route, summary, summarySeconds, to } from './lib/view.js';
+import { button, notice } from './lib/parts.js';
+import { freshness, route, summary, summarySeconds, to } from './lib/view.js';
 import { screens } from './screens.js';
 
 const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'currentColor', 'stroke-width': 2, 'aria-hidden': 'true' },
@@ -18,13 +18,17 @@ const refusals = {
   'Not management user': 'This user lacks the tag management. An administrator can add it.',
 };
 
+const freshnessSeconds = 2;
+
 class App extends HTMLElement {
   // What stands beside the names of the screens, and below them.
   #summary = {
-    asks: new Map([[summary, summarySeconds]]), lost() {},
+    asks: new Map([[summary, summarySeconds], [freshness, freshnessSeconds]]), lost() {},
     heard: (fresh) => {
-      if (!fresh.has(summary) || answerTo(summary).status >= 400) return;
-      this.overview = answerTo(summary).answer;
+      const news = (path) => fresh.has(path) && answerTo(path).status < 400 && answerTo(path).answer;
+      if (!news(summary) && !news(freshness)) return;
+      this.overview = news(summary) || this.overview;
+      this.knowledge = news(freshness) || this.knowledge;
       this.paint();
     },
   };
@@ -59,7 +63,9 @@ class App extends HTMLElement {
       this.shown = at;
       this.where = { path, query, user: this.user };
     }
-    draw(this, this.side(screen), h('main', { key: 'main', id: 'main' }, h(screen.element, { key: path.join('\n'), at: this.where })));
+    draw(this, this.side(screen), h('main', { key: 'main', id: 'main' },
+      this.knowledge?.doubt && h('div', { key: 'doubt', class: 'doubt' }, notice(this.knowledge.stale ? 'bad' : 'warn', this.knowledge.doubt)),
+      h(screen.element, { key: path.join('\n'), at: this.where })));
   }
 
   side(current) {

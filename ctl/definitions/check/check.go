@@ -67,6 +67,7 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 		}
 	}
 	c.notePassedOver()
+	c.noteUnmet()
 	c.finish()
 	if c.out.Report.Refused > 0 && !o.Skip {
 		c.out.Commands = nil

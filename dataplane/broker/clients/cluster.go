@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ type Cluster struct {
 	// Nodes are the nodes that are up, this one included. Reachable says whether another one was heard just now.
 	Nodes     func() []string
 	Reachable func(node string) bool
+	// Silent are those of Nodes that do not answer, so that lists need not wait for them. May be nil.
+	Silent func() []string
 	// Server is this node's present server, nil while the node takes no part in its cluster.
 	Server func() *Server
 	// Logins counts clients' attempts to log in to this node.
@@ -65,7 +68,13 @@ func (c *Cluster) here(q listQuestion) []Client {
 func (c *Cluster) List(ctx context.Context, detail Detail, vhost string, row func(Client) error) (silent int, err error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, node := range c.Nodes() {
+	nodes := c.Nodes()
+	if c.Silent != nil {
+		absent := c.Silent()
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return slices.Contains(absent, node) })
+		silent = len(absent)
+	}
+	for _, node := range nodes {
 		wg.Go(func() {
 			q := listQuestion{Detail: detail, Vhost: vhost}
 			for {

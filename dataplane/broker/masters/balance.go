@@ -28,7 +28,7 @@ func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 		var nodes []placement.Node
 		var queues []*state.Queue
 		calm := ""
-		if leads() {
+		if leads() && len(m.absent()) == 0 {
 			m.metadata.View(func(s *state.State) { calm, nodes, queues = calmness(s.Nodes()), s.Placement(), s.Queues() })
 		}
 		round = max(minRound, time.Duration(len(queues))*roundPerQueue)

@@ -58,13 +58,14 @@ type Masters struct {
 	log      *slog.Logger
 	metadata Metadata
 	copies   Copies
+	peers    Peers
 
 	rebalancing sync.Mutex
 }
 
 // New makes the Masters of node self.
-func New(self string, log *slog.Logger, m Metadata, c Copies) *Masters {
-	return &Masters{self: self, log: log, metadata: m, copies: c}
+func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers) *Masters {
+	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p}
 }
 
 func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {
@@ -256,10 +257,10 @@ func (m *Masters) Watermarks(ctx context.Context, q *state.Queue) map[string]que
 // Figures asks the masters' nodes about queues and calls row for each queue, node by node as the answers arrive, until row
 // fails. A queue whose master cannot be asked is not Known. complete is false if a queue or a node is up but did not answer in time.
 func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error) {
-	byNode := map[string][]*state.Queue{}
+	byNode, silent := map[string][]*state.Queue{}, m.peers.Silent()
 	for _, q := range queues {
 		node := q.Master
-		if q.Status == state.QueueDown {
+		if q.Status == state.QueueDown || slices.Contains(silent, node) {
 			node = ""
 		}
 		byNode[node] = append(byNode[node], q)

@@ -22,8 +22,9 @@ import (
 // cluster plays the metadata and the nodes rabbit@a, b and c with their copies.
 type cluster struct {
 	*brokertest.Metadata
-	t    *testing.T
-	down bool // the node is not up
+	t      *testing.T
+	down   bool // the node is not up
+	silent []string
 
 	mu    sync.Mutex
 	calls []string
@@ -36,6 +37,9 @@ type cluster struct {
 	late   string          // the queue whose master does not answer in time
 }
 
+func (c *cluster) Voters() []string                { return []string{brokertest.Self, "b", "c"} }
+func (c *cluster) Silent() []string                { return c.silent }
+func (c *cluster) Stopping() []string              { return nil }
 func (c *cluster) Up() bool                        { return !c.down }
 func (c *cluster) AwaitEverywhere(context.Context) { c.note("await") }
 
@@ -119,7 +123,7 @@ func (c *cluster) Figures(_ context.Context, node string, queues []uint64) (out 
 func newMasters(t *testing.T) (*Masters, *cluster) {
 	c := &cluster{Metadata: brokertest.NewMetadata(t, "b", "c"), t: t, holds: map[string]int{brokertest.Self: 1, "b": 1, "c": 1}}
 	c.SetPolicy("^m", `{"ha-mode":"all"}`)
-	return New(brokertest.Self, slog.New(slog.DiscardHandler), c, c), c
+	return New(brokertest.Self, slog.New(slog.DiscardHandler), c, c, c), c
 }
 
 func TestTransfer(t *testing.T) {

@@ -2,9 +2,13 @@ package masters
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
+	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
 
@@ -14,48 +18,100 @@ func (m *Masters) AddMember(ctx context.Context, q *state.Queue, node string) er
 	return err
 }
 
-// DeleteMember takes a node's copy of a quorum queue or stream away. A master there is moved to a synchronised member first.
-func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string) error {
-	if now, ok := m.record(q.ID); ok && now.Status == state.QueueRunning && now.Master == node && len(now.Members) > 1 {
-		_, synchronised := now.Mirrors()
-		if len(synchronised) == 0 {
-			return fmt.Errorf("node %s has the only complete copy of %s; wait until another member is synchronised", node, nameOf(q))
+// UnsafeError refuses to remove copies that are needed.
+type UnsafeError struct{ Text string }
+
+// Error implements error.
+func (e *UnsafeError) Error() string { return e.Text }
+
+// answerTime is kept of a request's time to say what was waited for.
+const answerTime = time.Second
+
+// DeleteMember takes a node's copy of a quorum queue or stream away. A master there is moved to a synchronised member
+// first. Unless forced, it waits until the members that are catching up are complete, and refuses with an *UnsafeError
+// if the queue would lose its majority.
+func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string, force bool) error {
+	for {
+		now, known := m.record(q.ID)
+		if !known {
+			now = q // Apply refuses
 		}
-		if err := m.Transfer(ctx, now, synchronised[0]); err != nil {
+		command := &state.DeleteMember{Queue: q.ID, Node: node}
+		if !force {
+			var err error
+			if now, err = m.awaitSpare(ctx, now, node); err != nil {
+				return err
+			}
+			m.metadata.View(func(s *state.State) {
+				if s.FeatureEnabled(state.FeatureRelease3) {
+					command.View = now.ViewVersion // another operator may be removing another member
+				}
+			})
+		}
+		if err := m.moveMasterOff(ctx, now, node); err != nil {
 			return err
 		}
+		if _, err := m.metadata.Propose(ctx, command); !errors.Is(err, state.ErrStale) {
+			return err
+		}
+		if !pause(ctx, syncPoll) {
+			return ctx.Err()
+		}
 	}
-	_, err := m.metadata.Propose(ctx, &state.DeleteMember{Queue: q.ID, Node: node})
-	return err
 }
 
-// QuorumCritical are the quorum queues and streams that need this node for their majority, or have none although it is a member. alone: the
-// cluster has no other node for queues, so the question means nothing.
-func (m *Masters) QuorumCritical() (queues []*state.Queue, alone bool) {
-	m.metadata.View(func(s *state.State) {
-		if alone = !slices.ContainsFunc(s.Nodes(), func(n *state.Node) bool { return n.Name != m.self && !n.Witness }); alone {
-			return
-		}
-		for _, q := range s.Queues() {
-			if quorumCritical(q, m.self) {
-				queues = append(queues, q)
-			}
-		}
-	})
-	return queues, alone
+func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string) error {
+	if q.Status != state.QueueRunning || q.Master != node || len(q.Members) == 1 {
+		return nil
+	}
+	_, synchronised := q.Mirrors()
+	if len(synchronised) == 0 {
+		return fmt.Errorf("node %s has the only complete copy of %s; wait until another member is synchronised", node, nameOf(q))
+	}
+	return m.Transfer(ctx, q, synchronised[0])
 }
 
-func quorumCritical(q *state.Queue, node string) bool {
-	member, has := q.Member(node)
-	if !has || !q.DeclaredType().ByMajority() {
-		return false
+// awaitSpare returns the record of a queue once it can do without its member on a node.
+func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string) (*state.Queue, error) {
+	if deadline, limited := ctx.Deadline(); limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
+		defer cancel()
 	}
-	majority, left := q.MinCopies(), q.SynchronisedCopies()
-	if q.Type != q.DeclaredType() { // it will need one as soon as the cluster has types
-		majority = len(q.Members)/2 + 1
+	for {
+		leaving, _ := q.Member(node)
+		behind := m.catchingUp(q, node)
+		if !leaving.Synchronised || len(behind) == 0 {
+			break
+		}
+		if !pause(ctx, syncPoll) {
+			return nil, &UnsafeError{fmt.Sprintf("%s keeps its member on %s, because the copy on %s is not complete yet; "+
+				"try again later, or use --force", nameOf(q), node, strings.Join(behind, " and "))}
+		}
+		now, known := m.record(q.ID)
+		if !known {
+			return q, nil
+		}
+		q = now
 	}
-	if member.Synchronised {
-		left--
+	outcome := forecast.Of(m.OutlookOf(q), forecast.DeleteMember(q.ID, node))
+	if costs := outcome.Only(forecast.Fate.Harmed).Costs(); len(costs) > 0 {
+		return nil, &UnsafeError{fmt.Sprintf("without its member on %s, %s; bring back or delete the members that are down first, "+
+			"or use --force", node, strings.Join(costs, ", and "))}
 	}
-	return left < majority
+	return q, nil
+}
+
+// catchingUp names the members of a queue whose nodes answer and whose copies are not complete, but for those excepted.
+func (m *Masters) catchingUp(q *state.Queue, except ...string) (nodes []string) {
+	if q.Status != state.QueueRunning {
+		return nil
+	}
+	except = slices.Concat(except, m.absent())
+	for _, member := range q.Members {
+		if !member.Synchronised && member.State != state.MemberAway && !slices.Contains(except, member.Node) {
+			nodes = append(nodes, member.Node)
+		}
+	}
+	return nodes
 }

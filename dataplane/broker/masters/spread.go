@@ -100,8 +100,10 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 }
 
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
+	absent := m.absent()
 	m.metadata.View(func(st *state.State) {
-		s = spreadOf(st.Nodes(), st.Queues(), match)
+		nodes := slices.DeleteFunc(st.Nodes(), func(n *state.Node) bool { return slices.Contains(absent, n.Name) })
+		s = spreadOf(nodes, st.Queues(), match)
 		s.zones = st.Placement()
 	})
 	return s
@@ -183,50 +185,4 @@ func (s spread) lighter(q *state.Queue) (to string) {
 		}
 	}
 	return to
-}
-
-// Critical are the queues whose master is on this node and that have no synchronised mirror which is up elsewhere, although their
-// policy asks for one and a node for it is a member: stopping this node would take them down. A queue that shall
-// have one copy only does not count. alone: no other node could carry a mirror, so the question means nothing.
-func (m *Masters) Critical() (queues []*state.Queue, alone bool) {
-	m.metadata.View(func(s *state.State) { queues, alone = critical(m.self, s.Nodes(), s.Queues()) })
-	return queues, alone
-}
-
-func critical(self string, nodes []*state.Node, queues []*state.Queue) (out []*state.Queue, alone bool) {
-	var others []string
-	for _, n := range nodes {
-		if n.Name != self && !n.Witness {
-			others = append(others, n.Name)
-		}
-	}
-	if len(others) == 0 {
-		return nil, true
-	}
-	for _, q := range queues {
-		if q.Status != state.QueueRunning || q.Master != self || !wantsMirror(q, others) {
-			continue
-		}
-		if _, synchronised := q.Mirrors(); len(synchronised) == 0 {
-			out = append(out, q)
-		}
-	}
-	return out, false
-}
-
-// wantsMirror says whether the queue's policy asks for a mirror that one of the others could carry.
-func wantsMirror(q *state.Queue, others []string) bool {
-	if q.Exclusive {
-		return false
-	}
-	mode, count, listed := q.Effective.Placement()
-	switch mode {
-	case "all":
-		return true
-	case "exactly":
-		return count > 1
-	case "nodes":
-		return slices.ContainsFunc(listed, func(name string) bool { return slices.Contains(others, name) })
-	}
-	return false
 }

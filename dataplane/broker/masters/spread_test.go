@@ -130,12 +130,12 @@ func TestCritical(t *testing.T) {
 		c.Declare("m2", "b")
 		expect := func(when string, want ...string) {
 			t.Helper()
-			queues, alone := m.Critical()
+			danger := m.Critical()
 			var got []string
-			for _, q := range queues {
-				got = append(got, q.Name)
+			for _, f := range danger.Queues {
+				got = append(got, f.Before.Name)
 			}
-			if alone || !slices.Equal(got, want) {
+			if danger.Alone || !slices.Equal(got, want) {
 				t.Errorf("%s: %v are critical, want %v", when, got, want)
 			}
 		}
@@ -143,11 +143,15 @@ func TestCritical(t *testing.T) {
 		down := func(node string) {
 			c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: node, Incarnation: 1, Reason: state.ReasonFailure}}})
 		}
+		c.silent = []string{"c"}
+		expect("c is silent", "n1")
 		down("c")
 		expect("c is down", "n1")
 		down("b")
 		expect("both others are down", "m1", "n1", "m2")
-		if _, only := critical("a", []*state.Node{{Name: "a"}, {Name: "w", Witness: true}}, nil); !only {
+		c.Must(&state.ForgetNode{Node: "b"})
+		c.Must(&state.NodeUp{Node: "c", Incarnation: 2, Witness: true, Versions: state.Versions{Features: state.SupportedFeatures()}})
+		if !m.Critical().Alone {
 			t.Error("a node with a witness is not alone")
 		}
 	})

@@ -9,8 +9,13 @@ import (
 	"warren/metadata/state"
 )
 
+// nodes are the nodes as placement sees them. Those that are silent or stopping do not count as up.
 func (m *Masters) nodes() (nodes []placement.Node) {
 	m.metadata.View(func(s *state.State) { nodes = s.Placement() })
+	absent := m.absent()
+	for i, n := range nodes {
+		nodes[i].Up = n.Up && !slices.Contains(absent, n.Name)
+	}
 	return nodes
 }
 
@@ -34,7 +39,7 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 	}
 	for _, node := range q.Reseat(m.nodes()) {
 		mirror, _ := q.Member(node)
-		if !complete(q) || !q.CanSpare(node) {
+		if !complete(q) || !m.canSpare(q, node) {
 			return nil
 		}
 		leave := &state.LeaveOutMirror{Queue: q.ID, Epoch: q.Epoch, Node: node, JoinIndex: mirror.JoinIndex}

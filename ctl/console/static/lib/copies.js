@@ -19,7 +19,7 @@ export function copiesOf(queue, nodes) {
   const mirrors = queue.slave_nodes ?? [];
   const synchronised = queue.synchronised_slave_nodes ?? [];
   return nodes.map((node) => {
-    if (node === queue.node) return queue.state === 'down' ? 'away' : 'master';
+    if (node === queue.node) return ['down', 'unknown'].includes(queue.state) ? 'away' : 'master';
     if (!mirrors.includes(node)) return 'none';
     return synchronised.includes(node) ? 'mirror' : 'behind';
   });

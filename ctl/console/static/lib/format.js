@@ -7,6 +7,9 @@ const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 
 export const count = (n) => whole.format(n ?? 0);
 
+// known is a figure that the API leaves out while a queue's master does not answer.
+export const known = (n, format = count) => (n === undefined || n === null ? '?' : format(n));
+
 // compact is a number in at most five characters, for axes and narrow columns.
 export function compact(n) {
   for (const [unit, size] of [['G', 1e9], ['M', 1e6], ['k', 1e3]]) {

@@ -11,6 +11,9 @@ const totals = ['queues', 'exchanges', 'connections', 'channels'].map((name) => 
 export const summary = `overview?columns=${totals},cluster_name,node,warren_version,rabbitmq_version`;
 export const summarySeconds = 30;
 
+// What the node does not know. The frame says it above every screen.
+export const freshness = 'freshness';
+
 const usualSeconds = 5; // between two looks at what the screen shows
 
 // route is the address: #/queues/%2F/orders?tab=messages has the path ['queues', '/', 'orders'] and the query {tab: 'messages'}.

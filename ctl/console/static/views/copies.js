@@ -7,7 +7,7 @@ import { plural, shortNode } from '../lib/format.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, mark } from '../lib/parts.js';
 import { amend } from '../lib/view.js';
-import { figure, queueName } from './queues.js';
+import { measured, queueName } from './queues.js';
 import { fateOf, outcome, spread, zoneChoice, zoneOutcome } from './stopping.js';
 
 const roleOf = (queue, place) => {
@@ -67,7 +67,7 @@ class Copies extends ListView {
         type: 'button', class: 'node-head', disabled: !mayAsk, 'aria-pressed': String(gone(n)), onclick: () => amend({ without: gone(n) ? '' : n.name, planned: '', zone: '' }),
         title: gone(n) ? 'Show all nodes as they are' : `What if ${n.name} stops?`,
       },
-      h('span', { class: 'node-name' }, n.status !== 'running' && mark(n.status === 'down' ? 'bad' : 'warn'), shortNode(n.name, names)),
+      h('span', { class: 'node-name' }, n.status !== 'running' && mark(['down', 'unreachable'].includes(n.status) ? 'bad' : 'warn'), shortNode(n.name, names)),
       n.zone && h('small', { class: 'wide-s' }, n.zone),
       rests(n) && h('small', { class: 'rests wide-s' }, 'in maintenance'),
       h('span', { class: 'masters' }, h('i', { style: { width: `${(100 * n.masters) / most}%` } })),
@@ -85,9 +85,9 @@ class Copies extends ListView {
       ...nodes.map(column),
       beside
         ? { head: `Without ${beside.zone || shortNode(beside.node, names)}`, cell: (q) => fateWords(fateOf(beside, q), names), from: 's' }
-        : { head: 'Spare', sort: this.where.query.sort && this.where.query.sort !== 'risk' && 'risk', cell: (q) => (q.state === 'down' ? badge('bad', 'down') : q.mirrored ? badge(...riskOf(q, resting)) : badge('', 'not mirrored', 'Without its master’s node the queue stops')), from: 's' },
+        : { head: 'Spare', sort: this.where.query.sort && this.where.query.sort !== 'risk' && 'risk', cell: (q) => (q.state !== 'running' ? badge('bad', q.state) : q.mirrored ? badge(...riskOf(q, resting)) : badge('', 'not mirrored', 'Without its master’s node the queue stops')), from: 's' },
       { head: 'Policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
-      { head: 'Messages', sort: 'messages', number: true, from: 's', cell: (q) => figure(q.messages) },
+      { head: 'Messages', sort: 'messages', number: true, from: 's', cell: (q) => measured(q.messages) },
     ];
   }
 }

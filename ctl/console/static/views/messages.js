@@ -35,7 +35,7 @@ export function messagesOf(view, { queue: q, at }) {
   const removable = !isStream && q.messages_ready > 0;
   const pages = [
     button('‹', () => look(Math.max(0, first - shown)), 'plain', { disabled: from === 0 || first > from, 'aria-label': 'Older messages' }),
-    h('span', { class: 'second small' }, messages?.length > 0 ? range() : plural('message', q.messages)),
+    h('span', { class: 'second small' }, messages?.length > 0 ? range() : q.warren_figures_known && plural('message', q.messages)),
     button('›', () => look(first + shown), 'plain', { disabled: !(messages?.length === shown), 'aria-label': 'Newer messages' }),
     button('Look again', () => look(from)),
     isStream && button('Go to offset', () => askOffset(first, look)),

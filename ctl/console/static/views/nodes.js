@@ -12,7 +12,7 @@ import { service } from './stopping.js';
 const history = { node_stats_age: 600, node_stats_incr: 5 };
 
 function nodeStatus(n) {
-  const kinds = { running: 'ok', down: 'bad', stopped: 'warn' };
+  const kinds = { running: 'ok', down: 'bad', unreachable: 'bad', paused: 'bad', starting: 'busy', stopped: 'warn' };
   return n.being_drained ? status('warn', 'in maintenance') : status(kinds[n.warren_status] ?? 'off', n.warren_status);
 }
 

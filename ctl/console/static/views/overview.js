@@ -6,12 +6,12 @@ import { h } from '../lib/dom.js';
 import { count, duration, plural, rate } from '../lib/format.js';
 import { badge, empty, head, inside, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
+import { finding } from './findings.js';
 import { nodeColumns } from './nodes.js';
 import { queueName } from './queues.js';
 
 const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 const topQueues = 6;
-const oldBackup = 26 * 3600; // seconds; as the alert WarrenBackupOld
 const hastyClients = 10; // new connections a second that are worth a word
 const topSeconds = 15; // the node measures all queues for them
 
@@ -21,7 +21,7 @@ class Overview extends View {
       page: 1, page_size: topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,message_stats.publish_details.rate', ...more,
     }), topSeconds];
     return {
-      overview: 'overview' + api.query(history), nodes: api.may(user, 'monitoring') && 'nodes', copies: 'copies?page_size=5',
+      overview: 'overview' + api.query(history), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
       growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
   }
@@ -30,21 +30,22 @@ class Overview extends View {
     ...others, growing: growing.items.filter(grows), longest: longest.items.filter((q) => q.messages > 0),
   });
 
-  show({ overview, nodes, copies, growing, longest }) {
+  show({ overview, nodes, diagnosis, growing, longest }) {
+    const unknown = overview.warren_unknown_queues > 0 && `The figures of ${plural('queue', overview.warren_unknown_queues)} are unknown.`;
     const { message_stats: stats, queue_totals: totals, object_totals: objects } = overview;
     return [
       head(overview.cluster_name, {
         about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers),
           overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet'],
       }),
-      troubles(overview, nodes ?? [], copies, growing),
+      troubles(overview, diagnosis, growing, !!nodes),
       h('div', { class: 'columns' },
         panel('Messages a second', {}, inside(chart('Messages a second', [
           { name: 'Published', points: rates(stats.publish_details), shape: 'area' },
           { name: 'Delivered', points: rates(stats.deliver_get_details), shape: 'line' },
           { name: 'Acknowledged', points: rates(stats.ack_details), shape: 'line' },
         ], { format: rate, nothing: 'No traffic' }))),
-        panel('Messages in queues', {}, inside(chart('Messages in queues', [
+        panel('Messages in queues', { about: unknown }, inside(chart('Messages in queues', [
           { name: 'Ready', points: levels(totals.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(totals.messages_unacknowledged_details), shape: 'line' },
         ], { format: count })))),
@@ -52,10 +53,10 @@ class Overview extends View {
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0
           ? queues(growing, 'Growth', (q) => '+' + rate(q.messages_details.rate))
-          : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.')),
+          : unknown ? empty('No queue is known to grow', unknown) : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.')),
         panel('Longest queues', { actions: link(to(['queues'], { sort: 'messages', down: 'true' }), 'All queues') }, longest.length > 0
           ? queues(longest, 'Messages', (q) => count(q.messages))
-          : empty('All queues are empty', null))),
+          : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', null))),
     ];
   }
 }
@@ -80,19 +81,10 @@ const unconsumed = (n) => (n > 0 ? `${plural('queue', n)} ${n === 1 ? 'holds' : 
 
 const backupAge = (overview) => Date.now() / 1000 - overview.warren_last_backup;
 
-// troubles are what an operator should know first.
-function troubles(overview, nodes, copies, growing) {
+// troubles are what an operator should know first: the findings of warren doctor, and what the traffic of the last minute shows.
+function troubles(overview, diagnosis, growing, mayMonitor) {
   const all = [];
-  for (const { node, text } of overview.warren_alarms) all.push(['bad', `${node}: ${text}`, 'Publishers wait until it is over.', ['nodes', node]]);
   for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
-  for (const n of nodes) {
-    if (n.warren_status === 'down') all.push(['bad', `${n.name} is down`, 'Its copies of queues are missing until it is back.', ['nodes', n.name]]);
-    else if (n.being_drained) all.push(['warn', `${n.name} is in maintenance`, 'It serves no clients.', ['nodes', n.name]]);
-    else if (n.warren_status !== 'running') all.push(['warn', `${n.name} is ${n.warren_status}`, 'It serves no clients.', ['nodes', n.name]]);
-  }
-  for (const q of copies.items.filter((c) => c.state === 'down')) all.push(['bad', `${q.name} is down`, 'Nobody can use this queue.', ['queues', q.vhost, q.name]]);
-  const critical = copies.nodes.reduce((sum, n) => sum + n.critical, 0);
-  if (critical > 0) all.push(['warn', `${plural('mirrored queue', critical)} without a synchronised mirror`, 'One more fault stops them, or costs messages.', ['copies']]);
   const deserted = growing.filter((q) => q.consumers === 0);
   if (deserted.length === 1) all.push(['warn', `${deserted[0].name} grows and has no consumer`, null, ['queues', deserted[0].vhost, deserted[0].name]]);
   if (deserted.length > 1) all.push(['warn', `${plural('queue', deserted.length)} grow and have no consumer`, deserted.map((q) => q.name).join(', '), ['queues'], { sort: 'messages_details.rate', down: 'true' }]);
@@ -100,8 +92,15 @@ function troubles(overview, nodes, copies, growing) {
   if (unroutable >= 0.1) all.push(['warn', `${rate(unroutable)} messages reach no queue`, 'No binding matches them.', ['exchanges']]);
   const opened = overview.churn_rates.connection_created_details?.rate ?? 0;
   if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
-  if (overview.warren_last_backup && backupAge(overview) > oldBackup) all.push(['warn', `The last complete backup is ${duration(backupAge(overview))} old`, 'Run warren backup create.']);
-  if (all.length === 0) return notice('ok', nodes.length > 0 ? 'No alarms, all nodes run, and no queue grows without a consumer.' : 'No alarms, and no queue grows without a consumer.');
-  return panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' }, all.map(([kind, what, more, where, query]) =>
-    h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' · ', more)), where && link(to(where, query), 'Look')))));
+  const findings = diagnosis.findings.filter((f) => f.kind !== 'no_backup'); // the line under the cluster's name says that
+  const rows = (some) => some.map((f) => finding(f, mayMonitor));
+  const notes = findings.filter((f) => f.severity === 'note');
+  return [
+    diagnosis.healthy && all.length === 0 && notice('ok', 'No alarms, all nodes run, and no queue grows without a consumer.'),
+    findings.length + all.length > 0 && panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' },
+      rows(findings.filter((f) => !notes.includes(f))),
+      all.map(([kind, what, more, where, query]) =>
+        h('li', {}, mark(kind), h('div', {}, h('strong', {}, what), more && h('span', { class: 'second' }, ' · ', more)), where && link(to(where, query), 'Look'))),
+      rows(notes))),
+  ];
 }

@@ -4,7 +4,7 @@ import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, duration, plural, rate } from '../lib/format.js';
+import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
 import { badge, button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, table, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
@@ -31,7 +31,7 @@ class Queue extends View {
 
   show(data, { query: { tab = 'ring' } }) {
     const { queue: q, ring } = data;
-    const sections = [['ring', 'Copies'], ['consumers', 'Consumers', count(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', count(q.messages)], ['history', 'History'], ['about', 'Settings']];
+    const sections = [['ring', 'Copies'], ['consumers', 'Consumers', known(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']];
     const content = { ring: () => this.copies(data), consumers: () => consumers(q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
       sections.some(([id]) => id === tab) ? tab : 'ring'];
     return [
@@ -75,6 +75,7 @@ class Queue extends View {
   cure({ queue: q, at }, { action }) {
     if (action === 'mirror') return api.may(this.where.user, 'policymaker') && link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it');
     if (!api.may(this.where.user, 'administrator')) return null;
+    if (action === 'examine') return link('#/', 'See what is wrong');
     if (action === 'rebalance') return null; // the command is for this queue alone, which the HTTP API cannot ask for
     if (action === 'promote') return button('Go on from a mirror', () => this.promote(q, at), 'danger');
     if (q.state === 'syncing') return syncing(q, () => this.act(() => api.post(at + '/actions', { action: 'cancel_sync' }), 'The synchronisation is cancelled'));
@@ -103,7 +104,7 @@ class Queue extends View {
 
   purge({ queue: q, at }) {
     dialog({
-      title: `Purge ${q.name}?`, text: `This removes ${plural('message', q.messages_ready)} from all copies, for good.`, action: 'Purge', danger: true,
+      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready) : 'all ready messages'} from all copies, for good.`, action: 'Purge', danger: true,
       commandOf: () => ctl('purge_queue', q.vhost, q.name), run: async () => { await api.remove(at + '/contents'); this.refresh(); }, done: 'The queue is empty',
     });
   }
@@ -111,7 +112,7 @@ class Queue extends View {
   delete({ queue: q, at }) {
     dialog({
       title: `Delete ${q.name}?`, action: 'Delete', danger: true, done: `${q.name} is deleted`, commandOf: () => ctl('delete_queue', q.vhost, q.name),
-      text: `The queue, its bindings and ${plural('message', q.messages)} are removed from all nodes.${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`,
+      text: `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`,
       run: async () => { await api.remove(at); location.hash = '#/queues'; },
     });
   }
@@ -148,7 +149,7 @@ function about(view, { queue: q, at }) {
   }, inside(facts([
     ['Protected', q.protected_from_deletion && 'nobody can delete it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],
-    ['Bodies', `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', plural('message', q.messages_persistent)],
+    ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
     ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions`],
   ])));

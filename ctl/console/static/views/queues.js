@@ -4,7 +4,7 @@ import * as api from '../lib/api.js';
 import { copiesOf, copy } from '../lib/copies.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { count, rate } from '../lib/format.js';
+import { count, known, rate } from '../lib/format.js';
 import { parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
@@ -14,11 +14,12 @@ export const queueName = (q) => [link(to(['queues', q.vhost, q.name]), q.name), 
 
 // stateOf is a queue's state as a mark and a word.
 export function stateOf(q) {
-  const kinds = { running: 'ok', down: 'bad', stopped: 'bad', crashed: 'bad', syncing: 'busy' };
+  const kinds = { running: 'ok', down: 'bad', stopped: 'bad', crashed: 'bad', syncing: 'busy', unknown: 'warn', minority: 'bad' };
   return status(kinds[q.state] ?? 'off', q.state);
 }
 
 export const figure = (n) => h('span', { class: n > 0 ? '' : 'zero' }, count(n));
+export const measured = (n) => h('span', { class: n > 0 ? '' : 'zero', title: n >= 0 && n !== null ? undefined : 'Unknown: the master does not answer' }, known(n));
 export const speed = (details) => h('span', { class: details?.rate > 0 ? '' : 'zero' }, rate(details?.rate));
 
 // traits are what a queue is that most are not.
@@ -58,11 +59,11 @@ class Queues extends ListView {
       beside.nodes.length > 1 && { head: 'Copies', from: 's', cell: places, tight: true },
       { head: 'State', sort: 'state', from: 'm', cell: stateOf },
       { head: 'Policy', sort: 'policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
-      { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => figure(q.messages_ready) },
-      { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => figure(q.messages_unacknowledged) },
+      { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => measured(q.messages_ready) },
+      { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => measured(q.messages_unacknowledged) },
       { head: 'In', sort: 'message_stats.publish_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.publish_details) },
       { head: 'Out', sort: 'message_stats.deliver_get_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.deliver_get_details) },
-      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && q.type !== 'stream' ? badge('warn', 'none') : figure(q.consumers)) },
+      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && q.type !== 'stream' ? badge('warn', 'none') : measured(q.consumers)) },
     ].filter(Boolean);
   }
 

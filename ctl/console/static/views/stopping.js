@@ -37,6 +37,11 @@ function names({ count: n, queues }) {
 
 // verdict says in a list what would become of queues, the worst first.
 function verdict({ outcome }) {
+  if (outcome.no_majority) return notice('bad', h('strong', {}, 'The cluster would be without its majority. '), 'All nodes would pause, and no queue could be used.');
+  return [outcome.no_service && notice('bad', 'No node would serve clients: all others are down or in maintenance.'), fates(outcome)];
+}
+
+function fates(outcome) {
   const kinds = ['lose', 'delete', 'stop', 'refuse', 'alone', 'move'].filter((k) => outcome[k]?.count > 0 && !(k === 'move' && outcome.move.count === outcome.lose.count));
   if (kinds.length === 0) return notice('ok', 'No queue has its master there: nothing changes for clients of other nodes.');
   return h('ul', { class: 'why' }, kinds.map((kind) => {
@@ -51,7 +56,8 @@ function verdict({ outcome }) {
   }));
 }
 
-const isSafe = ({ outcome }) => outcome.lose.count + outcome.stop.count + outcome.delete.count === 0;
+const clusterSuffers = (outcome) => outcome.no_majority || outcome.no_service;
+const isSafe = ({ outcome }) => !clusterSuffers(outcome) && outcome.lose.count + outcome.stop.count + outcome.delete.count + outcome.refuse.count === 0;
 
 // outcome is the panel above the grid of copies.
 export function outcome(trial, nodes) {
@@ -82,7 +88,7 @@ export function service(view, data) {
   const { node: n, trial: { outcome: o } } = data;
   if (n.being_drained) return maintained(view, data);
   if (n.running) return before(view, data);
-  return notice(n.warren_status === 'down' ? 'bad' : 'warn', `${n.name} is ${n.warren_status}. It comes back with what it has, and its mirrors fill up by themselves.`,
+  return notice(['down', 'unreachable'].includes(n.warren_status) ? 'bad' : 'warn', `${n.name} is ${n.warren_status}. It comes back with what it has, and its mirrors fill up by themselves.`,
     o.alone?.count > 0 && h('p', {}, h('strong', {}, `${plural('queue', o.alone.count)} ${o.alone.count === 1 ? 'has' : 'have'} no spare until it is back. `), names(o.alone)));
 }
 
@@ -92,7 +98,8 @@ const post = (view, { name }, what, said) => view.act(() => api.post(api.path`no
 const drain = (view, n, trial) => dialog({
   title: `Put ${n.name} into maintenance?`, action: 'Put it into maintenance', danger: true, done: `${n.name} is in maintenance`,
   text: 'Its clients are disconnected, and it takes no new ones. Its masters move to synchronised mirrors.',
-  fields: () => !isSafe(trial) && notice('warn', 'Some masters have no synchronised mirror, and will stay on the node.'),
+  fields: () => !isSafe(trial) && notice('warn', trial.outcome.costs.length > 0
+    ? `If it is stopped afterwards, ${trial.outcome.costs.join(', and ')}.` : 'Some masters have no synchronised mirror, and will stay on the node.'),
   commandOf: () => `rabbitmq-upgrade -n ${n.name} drain`,
   run: async () => { await api.post(api.path`nodes/${n.name}/drain`, {}); view.refresh(); },
 });
@@ -104,16 +111,18 @@ function maintained(view, { node: n, trial, behind }) {
   const stuck = [...new Map([...o.stop.queues, ...o.delete.queues, ...o.lose.queues].map((q) => [q.vhost + '\n' + q.name, q])).values()];
   const ready = o.move.count - o.lose.count;
   const left = o.move.count + o.stop.count + o.delete.count;
+  const stoppable = left === 0 && isSafe(trial);
   return panel('In maintenance', {
     about: 'It serves no clients and gets no new masters', actions: admin && button('Take it out of maintenance', () => post(view, n, 'revive', `${n.name} serves clients again`), left > 0 ? '' : 'primary'),
   }, inside(h('div', { class: 'stack' },
-    left === 0 && notice('ok', 'No master is left on the node. It can be stopped.'),
+    stoppable && notice('ok', 'No master is left on the node. It can be stopped.'),
+    left === 0 && !stoppable && notice('warn', h('strong', {}, 'Do not stop it yet. '), 'No master is left on the node, but others need it.'),
     stuck.length > 0 && notice('warn', h('strong', {}, `Do not stop it yet: ${plural('master', left - ready)} could not move away. `), 'No other node has a synchronised mirror.'),
     left > 0 && verdict(trial),
-    left === 0 && o.alone?.count > 0 && verdict(trial),
+    left === 0 && (o.alone?.count > 0 || !stoppable) && verdict(trial),
     admin && stuck.length > 0 && cures(view, behind, stuck),
     admin && ready > 0 && h('div', { class: 'actions' }, button('Move the rest away', () => post(view, n, 'drain', 'The masters have moved'), 'primary')),
-    left === 0 && command(`rabbitmqctl -n ${n.name} stop`))));
+    stoppable && command(`rabbitmqctl -n ${n.name} stop`))));
 }
 
 // cures lists what gives queues a synchronised mirror on another node: behind are those with mirrors that lack messages.
@@ -137,7 +146,8 @@ function before(view, { node: n, trial, failure, behind }) {
   const idle = o.move.count + o.stop.count + o.delete.count === 0 && !n.warren_witness;
   return panel('Put it into maintenance', { about: 'What becomes of queues if the node is stopped now' }, inside(h('div', { class: 'stack' },
     idle && notice('', 'No masters here yet. ', admin && button('Spread the masters', spread)),
-    (!idle || o.alone?.count > 0) && verdict(trial),
+    (!idle || !safe || o.alone?.count > 0) && verdict(trial),
+    failure.no_majority && !o.no_majority && notice('warn', 'If it failed instead, the cluster would lose its majority, and all nodes would pause.'),
     failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lose messages: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
       link(to(['copies'], { without: n.name }), 'Look')),
     admin && !safe && cures(view, behind, o.stop.queues),

@@ -1,0 +1,60 @@
+package admin
+
+// Requests of warren doctor.
+const (
+	// Examine lists what is wrong or risky in the cluster, worst first. It works without a majority.
+	Examine Query[Scope, Diagnosis] = "examine"
+	// Certificates lists the certificates of this node's listeners.
+	Certificates List[None, Certificate] = "certificates"
+	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
+	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
+	BundleFiles List[Named, BundleFile] = "bundle_files"
+)
+
+// Scope is what somebody may see. If Limited, that is the nodes and the queues of VHosts.
+type Scope struct {
+	Limited bool     `msgpack:"limited"`
+	VHosts  []string `msgpack:"vhosts"`
+}
+
+// Diagnosis is what one node has found. It is Healthy if no finding is worse than a note.
+type Diagnosis struct {
+	Node     string    `msgpack:"node" json:"node"`
+	Cluster  string    `msgpack:"cluster" json:"cluster_name"`
+	Healthy  bool      `msgpack:"healthy" json:"healthy"`
+	Findings []Finding `msgpack:"findings" json:"findings"`
+}
+
+// Severities of findings.
+const (
+	SeverityCritical = "critical" // clients suffer now, or messages were lost
+	SeverityWarning  = "warning"  // one more fault, or time alone, makes them suffer
+	SeverityNote     = "note"     // a risk that may have been chosen
+)
+
+// Finding is one thing that is wrong or risky. Kind is a name for programs, and the heading in the manual.
+type Finding struct {
+	Kind     string `msgpack:"kind" json:"kind"`
+	Severity string `msgpack:"severity" json:"severity"`
+	Summary  string `msgpack:"summary" json:"summary"` // without a full stop
+	Cause    string `msgpack:"cause" json:"cause"`
+	Cure     string `msgpack:"cure" json:"cure"`
+	Command  string `msgpack:"command" json:"command"`     // a line for the shell
+	Node     string `msgpack:"node" json:"node,omitempty"` // that it is about
+	// Count is how many queues, shovels or links it is about. Subjects are the first of them.
+	Count    int       `msgpack:"count" json:"count,omitempty"`
+	Subjects []Subject `msgpack:"subjects" json:"subjects,omitempty"`
+}
+
+// Subject is something in a virtual host that a finding is about.
+type Subject struct {
+	VHost  string `msgpack:"vhost" json:"vhost"`
+	Name   string `msgpack:"name" json:"name"`
+	Detail string `msgpack:"detail" json:"detail,omitempty"`
+}
+
+// BundleFile is one file of a node for a bug report.
+type BundleFile struct {
+	Name    string `msgpack:"name"`
+	Content []byte `msgpack:"content"`
+}

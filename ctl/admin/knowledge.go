@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Freshness says how current this node's knowledge of the cluster is.
+const Freshness Query[None, Knowledge] = "freshness"
+
+// StatusUnreachable is the status of a node that the metadata count as up, and that does not answer the node asked.
+const StatusUnreachable = "unreachable"
+
+// StateUnknown is the state of a queue whose master is unreachable, and of each that ran when the node asked lost its majority.
+const StateUnknown = "unknown"
+
+// Knowledge is how far what a node says about its cluster can be trusted. The zero value is current and complete.
+type Knowledge struct {
+	// Stale: the node is out of touch with a majority, so that others may have changed the metadata, or nobody can.
+	Stale bool `msgpack:"stale"`
+	// Age is for how long; it is negative if the node has not been in touch since it started.
+	Age time.Duration `msgpack:"age"`
+	// Unreachable are the nodes with StatusUnreachable.
+	Unreachable []Silence `msgpack:"unreachable"`
+}
+
+// Silence is for how long a node has not answered, at most since the node asked has started.
+type Silence struct {
+	Node string        `msgpack:"node"`
+	For  time.Duration `msgpack:"for"`
+}
+
+// UnreachableNodes names the nodes of Unreachable.
+func (k Knowledge) UnreachableNodes() []string {
+	nodes := []string{}
+	for _, silence := range k.Unreachable {
+		nodes = append(nodes, silence.Node)
+	}
+	return nodes
+}
+
+// Doubt says in sentences what the node does not know; "" if it knows all.
+func (k Knowledge) Doubt() string {
+	var sentences []string
+	switch {
+	case k.Stale && k.Age < 0:
+		sentences = append(sentences, "This node has not reached a majority of its cluster since it started, "+
+			"so what it knows is from before its start.")
+	case k.Stale:
+		sentences = append(sentences, fmt.Sprintf("This node has no majority, so what it knows of the cluster is %s old.", Span(k.Age)))
+	}
+	var silent []string
+	for _, s := range k.Unreachable {
+		silent = append(silent, fmt.Sprintf("%s for %s", s.Node, Span(s.For)))
+	}
+	if len(silent) > 0 {
+		sentences = append(sentences, "There is no answer from "+strings.Join(silent, " and from ")+
+			", so the queues, clients and alarms there are unknown.")
+	}
+	return strings.Join(sentences, " ")
+}
+
+// Span is a duration in the one unit in which people would name it.
+func Span(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d minutes", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d hours", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/(24*time.Hour))
+}

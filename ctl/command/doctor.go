@@ -1,0 +1,130 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"warren/ctl/admin"
+	"warren/ctl/doctor"
+	"warren/ctl/format"
+)
+
+// shownSubjects is how many queues, shovels or links of a finding are printed. The JSON has more.
+const shownSubjects = 10
+
+func doctorCommand() command {
+	return command{
+		name: "doctor", tools: []string{toolCtl, toolDiagnostics}, group: groupMonitoring,
+		summary: "Lists what is wrong or risky in the cluster, worst first, each with its cause and cure",
+		usage:   "[--bundle <file>] [--ignore <kind>,...] [--timeout <timeout>]",
+		details: []string{
+			"--bundle <file>", "also write a .tar.gz archive for a bug report, without secrets or message bodies",
+			"--ignore <kind>,...", "count these kinds of findings as notes, which do not change the exit status",
+		},
+		flags: []flag{{"bundle", 0, flagText}, {"ignore", 0, flagText}},
+		limit: 2 * time.Minute,
+		check: checkDoctor,
+		run:   runDoctor,
+	}
+}
+
+func ignoredKinds(c *call) []string {
+	return strings.FieldsFunc(c.text["ignore"], func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+func checkDoctor(c *call) error {
+	for _, kind := range ignoredKinds(c) {
+		if !slices.Contains(doctor.Kinds, kind) {
+			return badArguments("'%s' is no kind of finding; the kinds are %s", kind, strings.Join(doctor.Kinds, ", "))
+		}
+	}
+	if file, given := c.text["bundle"]; given && file == "" {
+		return badArguments("--bundle needs the name of a file")
+	}
+	return documentFormat(c)
+}
+
+func runDoctor(ctx context.Context, c *call) error {
+	diagnosis, node, err := examine(ctx, c)
+	if err != nil {
+		return err
+	}
+	for i, f := range diagnosis.Findings {
+		if slices.Contains(ignoredKinds(c), f.Kind) {
+			diagnosis.Findings[i].Severity = admin.SeverityNote
+		}
+	}
+	diagnosis = doctor.Conclude(diagnosis.Node, diagnosis.Cluster, diagnosis.Findings)
+	if c.format == format.FormatJSON {
+		err = c.document(diagnosis)
+	} else {
+		print(c.env.Stdout, diagnosisText(diagnosis))
+	}
+	if file := c.text["bundle"]; file != "" && err == nil {
+		err = writeBundle(ctx, c, node, diagnosis, file)
+	}
+	if err == nil && !diagnosis.Healthy {
+		return &exitError{status: exitUnavailable}
+	}
+	return err
+}
+
+// examine asks the node. That it cannot be reached is a finding like any other; node is nil then.
+func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Client, err error) {
+	node, err = c.client(ctx)
+	if unreachable, ok := errors.AsType[*unreachableError](err); ok {
+		cause := "It cannot be reached: " + strings.Join(unreachable.Reasons, "; ") + "."
+		return doctor.Unavailable(c.node, cause, "Start it, or ask another node with --node.", "systemctl start warren"), nil, nil
+	}
+	if err != nil {
+		return diagnosis, nil, err
+	}
+	diagnosis, err = admin.Examine.Ask(ctx, node, admin.Scope{})
+	return diagnosis, node, err
+}
+
+func diagnosisText(d admin.Diagnosis) string {
+	var b strings.Builder
+	line := func(form string, args ...any) { b.WriteString(printable(fmt.Sprintf(form, args...)) + "\n") }
+	counts := map[string]int{}
+	for _, f := range d.Findings {
+		counts[f.Severity]++
+		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
+		shown := f.Subjects[:min(len(f.Subjects), shownSubjects)]
+		for _, s := range shown {
+			line("    - '%s' in vhost '%s': %s", s.Name, s.VHost, s.Detail)
+		}
+		if f.Count > len(shown) {
+			line("    - and %d more", f.Count-len(shown))
+		}
+		line("  Cause: %s", f.Cause)
+		line("  Cure:  %s", f.Cure)
+		line("  Run:   %s", f.Command)
+		line("")
+	}
+	if d.Healthy {
+		line("%s finds nothing wrong in cluster %s.", d.Node, d.Cluster)
+	} else {
+		line("Critical findings: %d. Warnings: %d.", counts[admin.SeverityCritical], counts[admin.SeverityWarning])
+	}
+	return b.String()
+}
+
+// printable keeps a name from beginning a line of its own or steering the terminal.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}

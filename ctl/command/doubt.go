@@ -1,0 +1,28 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+)
+
+// readsOnly says whether a command that needs a running node changes nothing, so that a paused node answers it.
+func (cmd *command) readsOnly() bool {
+	return strings.HasPrefix(cmd.name, "list_") || slices.Contains([]string{
+		"report", "ring", "why", "peek", "quorum_status", "stream_status", "shovel_status", "federation_status", "metadata_store_status",
+		"export_definitions", "authenticate_user", "await_online_quorum_plus_one", "await_online_synchronized_mirror",
+		"check_if_node_is_mirror_sync_critical", "check_if_node_is_quorum_critical", "check_if_any_deprecated_features_are_used",
+		"check_if_cluster_has_classic_queue_mirroring_policy",
+	}, cmd.name)
+}
+
+// warn tells the operator something beside the command's answer.
+func (c *call) warn(text string) { print(c.env.Stderr, "Warning: "+text+"\n") }
+
+// warnOfDoubt says what the node does not know, if anything.
+func (c *call) warnOfDoubt(k admin.Knowledge) {
+	if doubt := k.Doubt(); doubt != "" {
+		c.warn(doubt + " 'warren doctor' says what to do.")
+	}
+}

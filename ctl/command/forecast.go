@@ -1,0 +1,79 @@
+package command
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// What commands that take nodes or copies away do with the forecast.
+
+func clauses(costs []string) string { return strings.Join(costs, ", and ") }
+
+// foresee asks for a forecast. A node of an earlier version has none; the operator is told, and the outcome is empty.
+func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (admin.StopOutcome, error) {
+	outcome, err := admin.Forecast.Ask(ctx, node, plan)
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		c.warn("the node runs an older version, which cannot say what this step costs")
+		return outcome, nil
+	}
+	return outcome, err
+}
+
+// drain never refuses, since it takes no copy away and a stop of the whole cluster begins with it. It says what follows.
+func drain(ctx context.Context, c *call, node Client) error {
+	status, err := admin.Status.Ask(ctx, node, admin.None{})
+	if err != nil {
+		return err
+	}
+	self := []string{status.Name}
+	before, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Drain: self}) // Drain reports what is wrong with the node
+	if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
+		return err
+	}
+	if before.NoService {
+		c.warn("no node of the cluster serves clients now; 'rabbitmq-upgrade revive' puts one back into service")
+	}
+	after, err := c.foresee(ctx, node, admin.Plan{Stop: self})
+	if len(after.Costs) > 0 {
+		c.warn("if " + status.Name + " is stopped now, " + clauses(after.Costs))
+	}
+	return err
+}
+
+// peerPatience is how long another member may take to give a forecast.
+const peerPatience = 3 * time.Second
+
+// checkReset refuses to empty a stopped node that has the last complete copy of a replicated queue. The node does not follow
+// the metadata, so another member is asked.
+func checkReset(ctx context.Context, c *call, node Client) error {
+	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+	if err != nil {
+		return err
+	}
+	for _, member := range cluster.Nodes {
+		if member.Name == cluster.Node {
+			continue
+		}
+		var outcome admin.StopOutcome
+		asking, cancel := context.WithTimeout(ctx, peerPatience)
+		err := c.on(asking, member, func(ctx context.Context, _ *call, peer Client) (err error) {
+			outcome, err = admin.Forecast.Ask(ctx, peer, admin.Plan{Remove: []string{cluster.Node}})
+			return err
+		})
+		cancel()
+		switch {
+		case err != nil:
+			continue
+		case len(outcome.Replicated) > 0:
+			return errorf(exitUnavailable, "node %s has the last complete copies of queues: without it, %s. Run start_app and use "+
+				"retire_nodes, or use --force", cluster.Node, clauses(outcome.Replicated))
+		case len(outcome.Costs) > 0:
+			c.warn("without " + cluster.Node + ", " + clauses(outcome.Costs))
+		}
+		return nil
+	}
+	return nil // without a member that answers, the reset itself is refused
+}

@@ -1,0 +1,67 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+// Unmet says what a policy demands and these nodes cannot give, even when all of them are up; "" if there is nothing.
+// fatal: the policy's queues refuse every publish.
+func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
+	var names []string
+	for _, n := range nodes {
+		if !n.Witness {
+			names = append(names, n.Name)
+		}
+	}
+	ha := p.Definition.HA()
+	copies, limit := len(names), fmt.Sprintf("the cluster has only %d nodes for queues", len(names))
+	if len(names) == 1 {
+		limit = "the cluster has only one node for queues"
+	}
+	var strangers []string
+	switch ha.Mode {
+	case "":
+		return "", false
+	case placement.ModeExactly:
+		if ha.Count < copies {
+			copies, limit = ha.Count, fmt.Sprintf("ha-params allows only %d", ha.Count)
+		}
+	case placement.ModeNodes:
+		listed := slices.Compact(slices.Sorted(slices.Values(ha.Nodes)))
+		strangers = slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return slices.Contains(names, name) })
+		copies = len(listed) - len(strangers)
+		limit = fmt.Sprintf("ha-params names only %d of the cluster's nodes for queues", copies)
+	}
+	switch {
+	case ha.MinInSync > max(copies, 1):
+		return fmt.Sprintf("its queues refuse every publish: ha-min-in-sync demands %d synchronised copies, and %s", ha.MinInSync, limit), true
+	case len(strangers) > 0:
+		return "ha-params names " + strings.Join(strangers, " and ") + ", which the cluster does not have as nodes for queues", false
+	case ha.Mode == placement.ModeExactly && ha.Count > copies:
+		return fmt.Sprintf("it asks for %d copies, and %s", ha.Count, limit), false
+	}
+	return "", false
+}
+
+// noteUnmet reports the policies of the import whose queues would refuse every publish.
+func (c *checker) noteUnmet() {
+	if c.o.Single {
+		return
+	}
+	nodes := c.s.Nodes()
+	for _, cmd := range c.out.Commands {
+		set, ok := cmd.(*state.SetPolicy)
+		if !ok || len(nodes) == 0 { // a file may be checked without a cluster
+			continue
+		}
+		if sentence, fatal := Unmet(&set.Policy, nodes); fatal {
+			c.change(fmt.Sprintf("policy '%s' in vhost '%s'", set.Policy.Name, set.Policy.Vhost), sentence,
+				"lower ha-min-in-sync, or give the queues more copies")
+		}
+	}
+}

@@ -1,0 +1,151 @@
+// Package doctor finds what is wrong or risky in a cluster, for warren doctor and the console's overview alike. It judges
+// facts that a node has gathered, and does no I/O. docs/troubleshooting.md has a section for each kind of finding.
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/why"
+	"warren/dataplane/info"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// Facts are what one node knows, and what the others have told it.
+type Facts struct {
+	Now     time.Time
+	Cluster admin.Cluster
+	Outlook forecast.Cluster
+	// Votes counts the voters that the node hears.
+	Votes forecast.Votes
+	// Quiet is for how long each other node has not answered.
+	Quiet map[string]time.Duration
+	// Reports are those of the nodes that have answered.
+	Reports map[string]Report
+	// Figures are those of the queues whose masters have answered, by ID.
+	Figures  map[uint64]info.Figures
+	Policies []*state.Policy
+	// Shovels are those that are defined.
+	Shovels    []admin.QueueName
+	LastBackup time.Time // zero: never
+	// RecoverCommand makes the node a cluster of its own.
+	RecoverCommand string
+	// Limited: only the nodes and the queues are examined.
+	Limited bool
+}
+
+// Report is what a node says of itself.
+type Report struct {
+	Status       admin.NodeStatus
+	Certificates []admin.Certificate
+	Shovels      []info.Shovel
+	Links        []info.FederationLink
+}
+
+// Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
+var Kinds = []string{
+	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm", "majority_endangered",
+	"node_starting", "node_maintenance", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
+	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "certificate",
+	"backup_old", "mixed_versions", "flags_disabled", "queues_unmirrored", "no_backup",
+}
+
+var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
+
+// Examine lists the findings, worst first.
+func Examine(f Facts) admin.Diagnosis {
+	e := &examination{Facts: f}
+	e.majority()
+	e.nodes()
+	e.alarms()
+	e.queues()
+	if !f.Limited {
+		e.policies()
+		e.shovels()
+		e.links()
+		e.certificates()
+		e.backups()
+		e.versions()
+	}
+	return Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
+}
+
+// Conclude sorts findings and gives the verdict.
+func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
+	d := admin.Diagnosis{Node: node, Cluster: cluster, Findings: append([]admin.Finding{}, findings...)}
+	rank := func(f admin.Finding) int {
+		return slices.Index(severities, f.Severity)*len(Kinds) + slices.Index(Kinds, f.Kind)
+	}
+	slices.SortStableFunc(d.Findings, func(a, b admin.Finding) int { return rank(a) - rank(b) })
+	d.Healthy = len(d.Findings) == 0 || d.Findings[0].Severity == admin.SeverityNote
+	return d
+}
+
+// Unavailable is the diagnosis of a node that cannot examine its cluster.
+func Unavailable(node, cause, cure, command string) admin.Diagnosis {
+	return Conclude(node, "", []admin.Finding{{
+		Kind: "node_unavailable", Severity: admin.SeverityCritical, Node: node,
+		Summary: node + " cannot be examined, so the state of its cluster is unknown", Cause: cause, Cure: cure, Command: command,
+	}})
+}
+
+type examination struct {
+	Facts
+	found []admin.Finding
+}
+
+func (e *examination) add(f admin.Finding) { e.found = append(e.found, f) }
+
+// Command is a call of a tool for a node, with arguments that the shell takes as they are.
+func Command(tool, node string, args ...string) string {
+	line := tool + " -n " + why.Quote(node)
+	for _, arg := range args {
+		line += " " + why.Quote(arg)
+	}
+	return line
+}
+
+// ctl is a call of rabbitmqctl for the node that examines.
+func (e *examination) ctl(args ...string) string {
+	return Command("rabbitmqctl", e.Cluster.Node, args...)
+}
+
+// ctlAbout is ctl for a subject, whose name must not be taken for an option.
+func (e *examination) ctlAbout(command string, s admin.Subject) string {
+	if len(s.Name) > 0 && s.Name[0] == '-' {
+		return e.ctl(command, "-p", s.VHost, "--", s.Name)
+	}
+	return e.ctl(command, "-p", s.VHost, s.Name)
+}
+
+// namedSubjects is how many subjects a finding names.
+const namedSubjects = 100
+
+// subjects are the things that one finding is about.
+type subjects struct {
+	count int
+	first []admin.Subject
+}
+
+func (s *subjects) add(vhost, name, detail string) {
+	s.count++
+	if s.count <= namedSubjects {
+		s.first = append(s.first, admin.Subject{VHost: vhost, Name: name, Detail: detail})
+	}
+}
+
+// addAbout adds a finding if it has subjects. one and many follow their number in the summary.
+func (e *examination) addAbout(s subjects, one, many string, f admin.Finding, command func(admin.Subject) string) {
+	if s.count == 0 {
+		return
+	}
+	f.Summary = fmt.Sprintf("%d %s", s.count, many)
+	if s.count == 1 {
+		f.Summary = "1 " + one
+	}
+	f.Count, f.Subjects, f.Command = s.count, s.first, command(s.first[0])
+	e.add(f)
+}

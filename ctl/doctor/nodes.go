@@ -1,0 +1,216 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/why"
+	"warren/dataplane/info"
+	"warren/metadata/forecast"
+)
+
+const startCommand = "systemctl start warren"
+
+func (e *examination) nodesThat(are func(info.Node) bool) (names []string) {
+	for _, n := range e.Cluster.Nodes {
+		if are(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func (e *examination) answers(n info.Node) bool {
+	_, ok := e.Reports[n.Name]
+	return ok
+}
+
+func (e *examination) majority() {
+	if e.Cluster.Knowledge.Stale || !e.Cluster.HasLeader {
+		e.lostMajority()
+		return
+	}
+	if len(e.nodesThat(e.serves)) == 0 {
+		e.add(admin.Finding{
+			Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
+			Cause:   "Every node for queues is down, starting or in maintenance.",
+			Cure:    "Start a node, or take one out of maintenance.",
+			Command: Command("rabbitmq-upgrade", e.Cluster.Node, "revive"),
+		})
+	}
+	outlook := e.Outlook
+	outlook.Queues = nil
+	if !e.endangeredMajority(outlook) {
+		e.zones(outlook)
+	}
+}
+
+func (e *examination) serves(n info.Node) bool {
+	s := e.Reports[n.Name].Status
+	return !n.Witness && s.Running && !s.Maintenance
+}
+
+func (e *examination) lostMajority() {
+	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) })
+	f := admin.Finding{
+		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: startCommand,
+		Summary: e.Cluster.Node + " has no majority, and serves no clients",
+		Cause:   fmt.Sprintf("It reaches %d of %d voters, and needs %d. ", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
+		Cure:    "Start " + strings.Join(missing, " or ") + ", or mend the network to them; nothing else is needed.",
+	}
+	switch {
+	case e.Cluster.Waiting != "":
+		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names.", e.ctl("cluster_status")
+	case e.Votes.Majority() || len(missing) == 0:
+		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
+		if e.Cluster.Paused != "" {
+			f.Cause = "It is paused: " + e.Cluster.Paused + ". "
+		}
+		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
+	default:
+		recover := e.RecoverCommand + " --dry-run"
+		for _, node := range missing {
+			recover += " --lost " + why.Quote(node)
+		}
+		f.Cure += " Only if their disks are lost for good, stop this node and see what a recovery would cost: " + recover
+	}
+	f.Cause = strings.TrimSpace(f.Cause + admin.Knowledge{Stale: e.Cluster.Knowledge.Stale, Age: e.Cluster.Knowledge.Age}.Doubt())
+	e.add(f)
+}
+
+// endangeredMajority reports whether the failure of one node would pause the others.
+func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
+	needed := e.nodesThat(func(n info.Node) bool {
+		return n.Voter && n.Running() && forecast.Of(outlook, forecast.Fail(n.Name)).NoMajority
+	})
+	if len(needed) == 0 {
+		return false
+	}
+	f := admin.Finding{
+		Kind: "majority_endangered", Severity: admin.SeverityWarning, Summary: "One more failure would pause the whole cluster",
+		Cause: fmt.Sprintf("%d of %d voters are up, and a majority needs %d.", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
+		Cure:  "Bring the missing nodes back before you stop " + strings.Join(needed, " or ") + ".", Command: startCommand,
+	}
+	if len(e.nodesThat(info.Node.Running)) == len(e.Cluster.Nodes) {
+		f.Cure = "Add a third node. A witness (warren.witness = true) is enough."
+		f.Command = "rabbitmqctl -n NEW_NODE join_cluster " + why.Quote(e.Cluster.Node)
+	}
+	e.add(f)
+	return true
+}
+
+func (e *examination) zones(outlook forecast.Cluster) {
+	var zones []string
+	for _, n := range e.Cluster.Nodes {
+		if n.Zone == "" || slices.Contains(zones, n.Zone) {
+			continue
+		}
+		zones = append(zones, n.Zone)
+		if outcome := forecast.Of(outlook, forecast.Fail(outlook.Zone(n.Zone)...)); outcome.NoMajority {
+			e.add(admin.Finding{
+				Kind: "zone_majority", Severity: admin.SeverityWarning,
+				Summary: "The failure of zone " + n.Zone + " would pause the whole cluster",
+				Cause:   fmt.Sprintf("Only %d of %d voters are up in other zones.", outcome.Votes.Up, outcome.Votes.Voters),
+				Cure:    "Spread the nodes over three zones, or add a witness in a third one.", Command: e.ctl("cluster_status"),
+			})
+		}
+	}
+}
+
+func (e *examination) nodes() {
+	for _, n := range e.Cluster.Nodes {
+		report, answers := e.Reports[n.Name]
+		status := report.Status
+		switch {
+		case !answers:
+			e.absent(n)
+		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
+		case status.State == "paused":
+			e.add(admin.Finding{
+				Kind: "node_paused", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " is paused, and serves no clients",
+				Cause: "It does not reach a majority of the voters, or their leader.",
+				Cure:  "Mend the network between it and the other nodes.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
+			})
+		case status.Maintenance:
+			e.add(admin.Finding{
+				Kind: "node_maintenance", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " is in maintenance",
+				Cause: "An operator has drained it, so it serves no clients and gets no new copies.",
+				Cure:  "Put it back into service when the work is done.", Command: Command("rabbitmq-upgrade", n.Name, "revive"),
+			})
+		case !status.Running || !n.Running():
+			e.starting(n, status)
+		}
+		if answers && !e.Cluster.Knowledge.Stale {
+			e.partitions(n, status.Knowledge)
+		}
+	}
+}
+
+func (e *examination) starting(n info.Node, status admin.NodeStatus) {
+	cause := "It is starting or stopping, or its listeners are suspended."
+	if status.Waiting != "" {
+		cause = "It waits because " + status.Waiting + "."
+	}
+	e.add(admin.Finding{
+		Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs, but serves no clients", Cause: cause,
+		Cure:    "If this lasts, read its log. After suspend_listeners, run resume_listeners.",
+		Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+	})
+}
+
+func (e *examination) absent(n info.Node) {
+	silence := "It has not answered for at least " + admin.Span(e.Quiet[n.Name]) + "."
+	f := admin.Finding{
+		Kind: "node_down", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " does not answer", Cause: silence,
+		Cure: "Start it on its host, or mend the network to it. If its disk is lost, start it empty under its old name.", Command: startCommand,
+	}
+	switch n.Status {
+	case "down":
+		f.Summary, f.Cause = n.Name+" is down", "It has crashed or is cut off, and the cluster goes on without it. "+silence
+		f.Cure += " If it will not come back, remove it: " + e.ctl("forget_cluster_node", n.Name)
+	case "stopped":
+		f.Severity, f.Summary, f.Cause = admin.SeverityWarning, n.Name+" is stopped", "It was stopped in good order. "+silence
+		f.Cure = "Start it on its host; after stop_app, run start_app."
+	case "running", "draining":
+		f.Severity, f.Cause = admin.SeverityWarning, "It sends heartbeats, but did not answer in time. Its alarms, shovels and links are unknown."
+		f.Cure, f.Command = "Look at its load and its log.", Command("rabbitmq-diagnostics", n.Name, "log_tail")
+	}
+	e.add(f)
+}
+
+// partitions finds the nodes that answer the node that examines, but not n.
+func (e *examination) partitions(n info.Node, k admin.Knowledge) {
+	for _, silence := range k.Unreachable {
+		if _, answers := e.Reports[silence.Node]; answers && !k.Stale {
+			e.add(admin.Finding{
+				Kind: "partition", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " cannot reach " + silence.Node,
+				Cause: "Both run, but there has been no answer for " + admin.Span(silence.For) + ". Queues with copies on both may stall.",
+				Cure:  "Mend the network between the two.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
+			})
+		}
+	}
+}
+
+func (e *examination) alarms() {
+	for _, n := range e.Cluster.Nodes {
+		status := e.Reports[n.Name].Status
+		for _, resource := range status.AlarmResources {
+			f := admin.Finding{
+				Kind: "alarm", Severity: admin.SeverityCritical, Node: n.Name,
+				Summary: "Memory alarm on node " + n.Name + ": all publishers wait",
+				Cause:   fmt.Sprintf("The node uses %d MiB, and its limit is %d MiB.", status.MemoryTotal>>20, status.MemoryLimit>>20),
+				Cure:    "Consume or purge the largest queues, or raise vm_memory_high_watermark.",
+				Command: e.ctl("list_queues", "name", "memory", "messages", "consumers"),
+			}
+			if resource == "disk" {
+				f.Summary = "Free disk space alarm on node " + n.Name + ": all publishers wait"
+				f.Cause = fmt.Sprintf("The node has %d MiB free, and its limit is %d MiB.", status.DiskFree>>20, status.DiskFreeLimit>>20)
+				f.Cure = "Free space on its disk, or consume or purge the largest queues."
+				f.Command = e.ctl("list_queues", "name", "message_bytes", "messages", "consumers")
+			}
+			e.add(f)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// queueTroubles are the queues by what is wrong with them.
+type queueTroubles struct{ down, refusing, lost, unknown, oneDisk, short, unmirrored subjects }
+
+func (e *examination) queues() {
+	var t queueTroubles
+	several := len(e.nodesThat(func(n info.Node) bool { return !n.Witness })) > 1
+	for _, q := range e.Outlook.Queues {
+		figures := e.Figures[q.ID]
+		if figures.Lost > 0 || figures.LostMore {
+			t.lost.add(q.Vhost, q.Name, lossOf(figures))
+		}
+		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
+		switch {
+		case q.Status == state.QueueDown:
+			t.down.add(q.Vhost, q.Name, awaited(q))
+		case e.Cluster.Knowledge.Stale || !figures.Known:
+			t.unknown.add(q.Vhost, q.Name, "its master was last on "+q.Master)
+		case copies < q.MinCopies():
+			t.refusing.add(q.Vhost, q.Name, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
+		case copies == 1 && wanted > 1:
+			t.oneDisk.add(q.Vhost, q.Name, "on "+q.Master)
+		case copies < wanted:
+			t.short.add(q.Vhost, q.Name, fmt.Sprintf("%d of %d copies", copies, wanted))
+		case copies == 1 && several && q.Durable && !q.Exclusive:
+			t.unmirrored.add(q.Vhost, q.Name, "on "+q.Master)
+		}
+	}
+	e.reportOutages(t)
+	e.reportRisks(t)
+}
+
+// completeCopies counts the synchronised copies on nodes that answer.
+func (e *examination) completeCopies(q *state.Queue) (copies int) {
+	for _, m := range q.Members {
+		if m.Synchronised && !slices.Contains(e.Outlook.Silent, m.Node) {
+			copies++
+		}
+	}
+	return copies
+}
+
+func lossOf(f info.Figures) string {
+	switch {
+	case f.Lost == 0:
+		return "an unknown number"
+	case f.LostMore:
+		return fmt.Sprintf("at least %d", f.Lost)
+	}
+	return fmt.Sprint(f.Lost)
+}
+
+func awaited(q *state.Queue) string {
+	var nodes []string
+	for _, p := range q.LastSynchronised {
+		nodes = append(nodes, p.Node)
+	}
+	if len(nodes) == 0 {
+		return "waits for an operator to promote a copy"
+	}
+	return "waits for " + strings.Join(nodes, " or ")
+}
+
+func (e *examination) explain(s admin.Subject) string { return e.ctlAbout("why", s) }
+
+func (e *examination) reportOutages(t queueTroubles) {
+	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
+		Kind: "queues_down", Severity: admin.SeverityCritical,
+		Cause: "No copy that has all messages is on a running node, so nobody can publish or consume.",
+		Cure:  "Start the nodes that they wait for. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
+	}, e.explain)
+	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
+		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
+		Cause: "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
+		Cure:  "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
+	}, e.explain)
+	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
+		Kind: "messages_lost", Severity: admin.SeverityCritical,
+		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted.",
+		Cure:  "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
+	}, e.explain)
+	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
+		Kind: "queues_unknown", Severity: admin.SeverityWarning,
+		Cause: "The master does not answer, or this node has no majority to tell who the master is.",
+		Cure:  "Mend the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
+	}, e.explain)
+}
+
+func (e *examination) reportRisks(t queueTroubles) {
+	const fill = "Start the missing nodes. Under ha-sync-mode manual, a mirror is filled by 'rabbitmqctl sync_queue'."
+	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
+		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
+		Cause: "No mirror is synchronised, so one more fault stops the queue or costs messages.",
+	}, e.explain)
+	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
+		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
+		Cause: "Some mirrors are away or not synchronised.",
+	}, e.explain)
+	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
+		Kind: "queues_unmirrored", Severity: admin.SeverityNote,
+		Cause: "No policy asks for a mirror, so the queue is down while its node is, and is lost with that disk.",
+		Cure:  "Set a policy with ha-mode for those that matter.",
+	}, e.explain)
+}
+
+func (e *examination) policies() {
+	for _, p := range e.Policies {
+		sentence, fatal := check.Unmet(p, e.Outlook.Nodes)
+		if sentence == "" {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "policy_unmet", Severity: admin.SeverityWarning,
+			Summary: fmt.Sprintf("Policy '%s' in vhost '%s' cannot be met", p.Name, p.Vhost),
+			Cause:   strings.ToUpper(sentence[:1]) + sentence[1:] + ".",
+			Cure:    "Set the policy again with values that fit the cluster, or add nodes.", Command: e.ctl("list_policies", "-p", p.Vhost),
+		}
+		if strings.HasPrefix(sentence, "ha-") {
+			f.Cause = "Its " + sentence + "."
+		}
+		if fatal && slices.ContainsFunc(e.Outlook.Queues, func(q *state.Queue) bool { return q.Vhost == p.Vhost && q.Policy == p.Name }) {
+			f.Severity = admin.SeverityCritical
+		}
+		e.add(f)
+	}
+}

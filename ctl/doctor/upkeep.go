@@ -1,0 +1,112 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/health"
+	"warren/ctl/why"
+)
+
+const (
+	// certificateNotice is how long before its end a certificate is reported.
+	certificateNotice = 30 * 24 * time.Hour
+	// oldBackup is the age at which a nightly backup has been missed; the alert WarrenBackupOld has the same.
+	oldBackup = 26 * time.Hour
+)
+
+func (e *examination) certificates() {
+	for _, n := range e.Cluster.Nodes {
+		seen := map[[2]string]bool{} // several listeners may share a file
+		for _, c := range health.Expiring(e.Reports[n.Name].Certificates, e.Now.Add(certificateNotice)) {
+			if key := [2]string{c.File, c.Subject}; !seen[key] {
+				seen[key] = true
+				e.add(e.expiring(n.Name, c))
+			}
+		}
+	}
+}
+
+func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
+	f := admin.Finding{
+		Kind: "certificate", Severity: admin.SeverityWarning, Node: node,
+		Summary: "A certificate of " + node + " expires in " + admin.Span(c.NotAfter.Sub(e.Now)),
+		Cause:   fmt.Sprintf("%s in %s (%s) is valid until %s.", c.Subject, c.File, c.Protocol, c.NotAfter.UTC().Format(time.RFC3339)),
+		Cure:    "Replace the file. New connections use it without a restart.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
+	}
+	switch {
+	case c.NotAfter.IsZero():
+		f.Summary, f.Cause = "A certificate of "+node+" cannot be read", c.File+" is missing, unreadable or damaged, so the next start fails."
+	case !c.NotAfter.After(e.Now):
+		f.Summary = "A certificate of " + node + " has expired"
+		if !c.Authority { // a bundle of authorities often has an old one that nobody uses
+			f.Severity = admin.SeverityCritical
+		}
+	}
+	return f
+}
+
+func (e *examination) backups() {
+	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
+	switch age := e.Now.Sub(e.LastBackup); {
+	case e.Cluster.Knowledge.Age < 0: // the node may not have read that far
+		return
+	case e.LastBackup.IsZero():
+		f.Kind, f.Severity, f.Summary = "no_backup", admin.SeverityNote, "The cluster has no complete backup yet"
+		f.Cause, f.Cure = "Copies protect against a lost node, but not against a deleted queue or a lost site.", "Make one every night."
+	case age > oldBackup:
+		f.Kind, f.Severity, f.Summary = "backup_old", admin.SeverityWarning, "The last complete backup is "+admin.Span(age)+" old"
+		f.Cause, f.Cure = "The job that makes backups has not run, or its backups were partial.", "Make one now, and read what it says."
+	default:
+		return
+	}
+	e.add(f)
+}
+
+func (e *examination) versions() {
+	nodes := map[string][]string{}
+	for _, n := range e.Outlook.Nodes {
+		nodes[n.Versions.Software] = append(nodes[n.Versions.Software], n.Name)
+	}
+	var disabled []string
+	lacking := false // two builds may have one number
+	for _, flag := range e.Cluster.FeatureFlags {
+		if flag.State != "enabled" {
+			disabled = append(disabled, flag.Name)
+			lacking = lacking || !e.allSupport(flag.Name)
+		}
+	}
+	switch {
+	case len(nodes) > 1 || lacking:
+		var parts []string
+		for _, version := range slices.Sorted(maps.Keys(nodes)) {
+			parts = append(parts, version+" runs on "+strings.Join(nodes[version], ", "))
+		}
+		if len(nodes) == 1 {
+			parts = append(parts, "some of these builds lack feature flags that others have")
+		}
+		e.add(admin.Finding{
+			Kind: "mixed_versions", Severity: admin.SeverityWarning, Summary: "The nodes run different versions",
+			Cause: "Version " + strings.Join(parts, "; ") + ".", Cure: "Finish the upgrade, node by node.", Command: e.ctl("cluster_status"),
+		})
+	case len(disabled) > 0 && e.Cluster.Knowledge.Age >= 0:
+		e.add(admin.Finding{
+			Kind: "flags_disabled", Severity: admin.SeverityWarning, Summary: "Some feature flags are disabled",
+			Cause: "All nodes support " + strings.Join(disabled, ", ") + ". The features and corrections behind a flag wait for it.",
+			Cure:  "Enable them once you no longer need to go back to the previous version.", Command: e.ctl("enable_feature_flag", "all"),
+		})
+	}
+}
+
+func (e *examination) allSupport(flag string) bool {
+	for _, n := range e.Outlook.Nodes {
+		if !slices.Contains(n.Versions.Features, flag) {
+			return false
+		}
+	}
+	return true
+}

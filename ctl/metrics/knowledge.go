@@ -1,0 +1,47 @@
+package metrics
+
+import (
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// ofKnowledge are the metrics that say how far the others can be trusted.
+var ofKnowledge = []metric[figures]{
+	{"warren", "metadata_stale", "1 if the node is out of touch with a majority, so that its other metrics may be out of date",
+		func(f *figures) float64 { return is(f.cluster.Knowledge.Stale) }},
+	{"warren", "metadata_age_seconds", "For how long the node has been out of touch with a majority, at most since its start",
+		func(f *figures) float64 {
+			if f.cluster.Knowledge.Age < 0 {
+				return f.Uptime.Seconds()
+			}
+			return f.cluster.Knowledge.Age.Seconds()
+		}},
+	{"warren", "cluster_nodes", "Members of the cluster", func(f *figures) float64 { return float64(len(f.cluster.Nodes)) }},
+	{"warren", "cluster_nodes_running", "Members that run and answer this node", func(f *figures) float64 {
+		return f.countNodes(info.Node.Running)
+	}},
+	{"warren", "cluster_nodes_unreachable", "Members that do not answer this node, and have not been declared down", func(f *figures) float64 {
+		return f.countNodes(func(n info.Node) bool { return n.Status == admin.StatusUnreachable })
+	}},
+}
+
+// ofUnknown are the metrics of queues that have no others.
+var ofUnknown = []metric[info.Queue]{
+	{"queue_mirrors", "queues_unmeasured", "Queues whose figures are missing from the other metrics, since they are down or did not answer",
+		func(q *info.Queue) float64 { return is(!q.Known) }},
+}
+
+func (f figures) countNodes(that func(info.Node) bool) (count float64) {
+	for _, n := range f.cluster.Nodes {
+		count += is(that(n))
+	}
+	return count
+}
+
+func (c *collector) knowledge(f *figures) {
+	for _, m := range ofKnowledge {
+		if c.wants(m.family) {
+			c.sendAs("warren_"+m.name, m.help, m.of(f), nil)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/doctor"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+const (
+	// reportTimeout is how long another node may take to describe itself, and figuresTimeout all masters for their figures.
+	reportTimeout  = 3 * time.Second
+	figuresTimeout = 20 * time.Second
+)
+
+func (a *adapter) doctorHandlers() []admin.Handler {
+	return []admin.Handler{admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles)}
+}
+
+// examine gathers the facts for package doctor.
+func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
+	cluster, err := a.clusterStatus(ctx, admin.None{})
+	if err != nil {
+		return admin.Diagnosis{}, err
+	}
+	f := doctor.Facts{
+		Now: time.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
+		Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{}, RecoverCommand: recoverCommand(a.cfg),
+	}
+	if scope.Limited {
+		f.RecoverCommand = "warren recover"
+		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool { return !slices.Contains(scope.VHosts, q.Vhost) })
+	}
+	for _, n := range cluster.Nodes {
+		f.Quiet[n.Name] = a.n.Quiet(n.Name)
+	}
+	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
+	f.Reports = a.reports(ctx, cluster.Nodes)
+	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
+	defer cancel()
+	_, err = a.n.Masters.Figures(measuring, f.Outlook.Queues, func(q *state.Queue, figures info.Figures) error {
+		f.Figures[q.ID] = figures
+		return nil
+	})
+	a.n.View(func(s *state.State) { // one that was deleted meanwhile has no figures, and no trouble
+		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
+			_, exists := s.QueueByID(q.ID)
+			return !exists
+		})
+	})
+	return doctor.Examine(f), err
+}
+
+func readDefinitionFacts(s *state.State, f *doctor.Facts) {
+	if last := lastBackup(s); last > 0 {
+		f.LastBackup = time.Unix(last, 0)
+	}
+	for _, v := range s.Vhosts() {
+		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
+		for _, p := range s.Parameters(v.Name) {
+			if p.Component == parameter.ComponentShovel {
+				f.Shovels = append(f.Shovels, admin.QueueName{VHost: p.Vhost, Name: p.Name})
+			}
+		}
+	}
+}
+
+// reports asks all members at once, whatever the metadata say of them. One that does not answer is not in the result.
+func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doctor.Report {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	all := map[string]doctor.Report{}
+	for _, n := range nodes {
+		if n.Name != a.cfg.Node && !a.n.Hears(n.Name) {
+			continue
+		}
+		asking.Go(func() {
+			report, err := askReport(ctx, a.member(n.Name))
+			if err != nil {
+				a.cfg.Log.Debug("node did not describe itself", "peer", n.Name, "error", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[n.Name] = report
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// member is this node or another one.
+func (a *adapter) member(name string) admin.Node {
+	if name == a.cfg.Node {
+		return a.node()
+	}
+	return a.peer(name)
+}
+
+func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error) {
+	if r.Status, err = admin.Status.Ask(ctx, node, admin.None{}); err != nil {
+		return r, err
+	}
+	if r.Shovels, err = admin.ShovelsOfNode.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return r, err
+	}
+	if r.Links, err = admin.LinksOfNode.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return r, err
+	}
+	r.Certificates, err = admin.Certificates.All(ctx, node, admin.None{})
+	if admin.CodeOf(err) == admin.CodeUnsupported { // an older version has them in a costlier answer
+		var process admin.ProcessInfo
+		process, err = admin.Process.Ask(ctx, node, admin.None{})
+		r.Certificates = process.Certificates
+	}
+	return r, err
+}
+
+func (p *stopped) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {
+	return doctor.Unavailable(p.cfg.Node, "Its application was stopped with stop_app.", "Start it, or ask another node.",
+		doctor.Command("rabbitmqctl", p.cfg.Node, "start_app")), nil
+}

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker/masters"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// The forecast, in the forms in which the tools ask for it.
+
+func (a *adapter) forecastHandlers() []admin.Handler {
+	return []admin.Handler{
+		admin.Forecast.By(a.forecast), admin.TryZone.By(a.tryZone),
+		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) {
+			return a.critical(a.n.Masters.Critical()), nil
+		}),
+		admin.QuorumCritical.By(func(context.Context, admin.None) (admin.Critical, error) {
+			return a.critical(a.n.Masters.QuorumCritical()), nil
+		}),
+		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
+			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
+		}),
+	}
+}
+
+func (a *adapter) forecast(_ context.Context, p admin.Plan) (admin.StopOutcome, error) {
+	for _, node := range slices.Concat(p.Drain, p.Fail, p.LoseDisks, p.Stop, p.Remove) {
+		if !a.hasNode(node) {
+			return admin.StopOutcome{}, admin.Errorf(admin.CodeNotFound, "%s", node)
+		}
+	}
+	var steps []forecast.Step
+	for _, node := range p.Drain {
+		steps = append(steps, forecast.Drain(node))
+	}
+	steps = append(steps, forecast.Fail(p.Fail...), forecast.LoseDisks(p.LoseDisks...))
+	for _, node := range p.Stop {
+		steps = append(steps, forecast.Stop(node))
+	}
+	for _, node := range p.Remove {
+		steps = append(steps, forecast.Remove(node))
+	}
+	return stopOutcome(forecast.Of(a.n.Masters.Outlook(), steps...), slices.Concat(p.Fail, p.Stop)), nil
+}
+
+// stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.
+func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
+	out := admin.StopOutcome{
+		NoMajority: o.NoMajority, NoService: o.NoService,
+		Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Refuse: noFates(), Alone: noFates(),
+		Costs:      append([]string{}, o.Costs()...),
+		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
+		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes }).Costs(),
+		Replicated: lossesOfReplicated(o),
+	}
+	awaited := func(m state.Member) bool { return m.State == state.MemberAway && slices.Contains(gone, m.Node) }
+	for _, f := range o.Queues {
+		successor := ""
+		switch {
+		case f.Deleted():
+			fate(&out.Delete, f.Before, "")
+			continue
+		case f.Stops(), f.Moves() && o.NoMajority:
+			fate(&out.Stop, f.Before, "")
+		case f.Moves():
+			successor = f.After.Master
+			fate(&out.Move, f.Before, successor)
+		}
+		if f.Loses {
+			fate(&out.Lose, f.Before, successor)
+		}
+		if f.Refuses() || f.TooFewNodes {
+			fate(&out.Refuse, f.Before, "")
+		}
+		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
+			fate(&out.Alone, f.Before, "")
+		}
+	}
+	return out
+}
+
+// lossesOfReplicated says which messages would be lost although their queues are meant to have several copies.
+func lossesOfReplicated(o forecast.Outcome) []string {
+	return forecast.Outcome{Queues: o.Where(func(f forecast.Fate) bool { return f.Replicated && f.Loses })}.Costs()
+}
+
+// checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
+// have one copy goes with its node, as in RabbitMQ.
+func (a *adapter) checkRemoval(ctx context.Context, node string) error {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return refusal(err)
+	}
+	outlook := a.n.Masters.Outlook()
+	if slices.ContainsFunc(outlook.Nodes, func(n *state.Node) bool { return n.Name == node && n.Status.Up() }) {
+		return nil // it is refused for being up
+	}
+	losses := lossesOfReplicated(forecast.Of(outlook, forecast.Remove(node)))
+	if len(losses) == 0 {
+		return nil
+	}
+	return admin.Errorf(admin.CodeUnsafe, "node %s has the last complete copies of queues: without it, %s. Start the node and use "+
+		"retire_nodes, or use --force if its disk is lost", node, strings.Join(losses, ", and "))
+}
+
+func (a *adapter) tryZone(_ context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
+	outlook := a.n.Masters.Outlook()
+	nodes := outlook.Zone(zone.Name)
+	if len(nodes) == 0 || zone.Name == "" {
+		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
+	}
+	outcome := forecast.Of(outlook, forecast.Fail(nodes...))
+	out := admin.ZoneOutcome{StopOutcome: stopOutcome(outcome, nil), Nodes: []string{}}
+	if outcome.NoMajority { // the placement of copies over the zones is a question of its own
+		placed := stopOutcome(forecast.Outcome{Queues: outcome.Queues}, nil)
+		out.Move, out.Stop = placed.Move, placed.Stop
+	}
+	for _, n := range outlook.Nodes {
+		if n.Zone == zone.Name && n.Status.Up() {
+			out.Nodes = append(out.Nodes, n.Name)
+		}
+	}
+	return out, nil
+}
+
+func (a *adapter) critical(danger masters.Danger) admin.Critical {
+	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
+	out.Costs = danger.Costs()
+	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
+		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
+		out.Costs = out.Cluster
+	}
+	for _, f := range danger.Queues {
+		out.Queues = append(out.Queues, admin.QueueName{VHost: f.Before.Vhost, Name: f.Before.Name})
+		out.Types = append(out.Types, f.Before.DeclaredType().String())
+		out.Refusing = append(out.Refusing, f.Refuses() && !f.Loses && !f.Before.Type.ByMajority())
+	}
+	return out
+}
+
+// addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
+func (a *adapter) addForecasts(ring *admin.RingInfo, q *state.Queue) {
+	if q.Status != state.QueueRunning {
+		return
+	}
+	outlook := a.n.Masters.OutlookOf(q)
+	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
+	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
+	var zones []string
+	a.n.View(func(s *state.State) {
+		zones = s.Zones()
+		_, _, ring.Misplaced = q.Misplaced(s.Placement())
+	})
+	for _, zone := range zones {
+		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
+		ring.Zones = append(ring.Zones, admin.ZoneFate{
+			Zone: zone, Master: s.Node, Loss: s.Loss, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
+		})
+	}
+}
+
+// successor is what an outcome says of its only queue.
+func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
+	after := q
+	if len(o.Queues) > 0 {
+		after = o.Queues[0].After
+	}
+	s := admin.Successor{NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
+	if after != nil && after.Status == state.QueueRunning {
+		s.Node, s.Loss, s.Refuse = after.Master, after.LastLossEpoch > q.LastLossEpoch, !after.HasMinCopies()
+	}
+	return s
+}

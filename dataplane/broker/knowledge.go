@@ -1,0 +1,100 @@
+package broker
+
+import (
+	"strings"
+	"time"
+
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// The metadata say what a majority has decided. Without one they stand still, and go on naming dead nodes as up. So
+// what a node tells operators is the metadata together with whom it hears.
+
+// hears says whether a node is linked and answers. The limit lies above the jitter of a busy machine's heartbeats, and
+// below the time after which a leader declares the node down.
+func (n *Node) hears(node string) (incarnation uint64, ok bool) {
+	peer, linked := n.links.Peer(node)
+	return peer.ID.Incarnation, linked && n.detector.Quiet(node) < n.cfg.Timing.UnreachableAfter*2/3
+}
+
+// Hears says whether another node answers, whatever the metadata say of it.
+func (n *Node) Hears(node string) bool {
+	_, ok := n.hears(node)
+	return ok
+}
+
+// Quiet is for how long another node has not answered, at most since this node started.
+func (n *Node) Quiet(node string) time.Duration { return n.detector.Quiet(node) }
+
+func (n *Node) upByRecord() (up []*state.Node) {
+	n.meta.View(func(s *state.State) {
+		for _, node := range s.Nodes() {
+			if node.Status.Up() {
+				up = append(up, node)
+			}
+		}
+	})
+	return up
+}
+
+// Silent are the nodes that the metadata count as up, although that incarnation does not answer this node.
+func (n *Node) Silent() (names []string) {
+	for _, node := range n.upByRecord() {
+		if node.Name == n.cfg.Node {
+			continue
+		}
+		if incarnation, ok := n.hears(node.Name); !ok || incarnation > node.Incarnation {
+			names = append(names, node.Name)
+		}
+	}
+	return names
+}
+
+// Stopping are the other nodes that are up and have announced their stop.
+func (n *Node) Stopping() (names []string) {
+	for _, node := range n.upByRecord() {
+		if n.members.Leaving(node.Name, node.Incarnation) {
+			names = append(names, node.Name)
+		}
+	}
+	return names
+}
+
+// Votes counts the voters, and those of them that this node hears.
+func (n *Node) Votes() forecast.Votes {
+	var votes forecast.Votes
+	for _, voter := range n.Voters() {
+		votes.Voters++
+		if voter == n.cfg.Node || n.Hears(voter) {
+			votes.Up++
+		}
+	}
+	return votes
+}
+
+// Stale says whether this node is out of touch with a majority, so that its metadata may be out of date. age is for how
+// long; it is negative if they are from before the node's start.
+func (n *Node) Stale() (age time.Duration, stale bool) {
+	since, ever := n.meta.SinceLeader()
+	switch {
+	case !n.CaughtUp():
+		return -1, true
+	case n.Paused() == "" && n.Votes().Majority():
+		return 0, false
+	case !ever:
+		return n.Uptime(), true
+	}
+	return since, true
+}
+
+// logCostOfStop says what the stop that begins will cost. A stop is never refused.
+func (inc *incarnation) logCostOfStop() {
+	outlook := inc.node.Masters.Outlook()
+	if len(outlook.Nodes) < 2 {
+		return
+	}
+	if costs := forecast.Of(outlook, forecast.Stop(inc.self.Name)).Costs(); len(costs) > 0 {
+		inc.log.Warn("this stop has a cost until the node is back", "forecast", strings.Join(costs, "; "))
+	}
+}

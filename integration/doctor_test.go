@@ -1,0 +1,201 @@
+package integration
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/integration/cluster"
+)
+
+func diagnose(t *testing.T, c *cluster.Cluster, i int, args ...string) (kinds []string, status int) {
+	t.Helper()
+	r := c.Tool("warren", i, append([]string{"doctor", "--formatter", "json"}, args...)...)
+	var d admin.Diagnosis
+	if err := json.Unmarshal([]byte(r.Stdout), &d); err != nil || d.Healthy != (r.Code == 0) {
+		t.Fatalf("doctor: %v: %+v", err, r)
+	}
+	for _, f := range d.Findings {
+		if f.Cause == "" || f.Cure == "" || f.Command == "" {
+			t.Errorf("a finding lacks its cause or cure: %+v", f)
+		}
+		kinds = append(kinds, f.Kind)
+	}
+	return kinds, r.Code
+}
+
+// readBundle returns the files of an archive by name.
+func readBundle(t *testing.T, file string) map[string]string {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	unzipped, err := gzip.NewReader(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{}
+	for archive := tar.NewReader(unzipped); ; {
+		header, err := archive.Next()
+		if err == io.EOF {
+			return files
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		content, err := io.ReadAll(archive)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[strings.TrimPrefix(header.Name, "warren-bundle/")] = string(content)
+	}
+}
+
+// TestBadNight asks the tools of an operator while one node after the other crashes.
+func TestBadNight(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	r := c.Tool("rabbitmqctl", 1, "set_policy", "ha", "^orders", `{"ha-mode":"exactly","ha-params":2,"ha-min-in-sync":3}`)
+	if r.Code != 0 || !strings.Contains(r.Stderr, "refuse every publish") {
+		t.Errorf("a policy that cannot be met: %+v", r)
+	}
+	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+	httpAPI(t, c, 2, "PUT", "queues/%2F/orders", `{"durable":true}`)
+	publishBodies(t, c, 2, "orders", 1, 10, 0)
+	cluster.Eventually(t, hang, "the doctor finds nothing wrong", func() bool {
+		_, status := diagnose(t, c, 1)
+		return status == 0
+	})
+	c.Ctl(1, "set_parameter", "shovel", "stuck", `{"src-uri":"amqp://","src-queue":"orders","dest-uri":"amqp:///absent","dest-queue":"q"}`)
+	cluster.Eventually(t, hang, "the doctor finds the shovel", func() bool {
+		kinds, _ := diagnose(t, c, 1)
+		return slices.Contains(kinds, "shovels_failing")
+	})
+	c.Ctl(1, "clear_parameter", "shovel", "stuck")
+
+	c.Kill(3)
+	withOneNodeDown(t, c)
+	c.Kill(2)
+	cluster.Eventually(t, hang, "the survivor pauses", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "is paused") })
+	toolsOfAPausedNode(t, c)
+	routesOfAPausedNode(t, c)
+}
+
+func withOneNodeDown(t *testing.T, c *cluster.Cluster) {
+	const majority = "the cluster would be without its majority"
+	refusedWith(t, c.Tool("rabbitmq-upgrade", 2, "await_online_synchronized_mirror", "-t", "1"), 69, majority)
+	refusedWith(t, c.Tool("rabbitmq-queues", 2, "check_if_node_is_quorum_critical"), 69, majority)
+	refusedWith(t, c.Tool("rabbitmqctl", 1, "retire_nodes", c.Name(2)), 69, majority)
+	if status, text := httpAPI(t, c, 2, "GET", "health/checks/node-is-quorum-critical", ""); status != 503 || !strings.Contains(text, majority) {
+		t.Errorf("the health check answers %d %s", status, text)
+	}
+	if _, text := httpAPI(t, c, 1, "GET", "what-if/stop/"+c.Name(2), ""); !strings.Contains(text, `"no_majority":true`) {
+		t.Errorf("what-if answers %s", text)
+	}
+	if text := c.Ctl(1, "why", "orders"); !strings.Contains(text, "is stopped by an operator: the cluster loses its majority") {
+		t.Errorf("why answers\n%s", text)
+	}
+	if r := c.Tool("rabbitmq-upgrade", 1, "drain"); r.Code != 0 || !strings.Contains(r.Stderr, majority) {
+		t.Errorf("drain: %+v", r)
+	}
+	if r := c.Tool("rabbitmq-upgrade", 1, "revive"); r.Code != 0 {
+		t.Errorf("revive: %+v", r)
+	}
+	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	if kinds, status := diagnose(t, c, 1, "--bundle", file); status != 69 || kinds[0] != "node_down" || !slices.Contains(kinds, "majority_endangered") {
+		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
+	}
+	files := readBundle(t, file)
+	for _, name := range []string{"status.json", "configuration.txt", "log.txt", "goroutines.txt", "heap.pprof", "cpu.pprof"} {
+		if files["nodes/"+c.Name(1)+"/"+name] == "" || files["nodes/"+c.Name(2)+"/"+name] == "" {
+			t.Errorf("the bundle lacks %s", name)
+		}
+	}
+	if !strings.Contains(files["missing.txt"], c.Name(3)) {
+		t.Errorf("the bundle says that it lacks %q", files["missing.txt"])
+	}
+}
+
+func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
+	var status struct {
+		Running []string `json:"running_nodes"`
+	}
+	if err := json.Unmarshal([]byte(c.Ctl(1, "cluster_status", "--formatter", "json")), &status); err != nil || len(status.Running) != 1 {
+		t.Errorf("the running nodes are %v: %v", status.Running, err)
+	}
+	for _, line := range []string{"report", "list_queues", "list_users", "list_connections", "why orders", "list_policies"} {
+		if r := c.Tool("rabbitmqctl", 1, strings.Fields(line)...); r.Code != 0 || !strings.Contains(r.Stderr, "has no majority") {
+			t.Errorf("%s: %+v", line, r)
+		}
+	}
+	if got := c.Ctl(1, "-s", "list_queues", "name", "state", "messages"); got != "orders\tunknown\t\n" {
+		t.Errorf("the queue is listed as %q", got)
+	}
+	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "is unknown")
+	refusedWith(t, c.Tool("rabbitmqctl", 1, "add_vhost", "new"), 69, "is paused")
+	if kinds, status := diagnose(t, c, 1); status != 69 || kinds[0] != "no_majority" {
+		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
+	}
+	if kinds, status := diagnose(t, c, 2); status != 69 || kinds[0] != "node_unavailable" {
+		t.Errorf("asked about a dead node, the doctor exits with %d and finds %v", status, kinds)
+	}
+}
+
+func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
+	for path, want := range map[string]string{
+		"nodes?columns=running":                     `[{"running":true},{"running":false},{"running":false}]`,
+		"queues/%2F/orders?columns=state,messages":  `{"messages":null,"state":"unknown"}`,
+		"overview?columns=warren_unknown_queues":    `{"warren_unknown_queues":1}`,
+		"freshness?columns=stale,unreachable_nodes": `{"stale":true,"unreachable_nodes":["` + c.Name(2) + `"]}`,
+		"findings?columns=healthy":                  `{"healthy":false}`,
+	} {
+		if _, got := httpAPI(t, c, 1, "GET", path, ""); got != want {
+			t.Errorf("%s answers %s, want %s", path, got, want)
+		}
+	}
+	for _, path := range []string{"health/checks/alarms", "healthchecks/node", "health/checks/node-is-mirror-sync-critical"} {
+		if status, text := httpAPI(t, c, 1, "GET", path, ""); status != 503 {
+			t.Errorf("%s answers %d %s", path, status, text)
+		}
+	}
+	answer, err := http.Get(strings.Replace(c.HTTPAddress(1), "//", "//guest:guest@", 1) + "/api/vhosts")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if answer.Header.Get("Warren-Knowledge-Age") == "" {
+		t.Errorf("no header says how old the answer is: %v", answer.Header)
+	}
+	metrics := fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics")
+	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1"} {
+		if !strings.Contains(metrics, "\n"+line+"\n") {
+			t.Errorf("the metrics lack %q", line)
+		}
+	}
+}
+
+// retire_nodes returns when the successors of a quorum queue's followers have the backlog.
+func TestRetireQuorumMembers(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 4)
+	httpAPI(t, c, 1, "PUT", "queues/%2F/orders", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
+	publishBodies(t, c, 1, "orders", 1, 100, 10_000)
+	c.Ctl(1, "set_sync_throughput", "500KB")
+	follower := 2
+	if !strings.Contains(queueColumns(c, 1, "orders", "members")[0], c.Name(follower)) {
+		follower = 3
+	}
+	c.Ctl(1, "retire_nodes", c.Name(follower))
+	if got := queueColumns(c, 1, "orders", "synchronised_copies", "members"); got[0] != "3" || strings.Contains(got[1], c.Name(follower)) {
+		t.Errorf("after the retirement, the complete copies and the members are %v", got)
+	}
+}

@@ -1,0 +1,46 @@
+package forecast
+
+import "fmt"
+
+// ClusterCosts says what the cluster as a whole would suffer, in clauses without a full stop; nothing if it goes on.
+func (o Outcome) ClusterCosts() []string {
+	switch {
+	case o.NoMajority:
+		return []string{fmt.Sprintf("the cluster would be without its majority (%d of %d voters up, %d needed), so all nodes would pause",
+			o.Votes.Up, o.Votes.Voters, o.Votes.Needed())}
+	case o.NoService:
+		return []string{"no node would serve clients"}
+	}
+	return nil
+}
+
+// Costs is ClusterCosts and a clause for each kind of harm to queues, the worst first. Exclusive queues end with their
+// connections, which is no harm.
+func (o Outcome) Costs() []string {
+	costs := o.ClusterCosts()
+	left := o.Only(func(f Fate) bool { return !f.Before.Exclusive })
+	for _, harm := range []struct {
+		holds func(Fate) bool
+		text  string
+	}{
+		{Fate.Deleted, "would be deleted"},
+		{func(f Fate) bool { return f.Loses }, "would lose confirmed messages"},
+		{Fate.Stops, "would be down"},
+		{func(f Fate) bool { return f.TooFewNodes }, "would have fewer nodes than ha-min-in-sync demands, and refuse every publish"},
+		{Fate.Refuses, "would have too few synchronised copies to confirm a publish"},
+	} {
+		if hit := left.Where(harm.holds); len(hit) > 0 {
+			costs = append(costs, subject(hit)+" "+harm.text)
+			left = left.Only(func(f Fate) bool { return !harm.holds(f) })
+		}
+	}
+	return costs
+}
+
+func subject(fates []Fate) string {
+	first := fates[0].Before
+	if len(fates) == 1 {
+		return fmt.Sprintf("queue '%s' in vhost '%s'", first.Name, first.Vhost)
+	}
+	return fmt.Sprintf("%d queues, such as '%s' in vhost '%s',", len(fates), first.Name, first.Vhost)
+}

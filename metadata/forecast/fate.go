@@ -1,0 +1,91 @@
+package forecast
+
+import (
+	"slices"
+
+	"warren/metadata/state"
+)
+
+// Fate is what becomes of one queue, provided that the cluster keeps its majority.
+type Fate struct {
+	Before *state.Queue
+	After  *state.Queue // nil: it is deleted
+	// Loses: messages that were confirmed are gone for good.
+	Loses bool
+	// Replicated: the queue is meant to have several copies, and the cluster has the nodes for that.
+	Replicated bool
+	// TooFewNodes: even when all nodes that remain are up, the queue has fewer copies than a confirm needs.
+	TooFewNodes bool
+}
+
+func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node) {
+	f.After = after
+	f.Replicated = len(f.Before.Members) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
+	if after == nil {
+		f.Loses = f.Before.Durable && !f.Before.Exclusive
+		return
+	}
+	f.Loses = f.Loses || after.LastLossEpoch > f.Before.LastLossEpoch
+	if len(nodesAfter) < len(nodesBefore) {
+		f.TooFewNodes = Unconfirmable(after, nodesAfter) && !Unconfirmable(f.Before, nodesBefore)
+	}
+}
+
+// Unconfirmable says whether a queue's policy gives it fewer copies on these nodes than its ha-min-in-sync demands.
+func Unconfirmable(q *state.Queue, nodes []*state.Node) bool {
+	return !q.Type.ByMajority() && q.MinCopies() > 1 && q.CopiesWanted(nodes) < q.MinCopies()
+}
+
+func runs(q *state.Queue) bool { return q != nil && q.Status == state.QueueRunning }
+
+// Deleted says whether the queue ceases to exist.
+func (f Fate) Deleted() bool { return f.After == nil }
+
+// Stops says whether the queue goes down.
+func (f Fate) Stops() bool { return runs(f.Before) && f.After != nil && !runs(f.After) }
+
+// Moves says whether the queue goes on with another master.
+func (f Fate) Moves() bool {
+	return runs(f.Before) && runs(f.After) && f.After.Master != f.Before.Master
+}
+
+// Refuses says whether the queue loses a synchronised copy, and runs on with too few to confirm a publish.
+func (f Fate) Refuses() bool {
+	return runs(f.After) && !f.After.HasMinCopies() && f.After.SynchronisedCopies() < f.Before.SynchronisedCopies()
+}
+
+// Alone says whether the queue runs on, but loses its last synchronised mirror.
+func (f Fate) Alone() bool { return WithoutSpare(f.After) && !WithoutSpare(f.Before) }
+
+// WithoutSpare says whether a queue runs without a synchronised mirror.
+func WithoutSpare(q *state.Queue) bool { return runs(q) && q.SynchronisedCopies() < 2 }
+
+// WithoutQuorum says whether a quorum queue or stream has no majority of synchronised members afterwards.
+func (f Fate) WithoutQuorum() bool {
+	switch q := f.After; {
+	case !f.Before.DeclaredType().ByMajority():
+		return false
+	case !runs(q):
+		return true
+	case q.Type != q.DeclaredType(): // it will need one as soon as the cluster has types
+		return q.SynchronisedCopies() <= len(f.Before.Members)/2
+	default:
+		return !q.HasMinCopies()
+	}
+}
+
+// Harmed says whether a replicated queue suffers what its copies are there to prevent.
+func (f Fate) Harmed() bool {
+	return f.Replicated && (f.Loses || f.Deleted() || f.Stops() || f.Refuses())
+}
+
+// Where selects fates.
+func (o Outcome) Where(holds func(Fate) bool) []Fate {
+	return slices.DeleteFunc(slices.Clone(o.Queues), func(f Fate) bool { return !holds(f) })
+}
+
+// Only is the outcome with the fates that are selected.
+func (o Outcome) Only(holds func(Fate) bool) Outcome {
+	o.Queues = o.Where(holds)
+	return o
+}

@@ -1,0 +1,182 @@
+// Package forecast answers one question for every tool: what happens if these nodes stop, fail, lose their disks or are
+// removed? It counts Raft's votes itself, and has the code of the state machine decide about each queue, so that the
+// answer is what the cluster would do. It is pure. See metadata.md, Forecast.
+package forecast
+
+import (
+	"slices"
+
+	"warren/metadata/state"
+)
+
+// Cluster is what one node knows at one moment.
+type Cluster struct {
+	Nodes    []*state.Node
+	Features []string
+	Queues   []*state.Queue // those in question
+	Voters   []string
+	// Silent are the nodes that the metadata count as up, but that do not answer. They count as failed.
+	Silent []string
+	// Stopping are the nodes that have announced their stop. They count as stopped.
+	Stopping []string
+}
+
+// Zone names the nodes of a zone.
+func (c Cluster) Zone(zone string) (nodes []string) {
+	for _, n := range c.Nodes {
+		if n.Zone == zone {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// Step is something that happens to nodes.
+type Step struct {
+	nodes []string
+	take  func(*run)
+}
+
+// Stop stops a node in good order.
+func Stop(node string) Step { return Step{[]string{node}, func(r *run) { r.stop(node) }} }
+
+// Fail has nodes crash or fall silent together.
+func Fail(nodes ...string) Step {
+	return Step{nodes, func(r *run) { r.Close(state.ReasonFailure, nodes...) }}
+}
+
+// LoseDisks has nodes fail together, and lose all that they have stored.
+func LoseDisks(nodes ...string) Step {
+	return Step{nodes, func(r *run) {
+		r.Close(state.ReasonFailure, nodes...)
+		r.destroyCopies(nodes...)
+	}}
+}
+
+// Remove takes a node out of the cluster for good, after a stop if it is up.
+func Remove(node string) Step {
+	return Step{[]string{node}, func(r *run) {
+		r.stop(node)
+		r.countVotes() // the others have to decide the removal
+		r.destroyCopies(node)
+		r.Forget(node)
+		r.dropVotes(node)
+	}}
+}
+
+// Drain puts a node into maintenance.
+func Drain(node string) Step { return Step{[]string{node}, func(r *run) { r.Drain(node) }} }
+
+// DeleteMember takes a node's copy of a quorum queue or stream away.
+func DeleteMember(queue uint64, node string) Step {
+	return Step{[]string{node}, func(r *run) { r.DeleteMember(queue, node) }}
+}
+
+// Outcome is what steps lead to.
+type Outcome struct {
+	Votes Votes // afterwards; when the majority was lost, at that moment
+	// NoMajority: the nodes that are left pause, whatever Queues says. A cluster that has no majority has none afterwards.
+	NoMajority bool
+	// NoService: a node takes clients now, and afterwards none is up and out of maintenance.
+	NoService bool
+	// Queues are those that have a copy on one of the steps' nodes.
+	Queues []Fate
+}
+
+// Of takes the steps one after the other.
+func Of(c Cluster, steps ...Step) Outcome {
+	var touched []string
+	for _, step := range steps {
+		touched = append(touched, step.nodes...)
+	}
+	queues := slices.DeleteFunc(slices.Clone(c.Queues), func(q *state.Queue) bool {
+		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(touched, m.Node) })
+	})
+	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters)}
+	r.Close(state.ReasonFailure, c.Silent...)
+	for _, node := range c.Stopping {
+		r.stop(node)
+	}
+	r.countVotes()
+	served := r.serves()
+	for _, q := range queues {
+		if before := r.Queue(q.ID); before != nil {
+			r.Queues = append(r.Queues, Fate{Before: before})
+		}
+	}
+	for _, step := range steps {
+		step.take(r)
+		r.countVotes()
+	}
+	r.NoService = served && !r.serves()
+	nodes := r.Nodes()
+	for i := range r.Queues {
+		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes)
+	}
+	return r.Outcome
+}
+
+// run is a forecast while it is made.
+type run struct {
+	*state.Rehearsal
+	Outcome
+	voters    []string
+	destroyed []string // nodes whose copies are gone for good
+}
+
+func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
+	for _, n := range r.Nodes() {
+		if are(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func (r *run) up() []string { return r.nodesThat(func(n *state.Node) bool { return n.Status.Up() }) }
+
+func (r *run) serves() bool {
+	return len(r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeRunning && !n.Witness })) > 0
+}
+
+func (r *run) stop(node string) {
+	if !slices.Contains(r.up(), node) {
+		return
+	}
+	decides := countVotes(r.voters, r.up()).Majority()
+	r.Close(state.ReasonShutdown, node)
+	if decides {
+		stopped := r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeStopped })
+		r.dropVotes(Yielding(r.voters, stopped, r.up(), node)...)
+	}
+}
+
+func (r *run) dropVotes(nodes ...string) {
+	r.voters = slices.DeleteFunc(r.voters, func(v string) bool { return slices.Contains(nodes, v) })
+}
+
+// countVotes notes a lost majority. No later step brings it back, since nothing is decided without it.
+func (r *run) countVotes() {
+	if r.NoMajority {
+		return
+	}
+	up := r.up()
+	r.Votes = countVotes(r.voters, up)
+	r.NoMajority = len(up) > 0 && !r.Votes.Majority()
+}
+
+// destroyCopies notes the queues whose last complete copies are on nodes that are down and will not bring them back.
+func (r *run) destroyCopies(nodes ...string) {
+	r.destroyed = append(r.destroyed, nodes...)
+	survives := func(p state.Place) bool { return !slices.Contains(r.destroyed, p.Node) }
+	for i, f := range r.Queues {
+		q := r.Queue(f.Before.ID)
+		if q == nil || q.Status == state.QueueRunning {
+			continue // a master that runs has everything, or its promotion has counted the loss
+		}
+		complete := slices.DeleteFunc(slices.Clone(q.LastSynchronised), func(p state.Place) bool { return !q.Vouches(p.Node) })
+		if len(complete) > 0 && !slices.ContainsFunc(complete, survives) {
+			r.Queues[i].Loses = true
+		}
+	}
+}

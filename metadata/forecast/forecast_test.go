@@ -1,0 +1,163 @@
+package forecast_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/dataplane/broker/brokertest"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+const a = brokertest.Self
+
+// cluster has the nodes a, b and c, of which all vote, and on a the masters of four queues: "all" with two mirrors, "pair"
+// with one on b, "strict" that needs both of its copies, and "single".
+type cluster struct{ *brokertest.Metadata }
+
+func newCluster(t *testing.T) cluster {
+	c := cluster{brokertest.NewMetadata(t, "b", "c")}
+	c.SetPolicy("^all", `{"ha-mode":"all"}`)
+	c.SetPolicy("^pair", `{"ha-mode":"nodes","ha-params":["`+a+`","b"],"ha-promote-on-failure":"when-synced"}`)
+	c.SetPolicy("^strict", `{"ha-mode":"nodes","ha-params":["`+a+`","b"],"ha-min-in-sync":2}`)
+	c.Declare("all", a, "b", "c")
+	c.Declare("pair", a, "b")
+	c.Declare("strict", a, "b")
+	c.Declare("single", a)
+	return c
+}
+
+func (c cluster) down(reason state.Reason, node string) {
+	c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: node, Incarnation: 1, Reason: reason}}})
+}
+
+func (c cluster) outlook() (o forecast.Cluster) {
+	c.View(func(s *state.State) { o.Nodes, o.Features, o.Queues = s.Nodes(), s.Features(), s.Queues() })
+	o.Voters = []string{a, "b", "c"}
+	return o
+}
+
+func names(o forecast.Outcome, holds func(forecast.Fate) bool) string {
+	var all []string
+	for _, f := range o.Where(holds) {
+		all = append(all, f.Before.Name)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestVotes(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before            func(cluster, *forecast.Cluster)
+		steps             []forecast.Step
+		majority, service bool
+	}{
+		"one of three stops":      {nil, []forecast.Step{forecast.Stop(a)}, true, true},
+		"two stop, one by one":    {nil, []forecast.Step{forecast.Stop(a), forecast.Stop("b")}, true, true},
+		"two fail":                {nil, []forecast.Step{forecast.Fail(a, "b")}, false, true},
+		"a stop after a crash":    {nil, []forecast.Step{forecast.Fail("c"), forecast.Stop(a)}, false, true},
+		"a crash after a stop":    {nil, []forecast.Step{forecast.Stop("c"), forecast.Fail(a)}, false, true},
+		"a removal after a crash": {nil, []forecast.Step{forecast.Fail("c"), forecast.Remove(a)}, false, true},
+		"the crashed one is removed first": {
+			nil, []forecast.Step{forecast.Fail("c"), forecast.Remove("c"), forecast.Stop(a)}, true, true,
+		},
+		"the others are drained": {nil, []forecast.Step{forecast.Drain("b"), forecast.Drain("c"), forecast.Stop(a)}, true, false},
+		"another node is silent": {
+			func(_ cluster, o *forecast.Cluster) { o.Silent = []string{"c"} }, []forecast.Step{forecast.Stop(a)}, false, true,
+		},
+		"the others are stopping": {
+			func(_ cluster, o *forecast.Cluster) { o.Stopping = []string{"b", "c"} }, []forecast.Step{forecast.Stop(a)}, true, false,
+		},
+	} {
+		c := newCluster(t)
+		outlook := c.outlook()
+		if tc.before != nil {
+			tc.before(c, &outlook)
+		}
+		if o := forecast.Of(outlook, tc.steps...); o.NoMajority == tc.majority || o.NoService == tc.service {
+			t.Errorf("%s: no majority %t, no service %t", name, o.NoMajority, o.NoService)
+		}
+	}
+}
+
+func TestFates(t *testing.T) {
+	loses := func(f forecast.Fate) bool { return f.Loses }
+	tooFew := func(f forecast.Fate) bool { return f.TooFewNodes }
+	for _, tc := range []struct {
+		name  string
+		steps []forecast.Step
+		holds func(forecast.Fate) bool
+		want  string
+	}{
+		{"move", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Moves, "all pair strict"},
+		{"stop", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Stops, "single"},
+		{"refuse", []forecast.Step{forecast.Stop("b")}, forecast.Fate.Refuses, "strict"},
+		{"are alone", []forecast.Step{forecast.Stop("b")}, forecast.Fate.Alone, "pair strict"},
+		{"are harmed", []forecast.Step{forecast.Stop(a)}, forecast.Fate.Harmed, "strict"},
+		{"lose by a crash", []forecast.Step{forecast.Fail(a, "b")}, loses, ""},
+		{"lose with a disk", []forecast.Step{forecast.LoseDisks(a)}, loses, "single"},
+		{"lose with two disks", []forecast.Step{forecast.LoseDisks(a, "b")}, loses, "pair strict single"},
+		{"lose with the later disk", []forecast.Step{forecast.Fail("b"), forecast.LoseDisks(a)}, loses, "pair strict single"},
+		{"keep a copy that failed with it", []forecast.Step{forecast.Fail(a, "b"), forecast.LoseDisks(a)}, loses, "single"},
+		{"are deleted", []forecast.Step{forecast.Remove(a)}, forecast.Fate.Deleted, "single"},
+		{"have too few nodes", []forecast.Step{forecast.Remove("b")}, tooFew, "strict"},
+	} {
+		if got := names(forecast.Of(newCluster(t).outlook(), tc.steps...), tc.holds); got != tc.want {
+			t.Errorf("queues that %s: %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// What is foretold is what NodesDown decides, and a forecast changes nothing.
+func TestForecastIsTheDecision(t *testing.T) {
+	for reason, step := range map[state.Reason]forecast.Step{state.ReasonFailure: forecast.Fail(a), state.ReasonShutdown: forecast.Stop(a)} {
+		c := newCluster(t)
+		c.down(state.ReasonFailure, "b")
+		c.down(state.ReasonFailure, "c")
+		c.Must(&state.NodeUp{Node: "b", Incarnation: 2, Versions: state.Versions{Features: state.SupportedFeatures()}})
+		for _, q := range c.outlook().Queues[:3] {
+			c.Must(&state.MirrorReady{Queue: q.ID, Node: "b", Incarnation: 2})
+		}
+		outcome := forecast.Of(c.outlook(), step)
+		if q := c.outlook().Queues[0]; q.Master != a || len(outcome.Queues) != 4 {
+			t.Fatalf("%s: the master is %s after a forecast about %d queues", reason, q.Master, len(outcome.Queues))
+		}
+		c.down(reason, a)
+		for _, f := range outcome.Queues {
+			now := c.Queue(f.Before.ID)
+			if now.Status != f.After.Status || now.Master != f.After.Master || f.Loses != (now.LastLossEpoch > 0) {
+				t.Errorf("%s: %s is %s on %s, but %s on %s was foretold, loss %t", reason, now.Name, now.Status, now.Master,
+					f.After.Status, f.After.Master, f.Loses)
+			}
+		}
+	}
+}
+
+func TestCosts(t *testing.T) {
+	got := forecast.Of(newCluster(t).outlook(), forecast.Fail("c"), forecast.Stop(a)).Costs()
+	want := []string{
+		"the cluster would be without its majority (1 of 3 voters up, 2 needed), so all nodes would pause",
+		"queue 'single' in vhost '/' would be down",
+		"queue 'strict' in vhost '/' would have too few synchronised copies to confirm a publish",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("costs are %q", got)
+	}
+}
+
+func TestYielding(t *testing.T) {
+	for _, tc := range []struct{ voters, stopped, staying, want string }{
+		{"a b", "", "b", "a"},
+		{"a b c", "", "b c", ""},
+		{"a b c", "b", "c", "b a"},
+		{"a b c", "", "c", ""}, // b crashed: it may come back, and c alone would not be a majority without a either
+		{"a b c", "b c", "", ""},
+		{"a b c d e", "b", "c d e", ""},
+		{"a b c d e", "b c", "d e", "b c a"},
+	} {
+		yielding := forecast.Yielding(strings.Fields(tc.voters), strings.Fields(tc.stopped), strings.Fields(tc.staying), "a")
+		if got := strings.Join(yielding, " "); got != tc.want {
+			t.Errorf("%+v: %q", tc, got)
+		}
+	}
+}

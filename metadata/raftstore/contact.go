@@ -1,0 +1,16 @@
+package raftstore
+
+import "time"
+
+// SinceLeader is for how long this node has not heard a leader, 0 if it leads. ever is false if it has heard none since
+// it started.
+func (s *Store) SinceLeader() (since time.Duration, ever bool) {
+	if s.IsLeader() {
+		return 0, true
+	}
+	last := s.raft.LastContact()
+	if last.IsZero() {
+		return 0, false
+	}
+	return time.Since(last), true
+}

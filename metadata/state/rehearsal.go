@@ -1,0 +1,75 @@
+package state
+
+import "warren/metadata/placement"
+
+// Rehearsal is a private copy of the nodes and of some queues, on which changes are tried out with the code of Apply.
+// Package forecast is built on it.
+type Rehearsal struct{ s *State }
+
+// NewRehearsal begins with the records given. They are shared, and stay as they are.
+func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal {
+	s := New()
+	s.features = features
+	for _, n := range nodes {
+		s.nodes.put(n.Name, n)
+	}
+	s.expectChanges(len(queues))
+	for _, q := range queues {
+		s.putQueue(q)
+		s.index = max(s.index, q.ViewVersion)
+	}
+	return &Rehearsal{s}
+}
+
+func (r *Rehearsal) nextIndex() uint64 {
+	r.s.index++
+	return r.s.index
+}
+
+// Close takes those of the nodes down that are up, all together.
+func (r *Rehearsal) Close(reason Reason, names ...string) {
+	var down []DownNode
+	for _, name := range names {
+		if n, known := r.s.nodes.get(name); known && n.Status.Up() {
+			down = append(down, DownNode{Node: name, Incarnation: n.Incarnation, Reason: reason})
+		}
+	}
+	if len(down) > 0 {
+		r.s.closeNodes(r.nextIndex(), down)
+	}
+}
+
+// Drain puts a node into maintenance.
+func (r *Rehearsal) Drain(node string) {
+	r.s.setDraining(r.nextIndex(), &SetDraining{Node: node, On: true})
+}
+
+// Forget removes a node that is not up.
+func (r *Rehearsal) Forget(node string) { r.s.forgetNode(r.nextIndex(), &ForgetNode{Node: node}) }
+
+// DeleteMember takes a node's copy of a quorum queue or stream away, after moving a master that is there. What Apply
+// would refuse changes nothing.
+func (r *Rehearsal) DeleteMember(queue uint64, node string) {
+	q, known := r.s.queues.get(queue)
+	if !known {
+		return
+	}
+	if _, synchronised := q.Mirrors(); q.Master == node && len(synchronised) > 0 {
+		r.s.transferMaster(r.nextIndex(), &TransferMaster{Queue: queue, Epoch: q.Epoch, To: synchronised[0]})
+	}
+	r.s.deleteMember(r.nextIndex(), &DeleteMember{Queue: queue, Node: node})
+}
+
+// Nodes are the nodes as they are now, by name.
+func (r *Rehearsal) Nodes() []*Node { return r.s.nodes.all() }
+
+// Queue is a queue as it is now; nil if it was deleted.
+func (r *Rehearsal) Queue(id uint64) *Queue {
+	q, _ := r.s.queues.get(id)
+	return q
+}
+
+// NewHome is the node that should get a copy of the queue in place of one that leaves; ok is false if none can.
+func (q *Queue) NewHome(nodes []placement.Node) (node string, ok bool) {
+	return placement.StandIn(q.copies(), nodes)
+}

@@ -248,7 +248,11 @@ func (n *Node) Connect() (conn *rabbit.Connection) {
 
 // Ask runs an operator's request on the node, as rabbitmqctl does.
 func (n *Node) Ask(do func(context.Context, admin.Node) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	return n.askWithin(30*time.Second, do)
+}
+
+func (n *Node) askWithin(limit time.Duration, do func(context.Context, admin.Node) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	conn, err := outsider{n.c.client}.Dial(ctx, n.Machine.Name+":25672", link.ProtoAdmin)
 	if err != nil {

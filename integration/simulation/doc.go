@@ -3,6 +3,7 @@
 //
 //	history.go   clients that publish and consume, and what they saw; check.go judges it
 //	bridges.go   shovels and federation, with a far cluster; latecomer.go: history exchanges; imports.go: definitions
+//	truth.go     whether forecasts come true, and nodes report what is broken
 //	pace.go      when clients are busy
 //	contend.go   operators who contend for policies, queues and members; changes.go: whether their changes have an order
 //	limits.go    memory and disk space

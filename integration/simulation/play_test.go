@@ -35,7 +35,10 @@ type stage struct {
 	upgraded  bool    // the cluster began with the older version
 	operators sync.WaitGroup
 	imports   []*imported
-	importing bool          // definitions are imported just before some faults
+	importing bool // definitions are imported just before some faults
+	weather   weather
+	operated  int           // how often an operator has begun to change policies or masters
+	awaited   int           // how many of those have ended for certain
 	struck    int           // faults so far
 	stall     time.Duration // the longest wait until all were served
 }
@@ -168,6 +171,11 @@ func (s *stage) inspect() {
 		im.inspect(s.c)
 	}
 	s.c.settled(s.t)
+	if s.rots() {
+		s.c.reportedHealthy("messages_lost")
+	} else {
+		s.c.reportedHealthy()
+	}
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	s.c.usesAtMost(atRest)
@@ -179,6 +187,7 @@ func (s *stage) upgrade(nodes int) {
 	for range min(nodes, len(s.older)) {
 		s.prelude(true)
 		s.older[0].upgrade()
+		s.weather.changed = time.Now()
 		if s.older = s.older[1:]; len(s.older) > 0 {
 			continue
 		}
@@ -234,11 +243,12 @@ func (s *stage) storm() {
 		if f.Traits&Destructive != 0 {
 			n = s.brittle
 		}
-		s.prelude(borne || alarm || planned)
+		s.foresee(f, n, borne || alarm || planned)
 		what := f.Name + ": " + n.Name()
 		s.c.Note(what)
 		s.struck++
 		undo := f.Do(n, s.rng)
+		s.weather.changed, s.weather.faults = time.Now(), append(s.weather.faults, struck{f.Name, n, time.Now()})
 		switch mend := func() { s.c.Note("mend " + what); undo() }; {
 		case f.Traits&Operated != 0:
 			operated = append(operated, mend)
@@ -258,6 +268,7 @@ func (s *stage) storm() {
 	if s.rng.IntN(30) == 0 {
 		time.Sleep(65 * time.Second) // proposals time out, mirrors are replaced, queues stop waiting for their last master
 	}
+	s.compareReports()
 	for _, i := range s.rng.Perm(len(mends)) {
 		s.pace.rush(10 * time.Millisecond)
 		mends[i]()
@@ -269,18 +280,60 @@ func (s *stage) storm() {
 	for _, mend := range operated {
 		mend()
 	}
+	s.weather = weather{changed: time.Now()}
+}
+
+// foresee is prelude with a forecast for the fault. Its outcome can be told from that of others only in a settled cluster.
+func (s *stage) foresee(f Fault, n *Node, whole bool) {
+	if whole {
+		s.awaitWhole()
+	}
+	p, settled, operated := n.predict(f.Name), whole || s.weather.settled(), s.operated
+	s.approach(whole)
+	s.weather.prediction = nil
+	if settled && s.operated == operated && (whole || operated == s.awaited) {
+		s.weather.prediction = p
+	}
+}
+
+// compareReports compares the outcome of the last fault with its forecast, and what the nodes report with the faults.
+func (s *stage) compareReports() {
+	var wrong []string
+	// Waiting for every outcome would leave no history in which a node returns before it is missed.
+	if p := s.weather.prediction; p != nil && (s.struck%2 == 0 || s.weather.settled()) {
+		time.Sleep(time.Until(s.weather.changed.Add(outcomeTime)))
+		wrong = p.worse()
+	}
+	absent, bystanders := s.weather.absent(s.c)
+	for _, n := range bystanders {
+		wrong = append(wrong, n.denials(absent)...)
+	}
+	for _, w := range wrong {
+		s.h.complain("%s", w)
+	}
 }
 
 // prelude returns at the moment for a fault, with messages under way. whole: every queue has all its copies then.
 func (s *stage) prelude(whole bool) {
 	if whole {
-		s.operators.Wait()
-		s.c.whole(s.t)
+		s.awaitWhole()
 	}
+	s.approach(whole)
+}
+
+func (s *stage) awaitWhole() {
+	s.operators.Wait()
+	s.awaited = s.operated
+	s.c.whole(s.t)
+}
+
+// approach is the end of a prelude. Operators are at work in it unless the cluster has to be whole.
+func (s *stage) approach(whole bool) {
 	s.moment(3 * time.Second)
 	lead := upTo(s.rng, 30*time.Millisecond)
 	s.pace.rush(lead + 10*time.Millisecond)
 	if rng := fork(s.rng); !whole && rng.IntN(2) == 0 {
+		s.operated++
 		s.operators.Go(func() { s.c.operate(s.t, s.policies, rng) })
 	}
 	if rng := fork(s.rng); !whole && s.importing && len(s.imports) < mostImports && rng.IntN(2) == 0 {

@@ -1,0 +1,327 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// forecastQueues have a policy each, or are of a type.
+var forecastQueues = map[string]string{
+	"all":      `{"ha-mode":"all","ha-sync-mode":"automatic"}`,
+	"two":      `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","ha-promote-on-failure":"when-synced"}`,
+	"strict":   `{"ha-mode":"exactly","ha-params":3,"ha-sync-mode":"automatic","ha-min-in-sync":2}`,
+	"unsynced": `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"manual"}`,
+	"single":   "",
+	"quorum":   "",
+}
+
+const backlog = 3
+
+func started(t *testing.T, seed uint64, nodes int) *Cluster {
+	o := usual
+	o.Seed, o.Nodes = seed, nodes
+	c := New(t, o)
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.roles()
+	return c
+}
+
+// declareForecastQueue fills a queue before its policy is set, so that mirrors have something to copy.
+func (n *Node) declareForecastQueue(name string) {
+	t := n.c.t
+	var args rabbit.Table
+	if name == "quorum" {
+		args = rabbit.Table{"x-queue-type": "quorum"}
+	}
+	ch := n.channel()
+	_, err := ch.QueueDeclare(name, true, false, false, false, args)
+	must(t, err)
+	publish(t, ch, name, 0, backlog)
+	if definition := forecastQueues[name]; definition != "" {
+		must(t, order(n, admin.SetPolicy, info.Policy{VHost: "/", Name: name, Pattern: "^" + name + "$", ApplyTo: "queues", Definition: info.JSON(definition)}))
+	}
+}
+
+// confirms says whether a client gets a confirm from a queue, and how many messages the queue had.
+func (n *Node) confirms(queue string) (messages int, ok bool) {
+	conn, err := n.Dial()
+	if err != nil {
+		return 0, false
+	}
+	defer func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }()
+	ch, err := conn.Channel()
+	must(n.c.t, err)
+	must(n.c.t, ch.Confirm(false))
+	q, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
+	if err != nil {
+		return 0, false
+	}
+	d, err := ch.PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent})
+	must(n.c.t, err)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	ok, _ = d.WaitContext(ctx)
+	return q.Messages, ok
+}
+
+// TestForecasts ends one node after the other, each in a way that the seed chooses, until nothing serves. Clients then find
+// no less than the forecast said, and every node reports what is missing. ENDINGS= is the number of seeds.
+func TestForecasts(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(number("ENDINGS", 8)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { endNodes(t, seed) }) })
+	}
+}
+
+func endNodes(t *testing.T, seed uint64) {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	c := started(t, seed, []int{3, 3, 5}[seed%3])
+	held := map[string]int{}
+	for _, name := range []string{"all", "two", "strict", "unsynced", "single", "quorum"} {
+		oneOf(rng, c.Nodes...).declareForecastQueue(name)
+		held[name] = backlog
+	}
+	time.Sleep(2 * time.Second)
+	var absent []*Node
+	for _, i := range rng.Perm(len(c.Nodes))[1:] {
+		n, fault := c.Nodes[i], oneOf(rng, "kill", "stop", "stop", "power failure", "lost disk", "leave")
+		p := n.predict(fault)
+		if p == nil {
+			t.Fatalf("no forecast for the %s of %s", fault, n.Name())
+		}
+		if fault == "leave" && p.NoMajority {
+			return // reset would be refused
+		}
+		Faults[slices.IndexFunc(Faults, func(f Fault) bool { return f.Name == fault })].Do(n, rng)
+		if fault == "leave" {
+			n.Kill()
+		}
+		absent = append(absent, n)
+		time.Sleep(outcomeTime)
+		wrong := p.worse()
+		for _, o := range c.Nodes {
+			wrong = append(wrong, o.denials(absent)...)
+		}
+		server := c.serving()
+		if len(wrong) > 0 || (server == nil) != p.NoMajority {
+			t.Fatalf("after the %s, with the forecast %q, a node serves: %t; %q", p.what, p.Costs, server != nil, wrong)
+		}
+		if server == nil {
+			return
+		}
+		for _, name := range p.spared() {
+			messages, ok := server.confirms(name)
+			if !ok || messages < held[name] && !among(name, p.Lose) {
+				t.Fatalf("after the %s, with the forecast %q, queue %s confirms: %t, and has %d of %d messages", p.what, p.Costs, name, ok, messages, held[name])
+			}
+			held[name] = messages + 1
+		}
+		for _, lossy := range p.Lose.Queues {
+			held[lossy.Name] = 0
+		}
+	}
+}
+
+func (n *Node) findings() (kinds []string) {
+	n.c.t.Helper()
+	d, err := n.diagnose()
+	must(n.c.t, err)
+	for _, f := range d.Findings {
+		if f.Severity != admin.SeverityNote {
+			kinds = append(kinds, f.Kind)
+		}
+	}
+	return slices.Compact(kinds)
+}
+
+func (n *Node) finds(kinds ...string) {
+	n.c.t.Helper()
+	n.c.await(20*time.Second, fmt.Sprint(n.Name(), " finds ", kinds), func() error {
+		if found := n.findings(); !slices.Equal(found, kinds) {
+			return fmt.Errorf("it finds %v", found)
+		}
+		return nil
+	})
+}
+
+func TestStagedFindings(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		c.fill(other, "alone", 1)
+		leader.finds()
+
+		must(t, order(other, admin.Drain, admin.None{}))
+		leader.finds("node_maintenance")
+		must(t, order(other, admin.Revive, admin.None{}))
+		other.ballast.Store(memoryLimit)
+		leader.finds("alarm")
+		other.ballast.Store(0)
+		must(t, setPolicy(leader, `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","ha-min-in-sync":3}`))
+		leader.finds("policy_unmet", "queues_not_confirming")
+		must(t, setPolicy(leader, mirrored))
+		leader.finds()
+
+		mend := c.cut(func(from, to string) bool { return master.touches(from, to) && other.touches(from, to) })
+		c.Eventually(20*time.Second, "the partition is found", func() bool { return slices.Contains(leader.findings(), "partition") })
+		mend()
+		c.reportedHealthy()
+
+		other.Kill()
+		leader.finds("node_down", "queues_down", "majority_endangered", "queues_short_of_copies")
+		master.PowerOff()
+		leader.finds("no_majority", "node_down", "queues_down", "queues_unknown")
+		time.Sleep(time.Minute)
+		k, err := answer(leader, time.Second, admin.Freshness, admin.None{})
+		if err != nil || !k.Stale || k.Age < time.Minute || k.Age > 90*time.Second || len(k.Unreachable) != 1 {
+			t.Errorf("a minute after its majority, the node says %+v, %v", k, err)
+		}
+		leader.Kill()
+		leader.Start()
+		time.Sleep(missed)
+		if wrong := leader.denials([]*Node{master, other}); len(wrong) > 0 || leader.findings()[0] != "no_majority" {
+			t.Errorf("restarted without a majority: %q, %v", wrong, leader.findings())
+		}
+		master.ensure()
+		other.ensure()
+		c.reportedHealthy()
+	})
+}
+
+func (n *Node) forbidsStop() (mirrors, quorum bool) {
+	n.c.t.Helper()
+	forbids := func(request admin.Query[admin.None, admin.Critical]) bool {
+		critical, err := answer(n, time.Second, request, admin.None{})
+		must(n.c.t, err)
+		return len(critical.Costs) > 0
+	}
+	return forbids(admin.CriticalQueues), forbids(admin.QuorumCritical)
+}
+
+func TestStagedGates(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		expect := func(when string, mirrors, quorum bool) {
+			t.Helper()
+			if m, q := master.forbidsStop(); m != mirrors || q != quorum {
+				t.Errorf("%s: the gate of mirrors is closed: %t; that of quorum queues: %t", when, m, q)
+			}
+		}
+		master.seesInSync(2)
+		expect("all is well", false, false)
+		must(t, setPolicy(leader, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":3}`))
+		expect("a confirm needs every copy", true, false)
+		must(t, setPolicy(leader, mirrored))
+		must(t, order(leader, admin.Drain, admin.None{}))
+		must(t, order(other, admin.Drain, admin.None{}))
+		expect("the others are in maintenance", true, true)
+		must(t, order(leader, admin.Revive, admin.None{}))
+		must(t, other.Stop())
+		expect("another node has stopped, and would give up its vote", false, false)
+		other.Start()
+		master.seesInSync(2)
+		other.PowerOff()
+		time.Sleep(2500 * time.Millisecond)
+		expect("another node is silent, and not yet declared down", true, true)
+		time.Sleep(missed)
+		expect("another node has crashed", true, true)
+		must(t, master.Stop())
+		if !strings.Contains(c.log.text(), "the cluster would be without its majority (1 of 3 voters up") {
+			t.Error("the log does not say what the stop costs")
+		}
+	})
+}
+
+// slowQuorumQueue makes five nodes with a quorum queue, of which a new member needs some seconds for its copy.
+func slowQuorumQueue(t *testing.T) (c *Cluster, followers, outside []*Node) {
+	c = started(t, 1, 5)
+	leader := c.Nodes[0]
+	leader.declareForecastQueue("quorum")
+	publishSized(t, leader.channel(), "quorum", backlog, 200, 10_000)
+	must(t, order(leader, admin.SetGlobalParameter, info.Parameter{Name: admin.SyncThroughput, Value: "400000"}))
+	members := leader.ring("quorum").Members
+	for _, n := range c.Nodes[1:] {
+		if slices.ContainsFunc(members, func(m admin.RingMember) bool { return m.Node == n.Name() }) {
+			followers = append(followers, n)
+		} else {
+			outside = append(outside, n)
+		}
+	}
+	return c, followers, outside
+}
+
+// complete names the nodes whose copies of a queue are complete.
+func (n *Node) complete(queue string) (nodes []string) {
+	for _, m := range n.ring(queue).Members {
+		if m.Synchronised {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+func TestStagedVacate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, followers, outside := slowQuorumQueue(t)
+		leader, leaving := c.Nodes[0], []string{followers[0].Name(), followers[1].Name()}
+		for _, node := range leaving {
+			must(t, order(leader, admin.Vacate, admin.Vacancy{Node: node, Leaving: leaving}))
+		}
+		if got, want := leader.complete("quorum"), []string{leader.Name(), outside[0].Name(), outside[1].Name()}; !slices.Equal(got, want) {
+			t.Errorf("the complete copies are on %v, want %v", got, want)
+		}
+	})
+}
+
+func TestStagedDeleteMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, followers, outside := slowQuorumQueue(t)
+		leader := c.Nodes[0]
+		member := func(n *Node, force bool) admin.Membership {
+			return admin.Membership{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name(), Force: force}
+		}
+		must(t, order(leader, admin.AddMember, member(outside[0], false)))
+		must(t, order(leader, admin.DeleteMember, member(followers[0], false)))
+		if got := leader.complete("quorum"); len(got) != 3 {
+			t.Errorf("a member was deleted while only %v had complete copies", got)
+		}
+		outside[0].Kill()
+		time.Sleep(time.Second)
+		if err := order(leader, admin.DeleteMember, member(followers[1], false)); admin.CodeOf(err) != admin.CodeUnsafe {
+			t.Fatalf("deleting a member that the majority needs: %v", err)
+		}
+		must(t, order(leader, admin.DeleteMember, member(followers[1], true)))
+		if _, ok := leader.confirms("quorum"); ok {
+			t.Error("the queue confirms, so the refusal was needless")
+		}
+	})
+}
+
+func TestStagedForgetLastCopy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, 1, 3)
+		stays, lost := c.Nodes[0], c.Nodes[2]
+		lost.declareForecastQueue("unsynced")
+		must(t, lost.Stop())
+		if err := order(stays, admin.ForgetNode, admin.Removal{Name: lost.Name()}); admin.CodeOf(err) != admin.CodeUnsafe {
+			t.Fatalf("forgetting the only complete copy: %v", err)
+		}
+		must(t, order(stays, admin.ForgetNode, admin.Removal{Name: lost.Name(), Force: true}))
+	})
+}

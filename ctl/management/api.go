@@ -32,6 +32,8 @@ type Node interface {
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
 	Dial(user amqp.User) (net.Conn, error)
+	// Budget is the memory that traces share with the node's shovels and links.
+	Budget() *amqp.Budget
 }
 
 const (

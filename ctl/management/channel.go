@@ -33,7 +33,9 @@ func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChan
 	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
 	defer limit.Stop()
 	properties["connection_name"], properties["product"] = "HTTP API", "Warren"
-	conn, err := amqp.Connect(nc, amqp.Login{VHost: r.path["vhost"], Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: properties})
+	conn, err := amqp.Connect(nc, amqp.Login{
+		VHost: r.path["vhost"], Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: properties, Budget: r.api.node.Budget(),
+	})
 	if err != nil {
 		return fmt.Errorf("open a connection to vhost %s for user %s: %w", r.path["vhost"], r.user.Name, err)
 	}

@@ -189,6 +189,9 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 	return n.a.principal(ctx, l)
 }
 
+// Budget implements management.Node.
+func (n *webNode) Budget() *amqp.Budget { return n.a.n.Dialer().Budget }
+
 // Dial implements management.Node.
 func (n *webNode) Dial(user amqp.User) (c net.Conn, err error) {
 	err = clients.ErrNotServing

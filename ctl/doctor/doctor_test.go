@@ -1,0 +1,121 @@
+package doctor
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// healthy are the facts of the nodes a, b and c, with a queue q that has a copy on each.
+func healthy() Facts {
+	f := Facts{
+		Now: now, LastBackup: now.Add(-time.Hour), Votes: forecast.Votes{Voters: 3, Up: 3}, Reports: map[string]Report{},
+		Cluster: admin.Cluster{Node: "a", HasLeader: true, FeatureFlags: []admin.FeatureFlag{{Name: "flag", State: "enabled"}}},
+		Figures: map[uint64]info.Figures{1: {Known: true}},
+	}
+	q := &state.Queue{ID: 1, Vhost: "/", Name: "-q", Master: "a", Status: state.QueueRunning}
+	for _, name := range []string{"a", "b", "c"} {
+		f.Cluster.Nodes = append(f.Cluster.Nodes, info.Node{Name: name, Status: "running", Voter: true})
+		f.Outlook.Nodes = append(f.Outlook.Nodes, &state.Node{
+			Name: name, Status: state.NodeRunning, Versions: state.Versions{Software: "1", Features: []string{"flag"}},
+		})
+		f.Outlook.Voters = append(f.Outlook.Voters, name)
+		f.Reports[name] = Report{Status: admin.NodeStatus{Running: true}}
+		q.Members = append(q.Members, state.Member{Node: name, State: state.MemberUp, Synchronised: true})
+	}
+	f.Outlook.Queues = []*state.Queue{q}
+	return f
+}
+
+func reporting(change func(*Report)) func(*Facts) {
+	return func(f *Facts) {
+		report := f.Reports["b"]
+		change(&report)
+		f.Reports["b"] = report
+	}
+}
+
+func validFor(d time.Duration) func(*Facts) {
+	return reporting(func(r *Report) { r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}} })
+}
+
+// The findings that faults of nodes bring about are tested on whole nodes, in integration/simulation.
+func TestFindings(t *testing.T) {
+	for _, tc := range []struct {
+		change func(*Facts)
+		want   string
+	}{
+		{func(*Facts) {}, ""},
+		{func(f *Facts) { f.LastBackup = time.Time{} }, "note no_backup"},
+		{func(f *Facts) { f.LastBackup = now.Add(-27 * time.Hour) }, "warning backup_old"},
+		{validFor(31 * 24 * time.Hour), ""},
+		{validFor(29 * 24 * time.Hour), "warning certificate"},
+		{validFor(-time.Second), "critical certificate"},
+		{func(f *Facts) { f.Outlook.Nodes[1].Versions.Software = "2" }, "warning mixed_versions"},
+		{func(f *Facts) { f.Cluster.FeatureFlags[0].State = "disabled" }, "warning flags_disabled"},
+		{func(f *Facts) {
+			f.Cluster.FeatureFlags[0].State, f.Outlook.Nodes[1].Versions.Features = "disabled", nil
+		}, "warning mixed_versions"},
+		{func(f *Facts) { f.Figures[1] = info.Figures{Known: true, LostMore: true} }, "critical messages_lost"},
+		{func(f *Facts) { delete(f.Figures, 1) }, "warning queues_unknown"},
+		{func(f *Facts) { delete(f.Reports, "b") }, "warning node_down"},
+		{reporting(func(r *Report) { r.Status.Running = false }), "warning node_starting"},
+		{reporting(func(r *Report) { r.Links = []info.FederationLink{{Error: "refused"}} }), "warning links_failing"},
+		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "running"}} }), ""},
+		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "blocked"}} }), "warning shovels_failing"},
+		{func(f *Facts) { f.Shovels = []admin.QueueName{{Name: "nowhere"}} }, "warning shovels_failing"},
+		{func(f *Facts) { f.Shovels, f.Limited = []admin.QueueName{{Name: "nowhere"}}, true }, ""},
+		{func(f *Facts) {
+			for i := range 2 {
+				f.Cluster.Nodes[i].Zone, f.Outlook.Nodes[i].Zone = "east", "east"
+			}
+		}, "warning zone_majority"},
+		{func(f *Facts) {
+			f.LastBackup = time.Time{}
+			for name := range f.Reports {
+				f.Reports[name] = Report{Status: admin.NodeStatus{Running: true, Maintenance: true}}
+			}
+		}, "critical no_service, warning node_maintenance, note no_backup"},
+	} {
+		facts := healthy()
+		tc.change(&facts)
+		d := Examine(facts)
+		var found []string
+		for _, f := range d.Findings {
+			found = append(found, f.Severity+" "+f.Kind)
+		}
+		wantHealthy := tc.want == "" || strings.HasPrefix(tc.want, "note")
+		if got := strings.Join(slices.Compact(found), ", "); got != tc.want || d.Healthy != wantHealthy {
+			t.Errorf("found %q, healthy %t; want %q", got, d.Healthy, tc.want)
+		}
+	}
+}
+
+func TestNamesStayArguments(t *testing.T) {
+	f := healthy()
+	f.Outlook.Queues[0].Name, f.Outlook.Queues[0].Status = "-q; it's", state.QueueDown
+	if got, want := Examine(f).Findings[0].Command, `rabbitmqctl -n a why -p / -- '-q; it'\''s'`; got != want {
+		t.Errorf("the command is %s, want %s", got, want)
+	}
+}
+
+func TestEveryKindIsInTheManual(t *testing.T) {
+	page, err := os.ReadFile("../../docs/troubleshooting.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range Kinds {
+		if !strings.Contains(string(page), "\n### "+kind+"\n") {
+			t.Errorf("the manual has no section on %s", kind)
+		}
+	}
+}

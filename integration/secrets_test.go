@@ -1,8 +1,10 @@
 package integration
 
 import (
+	"compress/gzip"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -46,6 +48,7 @@ func TestSecretsStayHome(t *testing.T) {
 		"report": c.Ctl(1, "report"), "report as JSON": c.Ctl(1, "report", "--formatter", "json"), "environment": c.Ctl(1, "environment"),
 		"shovel_status": c.Ctl(1, "shovel_status"), "federation_status": c.Ctl(1, "federation_status"), "log": c.Log(1),
 	}
+	sent["bundle"] = bundleText(t, c)
 	for name, text := range sent {
 		for _, found := range plantedSecret.FindAllString(text, 5) {
 			t.Errorf("%s has a secret: %s", name, found)
@@ -60,6 +63,27 @@ func TestSecretsStayHome(t *testing.T) {
 	if !strings.Contains(c.Ctl(1, "list_parameters"), "hunter2-shovel") {
 		t.Error("list_parameters, which scripts compare with what they set, hides the password")
 	}
+}
+
+// bundleText is all that doctor prints, and all that its archive holds.
+func bundleText(t *testing.T, c *cluster.Cluster) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	r := c.Tool("rabbitmqctl", 1, "doctor", "--bundle", name)
+	file, err := os.Open(name)
+	if err != nil {
+		t.Fatalf("%v; doctor: %+v", err, r)
+	}
+	defer file.Close()
+	archive, err := gzip.NewReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(archive)
+	if err != nil || !strings.Contains(string(text), "node is starting") || !strings.Contains(string(text), "auth_http.user_path") {
+		t.Fatalf("the bundle lacks the log or the configuration: %v", err)
+	}
+	return r.Stdout + r.Stderr + string(text)
 }
 
 // plantSecrets gives secrets to a running node in every way there is, also in requests that it refuses.

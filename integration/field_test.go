@@ -12,7 +12,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// The tests of this file are named after the entries of docs/field-reports.md. Those that need no fresh cluster share one.
+// The tests of this file are named after the entries of field-reports.md. Those that need no fresh cluster share one.
 
 // declareMany declares durable queues prefix1 … prefixN through node i.
 func declareMany(t *testing.T, c *cluster.Cluster, i int, prefix string, n int) (names []string) {

@@ -20,7 +20,7 @@ type Tree map[string]string
 const (
 	Design  = "docs/design/"
 	Rules   = Design + "gm.md"
-	Reports = "docs/field-reports.md"
+	Reports = "integration/field-reports.md"
 )
 
 // Problems returns one sentence for each reference that leads nowhere, with file and line.

@@ -5,6 +5,7 @@ package integration
 import (
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,8 +50,9 @@ func backupComesBack(t *testing.T, old string) {
 	c = cluster.StartConfigured(t, 1, "cluster_name = new")
 	runBackup(t, c, this, fmt.Sprintf("restore -q -n %s %s", c.Name(1), dir))
 	after := definitionsOf(t, c, this)
+	ofOld := regexp.MustCompile("warren_backup_|internal_cluster_id|-> old:") // the shovel retires its old queue at once
 	for line := range strings.Lines(before) {
-		if !strings.Contains(after, line) && !strings.Contains(line, "warren_backup_") {
+		if !strings.Contains(after, line) && !ofOld.MatchString(line) {
 			t.Errorf("the restored cluster lacks %q; it has\n%s", line, after)
 		}
 	}

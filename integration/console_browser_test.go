@@ -173,6 +173,7 @@ func TestConsole(t *testing.T) {
 	t.Run("Synchronisation", func(t *testing.T) { consoleCancelsSync(t, c, b) })
 	t.Run("OutOfService", func(t *testing.T) { consoleTakesNodeOut(t, c, b) })
 	t.Run("NodeDown", func(t *testing.T) { consoleWithoutNode(t, c, b, front) })
+	t.Run("NoMajority", func(t *testing.T) { consoleWithoutMajority(t, c, b) })
 }
 
 // front is a load balancer before the nodes, which sends everything to one of them.

@@ -36,6 +36,7 @@ func statusCommand() command {
 			if err != nil {
 				return err
 			}
+			c.warnOfDoubt(s.Knowledge)
 			if c.format == format.FormatJSON {
 				return c.document(statusDocument(s))
 			}

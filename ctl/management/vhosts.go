@@ -16,6 +16,8 @@ type vhost struct {
 	ClusterState map[string]string `json:"cluster_state"`
 	queueTotals
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
+	// UnknownQueues is how many queues the totals lack, since their masters did not answer.
+	UnknownQueues int `json:"warren_unknown_queues"`
 	// Of the connections that are open.
 	Received        uint64  `json:"recv_oct"`
 	ReceivedDetails details `json:"recv_oct_details"`
@@ -64,6 +66,9 @@ func (r *request) totals(all []vhost) error {
 	}
 	return r.eachQueue(r.Context(), slices.Collect(maps.Keys(at)), true, func(q info.Queue) error {
 		at[q.VHost].count(q)
+		if !q.Known {
+			at[q.VHost].UnknownQueues++
+		}
 		return nil
 	})
 }

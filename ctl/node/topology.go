@@ -48,12 +48,20 @@ func (a *adapter) listBindings(_ context.Context, t admin.Named) (out []info.Bin
 }
 
 func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
+	knowledge := a.knowledge()
 	a.n.View(func(s *state.State) {
 		var running []info.NodeText
 		for _, n := range s.Nodes() {
-			if n.Status.Up() {
-				running = append(running, info.NodeText{Node: n.Name, Text: "running"})
+			text := "running"
+			switch {
+			case !n.Status.Up():
+				continue
+			case unreachable(knowledge, n.Name):
+				text = "nodedown"
+			case knowledge.Stale:
+				text = "stopped"
 			}
+			running = append(running, info.NodeText{Node: n.Name, Text: text})
 		}
 		for _, v := range s.Vhosts() {
 			kind := v.DefaultQueueType

@@ -33,8 +33,8 @@ class VHosts extends View {
     /** @type {({cell: (v: VHost) => unknown} & Record<string, unknown>)[]} */
     const columns = [
       { head: 'Name', cell: (v) => [link(to(['vhosts', v.name]), v.name), v.description && h('small', {}, v.description)], class: 'name' },
-      { head: 'Ready', number: true, cell: (v) => figure(v.messages_ready) },
-      { head: 'Unacked', number: true, cell: (v) => figure(v.messages_unacknowledged) },
+      { head: 'Ready', number: true, cell: (v) => [figure(v.messages_ready), v.warren_unknown_queues > 0 && ' + ?'] },
+      { head: 'Unacked', number: true, cell: (v) => [figure(v.messages_unacknowledged), v.warren_unknown_queues > 0 && ' + ?'] },
       { head: 'In', number: true, from: 's', cell: (v) => speed(v.message_stats?.publish_details) },
       { head: 'Out', number: true, from: 's', cell: (v) => speed(v.message_stats?.deliver_get_details) },
       { head: 'Limits', from: 'm', cell: (v) => limitWords('vhost', limitsOf(v)) },

@@ -21,6 +21,8 @@ type Knowledge struct {
 	Stale bool `msgpack:"stale"`
 	// Age is for how long; it is negative if the node has not been in touch since it started.
 	Age time.Duration `msgpack:"age"`
+	// Cause is why the node is Stale although it hears a majority; "" if it does not.
+	Cause string `msgpack:"cause"`
 	// Unreachable are the nodes with StatusUnreachable.
 	Unreachable []Silence `msgpack:"unreachable"`
 }
@@ -44,6 +46,8 @@ func (k Knowledge) UnreachableNodes() []string {
 func (k Knowledge) Doubt() string {
 	var sentences []string
 	switch {
+	case k.Stale && k.Cause != "":
+		sentences = append(sentences, "This node is paused, so what it knows of the cluster may be out of date: "+k.Cause+".")
 	case k.Stale && k.Age < 0:
 		sentences = append(sentences, "This node has not reached a majority of its cluster since it started, "+
 			"so what it knows is from before its start.")
@@ -65,7 +69,7 @@ func (k Knowledge) Doubt() string {
 func Span(d time.Duration) string {
 	switch {
 	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", d/time.Second)
+		return fmt.Sprintf("%d s", max(d/time.Second, 1))
 	case d < 2*time.Hour:
 		return fmt.Sprintf("%d minutes", d/time.Minute)
 	case d < 48*time.Hour:

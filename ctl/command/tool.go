@@ -308,8 +308,8 @@ func (c *call) requireRunning(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return errorf(exitUnavailable, "node %s is paused: %s. It serves no clients and changes nothing until it reaches a "+
-			"majority again; 'warren doctor' says what to do", status.Name, cluster.Paused)
+		return errorf(exitUnavailable, "node %s is paused: %s. It serves no clients and changes nothing meanwhile; "+
+			"'warren doctor' says what to do", status.Name, cluster.Paused)
 	}
 	if status.Waiting != "" {
 		return errorf(exitUsage, "node %s is starting, and takes commands when it is up. It is waiting because: %s", status.Name, status.Waiting)

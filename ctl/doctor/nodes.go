@@ -28,6 +28,10 @@ func (e *examination) answers(n info.Node) bool {
 }
 
 func (e *examination) majority() {
+	if k := e.Cluster.Knowledge; k.Cause != "" {
+		e.paused(e.Cluster.Node, k)
+		return
+	}
 	if e.Cluster.Knowledge.Stale || !e.Cluster.HasLeader {
 		e.lostMajority()
 		return
@@ -65,9 +69,6 @@ func (e *examination) lostMajority() {
 		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names.", e.ctl("cluster_status")
 	case e.Votes.Majority() || len(missing) == 0:
 		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
-		if e.Cluster.Paused != "" {
-			f.Cause = "It is paused: " + e.Cluster.Paused + ". "
-		}
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
 	default:
 		recover := e.RecoverCommand + " --dry-run"
@@ -128,11 +129,7 @@ func (e *examination) nodes() {
 			e.absent(n)
 		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
 		case status.State == "paused":
-			e.add(admin.Finding{
-				Kind: "node_paused", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " is paused, and serves no clients",
-				Cause: "It does not reach a majority of the voters, or their leader.",
-				Cure:  "Mend the network between it and the other nodes.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
-			})
+			e.paused(n.Name, status.Knowledge)
 		case status.Maintenance:
 			e.add(admin.Finding{
 				Kind: "node_maintenance", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " is in maintenance",
@@ -146,6 +143,18 @@ func (e *examination) nodes() {
 			e.partitions(n, status.Knowledge)
 		}
 	}
+}
+
+func (e *examination) paused(node string, k admin.Knowledge) {
+	f := admin.Finding{
+		Kind: "node_paused", Severity: admin.SeverityCritical, Node: node, Summary: node + " is paused, and serves no clients",
+		Cause: "It does not reach a majority of the voters.", Cure: "Mend the network between it and the other nodes.",
+		Command: Command("rabbitmq-diagnostics", node, "log_tail"),
+	}
+	if k.Cause != "" {
+		f.Cause, f.Cure = "It says: "+k.Cause+".", "Mend what the cause names. The node then goes on by itself."
+	}
+	e.add(f)
 }
 
 func (e *examination) starting(n info.Node, status admin.NodeStatus) {
@@ -168,8 +177,10 @@ func (e *examination) absent(n info.Node) {
 	}
 	switch n.Status {
 	case "down":
-		f.Summary, f.Cause = n.Name+" is down", "It has crashed or is cut off, and the cluster goes on without it. "+silence
-		f.Cure += " If it will not come back, remove it: " + e.ctl("forget_cluster_node", n.Name)
+		f.Summary, f.Cause = n.Name+" is down", "It has crashed or is cut off. "+silence
+		if !e.Cluster.Knowledge.Stale {
+			f.Cure += " If it will not come back, remove it: " + e.ctl("forget_cluster_node", n.Name)
+		}
 	case "stopped":
 		f.Severity, f.Summary, f.Cause = admin.SeverityWarning, n.Name+" is stopped", "It was stopped in good order. "+silence
 		f.Cure = "Start it on its host; after stop_app, run start_app."

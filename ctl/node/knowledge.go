@@ -11,6 +11,9 @@ import (
 func (a *adapter) knowledge() admin.Knowledge {
 	var k admin.Knowledge
 	k.Age, k.Stale = a.n.Stale()
+	if k.Stale && a.n.Votes().Majority() {
+		k.Cause = a.n.Paused()
+	}
 	for _, node := range a.n.Silent() {
 		k.Unreachable = append(k.Unreachable, admin.Silence{Node: node, For: a.n.Quiet(node)})
 	}

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -146,7 +147,36 @@ func startChurn(t *testing.T) *churn {
 		}
 		s.lanes = append(s.lanes, l)
 	}
+	s.keepBusy()
 	return s
+}
+
+// keepBusy has an application pass persistent messages through a mirrored queue until the test ends. Its confirms also keep
+// the journals committed, which would otherwise gather the records of the churn up to their own limit.
+func (s *churn) keepBusy() {
+	_, ch := channelTo(s.t, s.c.URI(1))
+	_, err := ch.QueueDeclare("steady", true, false, false, false, nil)
+	if err = firstOf(err, ch.Confirm(false)); err != nil {
+		s.t.Fatal(err)
+	}
+	var app errgroup.Group
+	app.Go(func() error {
+		for pace := time.Tick(50 * time.Millisecond); s.t.Context().Err() == nil; <-pace {
+			confirm, err := ch.PublishWithDeferredConfirm("", "steady", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent})
+			if err != nil || !confirm.Wait() {
+				return firstOf(err, errors.New("a message was not confirmed"))
+			}
+			if _, ok, err := ch.Get("steady", true); !ok {
+				return firstOf(err, errors.New("a message is missing"))
+			}
+		}
+		return nil
+	})
+	s.t.Cleanup(func() {
+		if err := app.Wait(); err != nil {
+			s.t.Errorf("the application beside the churn: %v", err)
+		}
+	})
 }
 
 func (s *churn) run(t *testing.T, prefix string, count int, cycle func(*churnLane, string) error) {

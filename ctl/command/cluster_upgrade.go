@@ -63,11 +63,11 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 	defer cancel()
 	r.Progress("%s: waiting for a synchronised mirror of each mirrored queue whose master is here", n.Name)
 	err := withNode(ctx, env, n, func(node Client) error {
+		if err := awaitMajority(ctx, node, n.Name); err != nil {
+			return err
+		}
 		return awaitMirrors(ctx, r.Progress, n.Name, func() ([]admin.QueueName, error) {
 			critical, err := admin.CriticalQueues.Ask(ctx, node, admin.None{})
-			if len(critical.Cluster) > 0 {
-				return nil, fmt.Errorf("%s is not upgraded: if it were stopped, %s; 'warren doctor' says what to mend", n.Name, clauses(critical.Cluster))
-			}
 			return critical.Queues, err
 		})
 	})
@@ -97,6 +97,22 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 	return withNode(ctx, env, n, func(node Client) error {
 		return awaitMirrors(ctx, r.Progress, n.Name, func() ([]admin.QueueName, error) { return lackingMirrors(ctx, node, n.Name) })
 	})
+}
+
+// awaitMajority waits until the cluster can do without a node. The one before it may not have its vote back yet.
+func awaitMajority(ctx context.Context, node Client, name string) error {
+	var costs []string
+	err := waitFor(ctx, func() (bool, error) {
+		critical, err := admin.CriticalQueues.Ask(ctx, node, admin.None{})
+		if err == nil {
+			costs = critical.Cluster
+		}
+		return len(costs) == 0, err
+	})
+	if err != nil && len(costs) > 0 {
+		return fmt.Errorf("if %s were stopped, %s; 'warren doctor' says what to mend", name, clauses(costs))
+	}
+	return err
 }
 
 // mirrorsLate is after how long an upgrade names the queues that it waits for.

@@ -47,6 +47,9 @@ func Translate(pattern string) (Translation, error) {
 	if p.more() {
 		p.fail("unmatched parentheses")
 	}
+	if p.last.onName() > maxFrames {
+		p.fail("regular expression is too large")
+	}
 	if p.err != nil {
 		return Translation{}, p.err
 	}
@@ -85,6 +88,7 @@ type parser struct {
 	closed   map[int]int // the lengths of the groups that have ended
 	numbered bool        // a group is referred to by its number
 	dialect  bool
+	last     frames // of the item or the alternatives that were read last
 }
 
 func (p *parser) fail(text string) { p.failAt(text, p.at) }
@@ -165,19 +169,25 @@ func (p *parser) skipPast(end string) (found bool) {
 
 // alternatives reads up to a closing parenthesis or the end. An option that one branch sets holds in the later ones too.
 func (p *parser) alternatives(o options) (branches []piece) {
+	var widest frames
 	for {
 		var b strings.Builder
+		var branch frames
 		length := 0
 		for p.skipBlanks(o); p.more() && (p.quoted || !p.sees("|") && !p.sees(")")); p.skipBlanks(o) {
+			p.last = frames{}
 			item := p.item(&o)
 			item = p.repeat(item, o)
+			branch = branch.then(p.last)
 			b.WriteString(item.text)
 			if length += item.length; item.length == variable || length < item.length {
 				length = variable
 			}
 		}
 		branches = append(branches, piece{text: b.String(), length: length})
+		widest = widest.or(branch)
 		if !p.take("|") {
+			p.last = widest.then(frames{fixed: 1})
 			return branches
 		}
 	}
@@ -290,6 +300,7 @@ func (p *parser) repeat(item piece, o options) piece {
 	if !ok {
 		return item
 	}
+	p.last = p.last.repeated(item.length, least, most)
 	out := piece{text: fmt.Sprintf("%s{%d,%d}", item.text, least, most), length: variable}
 	if most == variable {
 		out.text = fmt.Sprintf("%s{%d,}", item.text, least)

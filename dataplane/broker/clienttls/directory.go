@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -14,20 +15,31 @@ import (
 type directory[T any] struct {
 	path  string
 	parse func(content []byte) ([]T, error)
+	keep  onFault
 	log   *slog.Logger
 
 	mu     sync.Mutex
 	looked time.Time
 	seen   map[string]stamp
+	byFile map[string][]T
 	items  []T
 }
 
-func openDirectory[T any](path string, parse func([]byte) ([]T, error), log *slog.Logger) (*directory[T], error) {
-	d := &directory[T]{path: path, parse: parse, log: log, looked: time.Now()}
+// onFault says what becomes of the content of a file or directory that can no longer be read. The safe choice is to
+// drop what lets clients in, and to keep what shuts them out.
+type onFault bool
+
+const (
+	dropLast onFault = false
+	keepLast onFault = true
+)
+
+func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onFault, log *slog.Logger) (*directory[T], error) {
+	d := &directory[T]{path: path, parse: parse, keep: keep, log: log, looked: time.Now()}
 	return d, d.reload()
 }
 
-// current looks at the directory at most once in lookInterval. While the directory cannot be read, it holds nothing.
+// current looks at the directory at most once in lookInterval.
 func (d *directory[T]) current() []T {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -35,7 +47,10 @@ func (d *directory[T]) current() []T {
 		d.looked = time.Now()
 		if err := d.reload(); err != nil && d.seen != nil {
 			d.log.Error("cannot read a directory of certificates or revocation lists", "error", err)
-			d.seen, d.items = nil, nil
+			d.seen = nil
+			if d.keep == dropLast {
+				d.items = nil
+			}
 		}
 	}
 	return d.items
@@ -51,19 +66,29 @@ func (d *directory[T]) reload() error {
 		name := filepath.Join(d.path, e.Name())
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // Stat follows the links of c_rehash and Kubernetes
 			seen[name] = stamp{info.ModTime(), info.Size()}
+		} else if err != nil { // a link that leads nowhere is reported below
+			seen[name] = stamp{}
 		}
 	}
 	if d.seen != nil && maps.Equal(seen, d.seen) {
 		return nil
 	}
-	d.seen, d.items = seen, nil
+	last := d.byFile
+	d.seen, d.byFile, d.items = seen, map[string][]T{}, nil
 	for name := range seen {
 		var items []T
 		content, err := os.ReadFile(name)
 		if err == nil {
 			items, err = d.parse(content)
 		}
-		if err != nil {
+		d.byFile[name] = items
+		if err != nil && d.keep == keepLast {
+			d.log.Error("cannot use a file of revocation lists; what it last held stays in effect", "file", name, "error", err)
+			if len(last[name]) > 0 {
+				d.byFile[name] = last[name]
+				items = slices.Concat(items, last[name])
+			}
+		} else if err != nil {
 			d.log.Warn("file left out", "file", name, "error", err)
 		}
 		d.items = append(d.items, items...)

@@ -40,7 +40,7 @@ func Open(o config.ClientTLS, log *slog.Logger) (*Files, error) {
 	f := &Files{options: o, log: log, seen: stamps(o), looked: time.Now()}
 	var err error
 	if o.TrustStore != "" {
-		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, log); err != nil {
+		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, dropLast, log); err != nil {
 			return nil, fmt.Errorf("trust_store.directory: %w", err)
 		}
 	}
@@ -124,13 +124,13 @@ func (f *Files) load() (*tls.Config, error) {
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, pool
 	}
 	c.VerifyConnection = func(s tls.ConnectionState) (err error) {
-		chains := s.VerifiedChains
+		chains, listed := s.VerifiedChains, false
 		if f.trusted != nil {
-			if chains, err = verifyWithTrustStore(s.PeerCertificates, f.trusted.current(), pool); err != nil {
+			if chains, listed, err = verifyWithTrustStore(s.PeerCertificates, f.trusted.current(), pool); err != nil {
 				return err
 			}
 		}
-		if err := checkDepth(listenerGroup, chains, o.Depth); err != nil {
+		if err := checkDepth(listenerGroup, chains, o.Depth); err != nil && !listed {
 			return err
 		}
 		return f.revoked.check(chains)

@@ -1,7 +1,6 @@
 package clienttls
 
 import (
-	"bytes"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -24,61 +23,7 @@ const (
 	// refetchAfter is how long a downloaded list is used before it is fetched again, and retryAfter the same after a failure.
 	refetchAfter = 5 * time.Minute
 	retryAfter   = 10 * time.Second
-
-	oidDeltaList         = "2.5.29.27"
-	oidDistributionPoint = "2.5.29.28"
-	reasonRemoveFromList = 8
 )
-
-// revocationList is a certificate revocation list (RFC 5280, section 5).
-type revocationList struct {
-	*x509.RevocationList
-	revoked map[string]bool // by serial number
-	// signers caches whether an authority's key has signed it: hashing a long list takes milliseconds.
-	signers sync.Map
-}
-
-func parseLists(content []byte) (all []*revocationList, err error) {
-	for _, der := range derBlocks(content, "X509 CRL") {
-		parsed, err := x509.ParseRevocationList(der)
-		if err != nil {
-			return nil, fmt.Errorf("read a revocation list of version 2: %w", err)
-		}
-		l := &revocationList{RevocationList: parsed, revoked: map[string]bool{}}
-		for _, e := range parsed.RevokedCertificateEntries {
-			l.revoked[e.SerialNumber.String()] = e.ReasonCode != reasonRemoveFromList
-		}
-		parsed.RevokedCertificateEntries, parsed.RevokedCertificates = nil, nil //lint:ignore SA1019 this frees the deprecated field
-		all = append(all, l)
-	}
-	return all, nil
-}
-
-func (l *revocationList) signedBy(issuer *x509.Certificate) bool {
-	if !bytes.Equal(l.RawIssuer, issuer.RawSubject) {
-		return false
-	}
-	key := string(issuer.RawSubjectPublicKeyInfo)
-	signed, known := l.signers.Load(key)
-	if !known {
-		signed = l.CheckSignatureFrom(issuer) == nil
-		l.signers.Store(key, signed)
-	}
-	return signed == true
-}
-
-// covers reports whether a certificate that the list does not name is not revoked. A list that is out of date, has only changes, or is
-// for another distribution point does not say that.
-func (l *revocationList) covers(cert *x509.Certificate, now time.Time) bool {
-	for _, e := range l.Extensions {
-		named := func(url string) bool { return bytes.Contains(e.Value, []byte(url)) }
-		switch id := e.Id.String(); {
-		case id == oidDeltaList, id == oidDistributionPoint && named("://") && !slices.ContainsFunc(cert.CRLDistributionPoints, named):
-			return false
-		}
-	}
-	return l.NextUpdate.IsZero() || now.Before(l.NextUpdate)
-}
 
 // revocation checks verified chains against revocation lists. A nil one accepts all.
 type revocation struct {
@@ -103,7 +48,7 @@ func newRevocation(o config.ClientTLS, log *slog.Logger) (*revocation, error) {
 	}
 	r := &revocation{mode: o.Revocation, log: log, fetched: map[string]fetchedLists{}}
 	for _, path := range o.RevocationLists.Directories {
-		d, err := openDirectory(path, parseLists, log)
+		d, err := openDirectory(path, parseLists, keepLast, log)
 		if err != nil {
 			return nil, fmt.Errorf("warren.crl.directories: %w", err)
 		}
@@ -135,30 +80,46 @@ func (r *revocation) check(chains [][]*x509.Certificate) (err error) {
 	return err
 }
 
-// checkChain leaves out the last certificate, which is trusted as it is.
-func (r *revocation) checkChain(chain []*x509.Certificate) error {
-	for i, cert := range chain[:len(chain)-1] {
+// checkChain demands no list for the last certificate, which is trusted as it is unless a list names it.
+func (r *revocation) checkChain(chain []*x509.Certificate) (missing error) {
+	for i, cert := range chain {
 		if i > 0 && r.mode == config.RevocationPeer {
 			break
 		}
-		covered := false
-		for _, l := range r.listsFor(cert) {
-			if !l.signedBy(chain[i+1]) {
-				continue
-			}
-			if l.revoked[cert.SerialNumber.String()] {
-				return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
-			}
-			covered = covered || l.covers(cert, time.Now())
+		var issuer *x509.Certificate
+		if i+1 < len(chain) {
+			issuer = chain[i+1]
 		}
-		if !covered && r.mode != config.RevocationBestEffort {
-			return fmt.Errorf("there is no current revocation list of %s (crl_check)", nameOrRaw(cert.RawIssuer))
+		revoked, covered := r.lookUp(cert, issuer)
+		if revoked {
+			return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
+		}
+		if missing == nil && !covered && issuer != nil && r.mode != config.RevocationBestEffort {
+			missing = fmt.Errorf("there is no current revocation list of %s (crl_check)", nameOrRaw(cert.RawIssuer))
 		}
 	}
-	return nil
+	return missing
 }
 
-// listsFor downloads only from addresses that a trusted authority has signed: cert has been verified.
+// lookUp reads the lists that bear the name of a certificate's issuer, who is nil if the chain ends before. A list
+// whose signature cannot be checked counts against the certificates that it names, and for no other.
+func (r *revocation) lookUp(cert, issuer *x509.Certificate) (revoked, covered bool) {
+	name := cert.Issuer.String()
+	for _, l := range r.listsFor(cert) {
+		if l.issuer != name {
+			continue
+		}
+		signed := unverified
+		if issuer != nil {
+			signed = l.signedBy(issuer, r.log)
+		}
+		revoked = revoked || signed != forged && l.revoked[cert.SerialNumber.String()]
+		covered = covered || signed == verified && l.covers(cert, time.Now())
+	}
+	return revoked, covered
+}
+
+// listsFor downloads only from addresses in a certificate that is trusted, or that a trusted authority has signed.
 func (r *revocation) listsFor(cert *x509.Certificate) (all []*revocationList) {
 	for _, d := range r.directories {
 		all = append(all, d.current()...)
@@ -222,9 +183,5 @@ func (r *revocation) download(url string) ([]*revocationList, error) {
 	if len(content) > maxListBytes {
 		return nil, fmt.Errorf("the answer has more than %d MiB, which is the limit", maxListBytes>>20)
 	}
-	lists, err := parseLists(content)
-	if err == nil && len(lists) == 0 {
-		return nil, errors.New("the answer holds no revocation list")
-	}
-	return lists, err
+	return parseLists(content)
 }

@@ -8,14 +8,14 @@ import (
 	"slices"
 )
 
-// derBlocks returns the PEM blocks of a type, or the content itself if it is not PEM.
-func derBlocks(content []byte, kind string) (all [][]byte) {
+// derBlocks returns the PEM blocks of some types, or the content itself if it is not PEM.
+func derBlocks(content []byte, kinds ...string) (all [][]byte) {
 	block, rest := pem.Decode(content)
 	if block == nil {
 		return [][]byte{content}
 	}
 	for ; block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == kind {
+		if slices.Contains(kinds, block.Type) {
 			all = append(all, block.Bytes)
 		}
 	}
@@ -37,26 +37,34 @@ func parseCertificates(content []byte) (all []*x509.Certificate, err error) {
 }
 
 // verifyWithTrustStore accepts a client whose own certificate is trusted, or whose chain leads to one of the authorities, which may be
-// nil. A trusted certificate vouches for no other: OpenSSL marks those that sign themselves as authorities.
-func verifyWithTrustStore(presented, trusted []*x509.Certificate, authorities *x509.CertPool) ([][]*x509.Certificate, error) {
+// nil. A trusted certificate vouches for no other: OpenSSL marks those that sign themselves as authorities. The chains to
+// the authorities come first, also for a listed certificate, since their revocation lists count for it.
+func verifyWithTrustStore(
+	presented, trusted []*x509.Certificate, authorities *x509.CertPool,
+) (chains [][]*x509.Certificate, listed bool, err error) {
 	if len(presented) == 0 {
-		return nil, errors.New("the client has no certificate")
+		return nil, false, errors.New("the client has no certificate")
 	}
 	options := x509.VerifyOptions{
 		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if authorities != nil {
-		options.Roots = authorities.Clone()
+		options.Roots = authorities
 	}
-	if slices.ContainsFunc(trusted, presented[0].Equal) {
-		options.Roots.AddCert(presented[0])
+	between := presented[1:]
+	if listed = slices.ContainsFunc(trusted, presented[0].Equal); listed {
+		between = slices.Concat(between, trusted) // the client may leave a revoked authority out
 	}
-	for _, cert := range presented[1:] {
+	for _, cert := range between {
 		options.Intermediates.AddCert(cert)
 	}
-	chains, err := presented[0].Verify(options)
-	if err != nil {
-		return nil, fmt.Errorf("neither the trust store nor an authority vouches for the client's certificate: %w", err)
+	if chains, err = presented[0].Verify(options); err != nil && listed {
+		options.Roots = x509.NewCertPool()
+		options.Roots.AddCert(presented[0])
+		chains, err = presented[0].Verify(options)
 	}
-	return chains, nil
+	if err != nil {
+		return nil, false, fmt.Errorf("neither the trust store nor an authority vouches for the client's certificate: %w", err)
+	}
+	return chains, listed, nil
 }

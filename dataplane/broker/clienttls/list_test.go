@@ -1,0 +1,109 @@
+package clienttls
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/config"
+)
+
+// The lists in testdata/lists were written by OpenSSL 3.0 (ca -gencrl, crl, crl2pkcs7), and name the number 1.
+func TestEveryFormOfAList(t *testing.T) {
+	text, err := os.ReadFile("testdata/authority.pem")
+	must(t, err)
+	authority, err := parseCertificates(text)
+	must(t, err)
+	files, err := filepath.Glob("testdata/lists/*")
+	if must(t, err); len(files) == 0 {
+		t.Fatal("there are no lists")
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		must(t, err)
+		dir := t.TempDir()
+		write(t, dir, "list", content)
+		var log bytes.Buffer
+		o := config.ClientTLS{Revocation: config.RevocationChain, RevocationLists: config.RevocationLists{Directories: []string{dir}}}
+		r, err := newRevocation(o, slog.New(slog.NewTextHandler(&log, nil)))
+		must(t, err)
+		cert := signer(t, "client").Certificate
+		cert.Issuer = authority[0].Subject
+		chains := [][]*x509.Certificate{{cert, authority[0]}}
+		if err := r.check(chains); !errors.Is(err, errRevoked) {
+			t.Errorf("%s: a certificate that it names got %v; log: %s", file, err, &log)
+		}
+		cert.SerialNumber.SetInt64(2)
+		weak := strings.Contains(file, "md5")
+		if err := r.check(chains); (err != nil) != weak || strings.Contains(log.String(), "level=ERROR") != weak {
+			t.Errorf("%s: another certificate got %v; log: %s", file, err, &log)
+		}
+	}
+}
+
+func TestRevokedOnEveryPathOfTrust(t *testing.T) {
+	root := signer(t, "root")
+	middle, foreign := signer(t, "middle", root), signer(t, "foreign")
+	of := func(by *identity) *identity {
+		return issue(t, &x509.Certificate{Subject: pkix.Name{CommonName: "client"}}, by)
+	}
+	ofRoot, ofMiddle, ofForeign := of(root), of(middle), of(foreign)
+	for name, c := range map[string]struct {
+		client      []tls.Certificate
+		stored      []*identity
+		authorities []byte
+		revoker     *identity
+	}{
+		"in the store, of the authority":       {ofRoot.with(), []*identity{ofRoot}, root.certPEM(), root},
+		"in the store, of another authority":   {ofForeign.with(), []*identity{ofForeign}, root.certPEM(), foreign},
+		"in the store, without its chain":      {ofMiddle.with(), []*identity{ofMiddle}, root.certPEM(), middle},
+		"in the store, authority revoked":      {ofMiddle.with(), []*identity{ofMiddle, middle}, root.certPEM(), root},
+		"its revoked authority is in the file": {ofMiddle.with(), nil, append(root.certPEM(), middle.certPEM()...), root},
+	} {
+		for _, number := range []int64{1, 2} {
+			lists, store := t.TempDir(), t.TempDir()
+			write(t, lists, "list", c.revoker.list(t, time.Hour, number))
+			for i, id := range c.stored {
+				write(t, store, string(rune('a'+i)), id.certPEM())
+			}
+			f := verifyingListener(t, root, func(o *config.ClientTLS) {
+				o.Revocation, o.RevocationLists.Directories = config.RevocationBestEffort, []string{lists}
+				o.CACertFile = write(t, t.TempDir(), "ca", c.authorities)
+				if c.stored != nil {
+					o.TrustStore = store
+				}
+			})
+			if err := admits(t, f, c.client); number == 1 && !errors.Is(err, errRevoked) || number == 2 && err != nil {
+				t.Errorf("%s, with a list that names %d: got %v", name, number, err)
+			}
+		}
+	}
+}
+
+func TestDamagedListStaysInEffect(t *testing.T) {
+	root, dir := signer(t, "root"), t.TempDir()
+	list := root.list(t, time.Hour, 1)
+	write(t, dir, "list", list)
+	var log bytes.Buffer
+	d, err := openDirectory(dir, parseLists, keepLast, slog.New(slog.NewTextHandler(&log, nil)))
+	must(t, err)
+	for name, damage := range map[string]func(){
+		"cut off":      func() { must(t, os.MkdirAll(dir, 0o700)); write(t, dir, "list", list[:len(list)/2]) },
+		"no directory": func() { must(t, os.RemoveAll(dir)) },
+	} {
+		log.Reset()
+		damage()
+		d.looked = time.Time{}
+		if lists := d.current(); len(lists) != 1 || !strings.Contains(log.String(), "level=ERROR") {
+			t.Errorf("%s: %d lists are left; log: %s", name, len(lists), &log)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package accounts
 import (
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -104,6 +105,7 @@ func ldapResult(tag ber.Tag, code int64, more ...*ber.Packet) *ber.Packet {
 // inNestedGroup asks whether the user cn=0 is in the group cn=NUMBER.
 func (s *searchServer) inNestedGroup(t *testing.T, number int) (bool, error) {
 	session := &ldapSession{directory: &directory{cfg: directoryAt(s.port, "127.0.0.1").LDAP, secure: &tls.Config{}}, ctx: t.Context()}
+	session.asked = &asked{log: slog.New(slog.DiscardHandler)}
 	defer session.close()
 	query := config.LDAPQuery{Kind: config.QueryInNestedGroup, Texts: []string{fmt.Sprint("cn=", number), "member", config.ScopeSubtree}}
 	return evaluate(session, directoryUser{dn: "cn=0", queries: config.LDAPBind{Anonymous: true}}, variables{}, query)
@@ -115,8 +117,8 @@ func TestLDAPReferralsAreNotFollowed(t *testing.T) {
 	if in, err := (&searchServer{groupsOf: none, reference: url}).start(t).inNestedGroup(t, 1); in || err != nil {
 		t.Errorf("with a reference among the entries: %t, %v", in, err)
 	}
-	if in, err := (&searchServer{groupsOf: none, referral: url}).start(t).inNestedGroup(t, 1); in || !strings.Contains(fmt.Sprint(err), "Referral") {
-		t.Errorf("with a referral as the result: %t, %v", in, err)
+	if in, err := (&searchServer{groupsOf: none, referral: url}).start(t).inNestedGroup(t, 1); in || err != nil {
+		t.Errorf("with a referral as the result, the query must be false and refuse no login: %t, %v", in, err)
 	}
 	if other.connections.Load() > 0 {
 		t.Error("the other directory was asked")

@@ -124,7 +124,7 @@ func (s *ldapSession) connect(server string) error {
 	return nil
 }
 
-// search returns errNoValue if base does not exist.
+// search returns errNoValue if base does not exist on this server.
 func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter, attribute string) ([]*ldap.Entry, error) {
 	if s.conn == nil || s.bound != as {
 		if err := s.bind(as); err != nil {
@@ -135,6 +135,9 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	switch {
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
 		return nil, fmt.Errorf("%q: %w", base, errNoValue)
+	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
+		s.asked.log.Warn("LDAP referral not followed; the entry counts as missing", "address", s.server, "name", base)
+		return nil, fmt.Errorf("%q is kept by another server, and referrals are not followed: %w", base, errNoValue)
 	case err != nil:
 		return nil, fmt.Errorf("LDAP server %s: search %q: %w", s.server, base, err)
 	}

@@ -63,7 +63,10 @@ func (ch *channel) run(ctx context.Context) {
 	ch.out.drained = backend.Drained
 	ch.out.reply(&channelOpenOk{}, false)
 
-	closed, err := ch.loop(ctx)
+	closed, err := false, ch.defaultQos(ctx)
+	if err == nil {
+		closed, err = ch.loop(ctx)
+	}
 	backend.Flush()
 	ch.ended.Store(true)
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), ch.conn.srv.cfg.CloseTimeout)

@@ -57,6 +57,7 @@ type conn struct {
 	mu       sync.Mutex
 	present  map[*channel]struct{} // open channels
 	passing  bool                  // pass has the connection
+	answered bool                  // close-ok is sent, and only the socket is left
 	failure  *Error                // why we close it
 	stopping chan struct{}         // closed with failure
 	linger   *time.Timer           // cuts the connection if close-ok does not come
@@ -104,7 +105,10 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) fail(e *Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failure != nil {
+	if c.answered {
+		c.cut()
+	}
+	if c.answered || c.failure != nil {
 		return
 	}
 	c.failure = e
@@ -152,8 +156,8 @@ func (c *conn) serve() {
 		c.refuse(err)
 		return
 	}
-	defer c.returnTicket()
 	if c.far != nil {
+		defer c.returnTicket()
 		defer c.closeSession()
 		c.pass()
 		return
@@ -166,6 +170,22 @@ func (c *conn) serve() {
 	close(c.w.stop)
 	_ = c.nc.SetWriteDeadline(time.Now().Add(c.srv.cfg.CloseTimeout)) // only fails if it is closed anyway
 	writing.Wait()
+	c.returnTicket()
+	if errors.Is(err, errClosed) && c.local == nil {
+		c.awaitHangUp()
+	}
+}
+
+// awaitHangUp leaves it to the client to close the socket after close-ok. A client that saw the end of the stream
+// before it has dealt with close-ok would report a failure.
+func (c *conn) awaitHangUp() {
+	c.mu.Lock()
+	c.answered = true
+	failing := c.failure != nil
+	c.mu.Unlock()
+	if !failing && c.nc.SetReadDeadline(time.Now().Add(c.srv.cfg.CloseTimeout)) == nil {
+		_, _ = io.Copy(io.Discard, c.nc) // how it ends does not matter
+	}
 }
 
 // teardown ends the channels and the session after the reader has ended with err.
@@ -196,6 +216,7 @@ func (c *conn) teardown(err error) {
 	defer cancel()
 	c.session.Close(closing)
 	c.logEnd(err, failure)
+	c.open.Store(false)
 	if errors.Is(err, errClosed) {
 		c.w.send(&connectionCloseOk{}, true)
 	}

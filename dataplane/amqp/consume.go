@@ -44,6 +44,21 @@ func (ch *channel) qos(ctx context.Context, m *basicQos) error {
 	return nil
 }
 
+// defaultQos gives a client's new channel the configured prefetch. The node's own connections choose theirs.
+func (ch *channel) defaultQos(ctx context.Context) error {
+	cfg := &ch.conn.srv.cfg
+	if cfg.Prefetch == 0 || ch.conn.local != nil {
+		return nil
+	}
+	ch.prefetch = cfg.Prefetch
+	ch.shown.prefetch.Store(uint32(cfg.Prefetch))
+	if !cfg.GlobalPrefetch {
+		return nil
+	}
+	ch.shown.global.Store(uint32(cfg.Prefetch))
+	return ch.backend.Qos(ctx, cfg.Prefetch)
+}
+
 func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {

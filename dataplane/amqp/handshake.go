@@ -31,7 +31,7 @@ func (c *conn) handshake() error {
 	if _, err := io.ReadFull(c.fr.br, header[:]); err != nil {
 		return fmt.Errorf("read the protocol header: %w: %w", errQuiet, err)
 	}
-	if string(header[:]) != protocolHeader {
+	if given := string(header[:]); given != protocolHeader && given != olderHeader {
 		_, _ = io.WriteString(c.nc, protocolHeader)                 // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
 			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errQuiet, c.info.Local)
@@ -327,3 +327,6 @@ func (c *conn) drain() {
 		}
 	}
 }
+
+// olderHeader is that of AMQP 0-9, which some clients send although they speak 0-9-1.
+const olderHeader = "AMQP\x01\x01\x00\x09"

@@ -29,6 +29,8 @@ type Config struct {
 	MaxConnections   int           // at once; 0: no limit
 	MaxChannels      int           // of all connections together, which the backend counts; 0: no limit
 	MaxConsumers     int           // of a channel; 0: no limit
+	Prefetch         uint16        // of a client's consumers until it sends basic.qos; 0: no limit
+	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
 	MaxHandshakes    int           // connections that have not opened a vhost; 1024
 	Patience         time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit

@@ -151,7 +151,7 @@ func (c Config) links() (out link.Config, err error) {
 func typeSettings(types config.QueueTypes) declare.TypeSettings {
 	usual, _ := state.ParseQueueType(types.Default)
 	return declare.TypeSettings{
-		Default: usual, Relaxed: types.Relaxed,
+		Default: usual, Relaxed: types.Relaxed, GroupSize: types.GroupSize,
 		RefuseQuorum: types.QuorumAsMirrored == "false", QuorumAsMirrored: types.QuorumAsMirrored == "true",
 	}
 }

@@ -19,7 +19,10 @@ func cgroupMemory(root fs.FS) int64 {
 		switch {
 		case len(fields) < 3:
 		case fields[1] == "":
-			least = min(least, lowestLimit(root, cgroupMount(root, "cgroup2", "/sys/fs/cgroup"), fields[2], "memory.max"))
+			unified := cgroupMount(root, "cgroup2", "/sys/fs/cgroup")
+			for _, file := range []string{"memory.max", "memory.high"} { // above the second, the kernel stalls the process
+				least = min(least, lowestLimit(root, unified, fields[2], file))
+			}
 		case slices.Contains(strings.Split(fields[1], ","), "memory"):
 			least = min(least, lowestLimit(root, cgroupMount(root, "cgroup", "/sys/fs/cgroup/memory"), fields[2], "memory.limit_in_bytes"))
 		}

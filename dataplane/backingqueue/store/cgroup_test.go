@@ -26,6 +26,10 @@ func TestCgroupMemory(t *testing.T) {
 			groups: service, mounts: v2, "sys/fs/cgroup/system.slice/memory.max": "150\n",
 			"sys/fs/cgroup/system.slice/warren.service/memory.max": "200\n",
 		}, 150},
+		"MemoryHigh": {map[string]string{
+			groups: service, mounts: v2, "sys/fs/cgroup/system.slice/warren.service/memory.max": "200\n",
+			"sys/fs/cgroup/system.slice/warren.service/memory.high": "120\n",
+		}, 120},
 		"unlimited": {map[string]string{groups: service, "sys/fs/cgroup/system.slice/warren.service/memory.max": "max\n"}, math.MaxInt64},
 		"version 1 beside version 2": {map[string]string{
 			groups:                               "5:cpu,cpuacct:/elsewhere\n4:memory:/system.slice/warren.service\n" + service,

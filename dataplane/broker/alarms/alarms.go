@@ -119,6 +119,7 @@ func (a *Alarms) MemoryLimit() uint64 {
 // SetMemoryLimit sets the memory above which this node blocks publishers, until it restarts; the share that bodies may take
 // follows. A limit of nothing blocks them at once.
 func (a *Alarms) SetMemoryLimit(l config.Limit) {
+	l.Total = a.cfg.Memory.Total
 	a.set(&a.memory, l)
 	a.cfg.Store.SetBudget(BodiesBytes(Bytes(l)))
 	a.cfg.Limited(Bytes(l))
@@ -127,6 +128,7 @@ func (a *Alarms) SetMemoryLimit(l config.Limit) {
 
 // SetDiskFreeLimit sets the free disk space below which this node blocks publishers, until it restarts.
 func (a *Alarms) SetDiskFreeLimit(l config.Limit) {
+	l.Total = a.cfg.DiskFree.Total
 	a.set(&a.diskFree, l)
 	a.cfg.Log.Info("free disk space limit set by an operator", "bytes", Bytes(l))
 }

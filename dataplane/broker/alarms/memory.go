@@ -24,6 +24,9 @@ func Bytes(l config.Limit) uint64 {
 	if l.Absolute > 0 {
 		return l.Absolute
 	}
+	if l.Total > 0 {
+		return uint64(float64(l.Total) * l.Relative)
+	}
 	return uint64(float64(store.MemoryTotal()) * l.Relative)
 }
 

@@ -175,6 +175,11 @@ func (c *termConverter) special(key string, t term) bool {
 	case key == "tcp_listen_options.linger" && isPair:
 		c.add(key+".on", t, first)
 		c.add(key+".timeout", t, second.text)
+	case key == "default_consumer_prefetch" && isPair:
+		c.add("warren.default_prefetch.global", t, first)
+		c.add("warren.default_prefetch.count", t, second.text)
+	case key == "default_consumer_prefetch":
+		c.fail(t.line, errors.New("default_consumer_prefetch: expected {GLOBAL, COUNT}, such as {false, 100}"))
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
 		c.add(key, t, formatters[first])
 	case strings.HasSuffix(key, ".ip") && hostOf(t) != "":

@@ -43,6 +43,9 @@ type Config struct {
 	MaxMessageSize  int64         // bytes of a body
 	ConsumerTimeout time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	TCP             TCP
+	// Prefetch holds for consumers until their client sends basic.qos; 0: no limit. GlobalPrefetch: for channels, too.
+	Prefetch       uint16
+	GlobalPrefetch bool
 
 	// What a new cluster begins with. With Definitions it begins with nothing else.
 	DefaultUser        string
@@ -54,6 +57,8 @@ type Config struct {
 	Definitions      string
 	DefinitionsSkip  bool   // what is refused of them is left out; else the node does not start
 	DefinitionsNodes string // names of nodes in them, and in this cluster: see ParseNodeMap
+	// DefinitionsOnce: they are not imported again until they change.
+	DefinitionsOnce bool
 	// Auth says who checks passwords.
 	Auth Auth
 	// LoopbackUsers may only connect through the loopback interface. Sorted.
@@ -77,6 +82,8 @@ type Config struct {
 	LogLevel slog.Level
 	Log      Log
 
+	// MemoryTotal stands for the machine's memory in relative limits, in bytes; 0: what the system reports.
+	MemoryTotal uint64
 	MemoryLimit Limit // memory high watermark
 	DiskFree    Limit // free disk space below which publishers are blocked
 
@@ -174,6 +181,7 @@ type Timing struct {
 type Limit struct {
 	Absolute uint64  // bytes
 	Relative float64 // of the machine's memory
+	Total    uint64  // see Config.MemoryTotal
 }
 
 // Warning is a remark on a file that was accepted.

@@ -49,7 +49,7 @@ func TestParseAccepts(t *testing.T) {
 		},
 		{
 			"definitions", "definitions.import_backend = local_filesystem\ndefinitions.local.path = /d\ndefinitions.skip_if_unchanged = true",
-			func(c *Config) { c.Definitions = "/d" },
+			func(c *Config) { c.Definitions, c.DefinitionsOnce = "/d", true },
 		},
 		{"quorum queues", "warren.quorum_queues_as_mirrored = true", func(c *Config) { c.QueueTypes.QuorumAsMirrored, c.QuorumAsMirrored = "true", true }},
 		{"balanced", "queue_leader_locator = balanced", func(c *Config) { c.QueueMasterLocator = "min-masters" }},

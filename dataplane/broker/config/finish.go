@@ -21,6 +21,7 @@ func (p *parser) finish() {
 	p.finishLog()
 	p.finishAuth()
 	p.finishRestrictions()
+	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal
 	t := p.c.Timing
 	if t.Lease < 2*t.HeartbeatInterval {
 		p.fail(fmt.Errorf("warren.lease (%v) must be at least twice warren.heartbeat_interval (%v): heartbeats renew leases",

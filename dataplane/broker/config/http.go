@@ -94,9 +94,26 @@ func (p *parser) finishHTTP() {
 		if !p.httpSet[h] {
 			h.TCP = Listener{}
 		}
+		p.inheritCertificate(group+".ssl", &h.TLS)
 		p.checkVerify(group+".ssl", &h.TLS)
 		if h.TLS.CertFile == "" || h.TLS.KeyFile == "" {
-			p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile", group, group, group))
+			p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile, or those of ssl_options", group, group, group))
 		}
+	}
+}
+
+// inheritCertificate gives a listener without a certificate that of ssl_options, with its versions and ciphers. As in
+// RabbitMQ, it does not ask for clients' certificates because the AMQP listeners do.
+func (p *parser) inheritCertificate(group string, t *ClientTLS) {
+	if t.CertFile != "" || t.KeyFile != "" {
+		return
+	}
+	node := p.c.ClientTLS
+	t.CertFile, t.KeyFile, t.Password = node.CertFile, node.KeyFile, node.Password
+	if len(p.offer(group).versions) == 0 {
+		t.MinVersion, t.MaxVersion = node.MinVersion, node.MaxVersion
+	}
+	if len(t.Ciphers) == 0 {
+		t.Ciphers = node.Ciphers
 	}
 }

@@ -31,6 +31,8 @@ func clientKeys() []key {
 		value("product.name", func(c *Config) *string { return &c.Product.Name }, optional(text())),
 		value("product.version", func(c *Config) *string { return &c.Product.Version }, optional(text())),
 		value("consumer_timeout", func(c *Config) *time.Duration { return &c.ConsumerTimeout }, consumerTimeout()),
+		value("warren.default_prefetch.count", func(c *Config) *uint16 { return &c.Prefetch }, optional(number[uint16](0, 65535))),
+		value("warren.default_prefetch.global", func(c *Config) *bool { return &c.GlobalPrefetch }, optional(flag())),
 		none("tcp_listen_options", "", func(*parser) {}, never),
 		value("tcp_listen_options.nodelay", func(c *Config) *bool { return &c.TCP.NoDelay }, flag()),
 		value("tcp_listen_options.keepalive", func(c *Config) *bool { return &c.TCP.KeepAlive }, flag()),
@@ -55,7 +57,7 @@ func clientKeys() []key {
 		again("management.load_definitions", definitions),
 		again("definitions.local.path", definitions),
 		accepted("definitions.import_backend", definitionsBackend),
-		accepted("definitions.skip_if_unchanged", parseBool), // an import never changes what is there as the file says
+		value("definitions.skip_if_unchanged", func(c *Config) *bool { return &c.DefinitionsOnce }, optional(flag())),
 		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) { p.c.LoopbackUsers = nil }, never),
 		set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {}),
 	}
@@ -86,6 +88,8 @@ func clusterKeys() []key {
 
 		value("vm_memory_high_watermark.relative", func(c *Config) *Limit { return &c.MemoryLimit }, relative(1)),
 		value("vm_memory_high_watermark.absolute", func(c *Config) *Limit { return &c.MemoryLimit }, absolute()),
+		value("total_memory_available_override_value", func(c *Config) *uint64 { return &c.MemoryTotal },
+			form[uint64]{ParseBytes, given[uint64]}),
 		value("disk_free_limit.relative", func(c *Config) *Limit { return &c.DiskFree }, relative(1000)),
 		value("disk_free_limit.absolute", func(c *Config) *Limit { return &c.DiskFree }, absolute()),
 

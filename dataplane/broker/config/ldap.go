@@ -105,7 +105,7 @@ func bindKeys(group string, of func(*Config) *LDAPBind) []key {
 			*of(p.c) = LDAPBind{Anonymous: anonymous}
 			return err
 		}, func(s *settings, c *Config) {
-			if text, _ := mode.write(of(c).Anonymous); of(c).DN == "" {
+			if text, _ := mode.write(of(c).Anonymous); of(c).DN == "" || of(c).Anonymous {
 				s.add(group, text)
 			}
 		}},

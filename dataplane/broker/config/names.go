@@ -16,6 +16,7 @@ var pluginGroups = map[string]string{
 var confNames = map[string]string{
 	"product_name":           "product.name",
 	"product_version":        "product.version",
+	"quorum_cluster_size":    "quorum_queue.initial_cluster_size",
 	"definitions.local_path": "definitions.local.path",
 	"definitions.url":        "definitions.https.url",
 

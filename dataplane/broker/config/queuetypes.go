@@ -11,6 +11,8 @@ type QueueTypes struct {
 	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; with true, they may be declared
 	// before the cluster has the feature flag for them.
 	QuorumAsMirrored string
+	// GroupSize is how many members a new quorum queue has whose declaration names no size; 0: three.
+	GroupSize int
 }
 
 func queueTypeKeys() []key {
@@ -21,6 +23,7 @@ func queueTypeKeys() []key {
 	return append(replicationKeys(),
 		value("default_queue_type", func(c *Config) *string { return &c.QueueTypes.Default }, optional(names)),
 		value("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", func(c *Config) *bool { return &c.QueueTypes.Relaxed }, flag()),
+		value("quorum_queue.initial_cluster_size", func(c *Config) *int { return &c.QueueTypes.GroupSize }, optional(number(1, 1<<16))),
 		value("warren.quorum_queues_as_mirrored", func(c *Config) *string { return &c.QueueTypes.QuorumAsMirrored },
 			form[string]{func(text string) (string, error) {
 				on, err := parseBool(text)

@@ -86,7 +86,7 @@ var queueArguments = []queueArgument{
 	}},
 	{key: "x-max-in-memory-bytes", types: quorum, check: number(0, math.MaxInt64)},
 	{key: "x-max-in-memory-length", types: quorum, check: number(0, math.MaxInt64)},
-	{key: targetSize, types: quorum},
+	{key: targetSize, types: anyType}, // RabbitMQ lets other types have it
 	{key: leaderLocator, types: anyType, check: func(v any, _ amqp.Table) string {
 		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
 	}},
@@ -107,9 +107,11 @@ const (
 
 const atLeastOnce = "at-least-once"
 
-// deliveryLimit allows negative numbers, by which clients of RabbitMQ 4 ask for no limit.
+// deliveryLimit allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. Text sets no limit, as in
+// RabbitMQ; Ineffective reports it.
 func deliveryLimit(v any, _ amqp.Table) string {
-	if _, ok := amqp.Integer(v); !ok {
+	_, isText := v.(string)
+	if _, ok := amqp.Integer(v); !ok && !isText {
 		return notInteger(v)
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"warren/dataplane/amqp"
+	"warren/metadata/state"
 )
 
 // Note says why an argument of a queue has no effect.
@@ -21,6 +22,10 @@ func Ineffective(args amqp.Table) (notes []Note) {
 		switch {
 		case key == "x-consumer-timeout" && !isInteger:
 			notes = append(notes, Note{key, "it must be an integer, in milliseconds"})
+		case key == "x-delivery-limit" && !isInteger:
+			notes = append(notes, Note{key, "it must be an integer"})
+		case key == targetSize && args[queueType] != state.Quorum.String():
+			notes = append(notes, Note{key, "only quorum queues have a group"})
 		case key == "x-queue-master-locator" && locator(args) == "":
 			notes = append(notes, Note{key, "it must be client-local, min-masters or random"})
 		case strings.HasPrefix(meant, "x-ha-"):

@@ -28,7 +28,7 @@ func Queue(vhost string, d amqp.QueueDeclare, owner state.Owner, at Node, seed u
 	if err != nil {
 		return nil, amqp.Errorf(amqp.SyntaxError, "arguments of queue '%s': %v", d.Name, err)
 	}
-	cmd := queueCommand(vhost, d, owner)
+	cmd := queueCommand(vhost, withGroupSize(d, at.Types.GroupSize), owner)
 	cmd.Arguments, cmd.Node, cmd.Locator, cmd.DefaultLocator, cmd.Seed = args, at.Name, locator(d.Arguments), at.Locator, seed
 	return cmd, nil
 }
@@ -95,7 +95,7 @@ func comparedArguments(args amqp.Table) []state.Argument {
 // SameQueue says whether a declaration fits the queue that is there: nil, or a *state.Error with what differs. RabbitMQ reports a
 // difference before it checks whether the arguments are valid.
 func SameQueue(q *state.Queue, d amqp.QueueDeclare, owner state.Owner) error {
-	r := state.Redeclare(q, queueCommand(q.Vhost, d, owner))
+	r := state.Redeclare(q, queueCommand(q.Vhost, withGroupSize(d, configuredSize(q)), owner))
 	if r.Err != nil && r.Err.Key != queueType {
 		return r.Err
 	}

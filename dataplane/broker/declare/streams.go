@@ -115,6 +115,9 @@ func NotForStreams(what string, q *state.Queue) error {
 
 func streamStart(args amqp.Table) (start streams.Start, ok bool) {
 	v, given := args[streams.OffsetHeader]
+	if raw, isBytes := v.([]byte); isBytes {
+		v = string(raw)
+	}
 	if seconds, isTime := v.(amqp.Timestamp); isTime {
 		return streams.Start{Kind: streams.AtTime, Value: int64(min(seconds, math.MaxInt64/1000)) * 1000}, true
 	}

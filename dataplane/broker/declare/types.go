@@ -49,6 +49,8 @@ type TypeSettings struct {
 	RefuseQuorum, QuorumAsMirrored bool
 	// Pending: the cluster has not enabled state.FeatureQueueTypes yet. Resolve sets it.
 	Pending bool
+	// GroupSize is how many members a quorum queue has whose declaration names no size; 0: the metadata's default.
+	GroupSize int
 }
 
 // Resolve returns a declaration with the type that it gets, and the node with what the metadata say about types. Every way to declare a
@@ -56,6 +58,11 @@ type TypeSettings struct {
 func Resolve(s *state.State, vhost string, d amqp.QueueDeclare, at Node) (amqp.QueueDeclare, Node, error) {
 	at.Types.Pending = !s.FeatureEnabled(state.FeatureQueueTypes)
 	existing, _ := s.Queue(vhost, d.Name)
+	if existing != nil {
+		at.Types.GroupSize = configuredSize(existing)
+	} else if !s.FeatureEnabled(state.FeatureRelease3) { // older nodes would refuse a second declaration
+		at.Types.GroupSize = 0
+	}
 	if named, given := d.Arguments[queueType]; !given || named == "undefined" {
 		d = withDefaultType(d, DefaultType(s, vhost, at.Types.Default), existing)
 	}
@@ -63,7 +70,28 @@ func Resolve(s *state.State, vhost string, d amqp.QueueDeclare, at Node) (amqp.Q
 		d, err = relaxed(existing, d)
 		return d, at, err
 	}
-	return d, at, nil
+	return withoutIdleArguments(d, existing), at, nil
+}
+
+// withoutIdleArguments leaves out of a second declaration the arguments that RabbitMQ's queues of that type do not
+// have: it compares only the others. One that the queue was declared with still counts.
+func withoutIdleArguments(d amqp.QueueDeclare, existing *state.Queue) amqp.QueueDeclare {
+	if existing == nil {
+		return d
+	}
+	t := existing.DeclaredType()
+	had, err := Arguments(existing.Arguments)
+	if named, fault := typeOf(existing.Vhost, d); err != nil || fault != nil || named != t {
+		return d // SameQueue reports it
+	}
+	d.Arguments = maps.Clone(d.Arguments)
+	for _, a := range queueArguments {
+		idle := a.types&typeRules[t].set == 0 || t == state.Quorum && a.key == "x-max-priority"
+		if _, has := had[a.key]; idle && !has {
+			delete(d.Arguments, a.key)
+		}
+	}
+	return d
 }
 
 // DefaultType is the type of the queues that are declared in a virtual host without one: the virtual host's, or else the node's.

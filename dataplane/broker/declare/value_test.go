@@ -47,6 +47,9 @@ func TestValuesOfEveryShape(t *testing.T) {
 		for _, a := range queueArguments {
 			d := amqp.QueueDeclare{Name: "q", Arguments: amqp.Table{a.key: v}}
 			_, err := Queue("/", d, state.Owner{}, Node{}, 1)
+			if a.key == targetSize && err == nil && len(Ineffective(d.Arguments)) == 1 {
+				continue // RabbitMQ takes it from any type of queue
+			}
 			if e, ok := errors.AsType[*amqp.Error](err); !ok || e.Code != amqp.PreconditionFailed || !strings.Contains(e.Error(), a.key) {
 				t.Errorf("%s = %#v: %v", a.key, v, err)
 			}

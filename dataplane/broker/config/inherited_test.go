@@ -1,0 +1,30 @@
+package config
+
+import "testing"
+
+func TestHTTPSInheritsTheCertificateOnly(t *testing.T) {
+	const node = "ssl_options.certfile = c\nssl_options.keyfile = k\nssl_options.cacertfile = ca\nssl_options.verify = verify_peer\n"
+	for lines, want := range map[string]string{
+		"management.listener.ssl = true": "c",
+		"management.ssl.port = 1":        "c",
+		"management.ssl.port = 1\nmanagement.ssl.certfile = own\nmanagement.ssl.keyfile = own": "own",
+	} {
+		c, _, err := Parse("f", []byte(node+lines))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Management.TLS; got.CertFile != want || got.VerifyPeer {
+			t.Errorf("%s: got %+v, want the certificate %s and no check of clients", lines, got, want)
+		}
+	}
+}
+
+func TestDefaultsFromAdvancedConfig(t *testing.T) {
+	c, warnings, err := Parse("rabbitmq.config", []byte("[{rabbit, [{default_consumer_prefetch, {true, 7}}, {quorum_cluster_size, 5}]}]."))
+	if err != nil || len(warnings) > 0 {
+		t.Fatal(err, warnings)
+	}
+	if c.Prefetch != 7 || !c.GlobalPrefetch || c.QueueTypes.GroupSize != 5 {
+		t.Errorf("prefetch %d, global %t, group size %d", c.Prefetch, c.GlobalPrefetch, c.QueueTypes.GroupSize)
+	}
+}

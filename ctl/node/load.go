@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,10 +106,13 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 		if !a.n.Joined() {
 			continue
 		}
-		r, err := a.apply(ctx, all, false, options)
+		r, err := a.applyChanged(ctx, all, options)
 		var refused *admin.Error
 		var missing *state.Error
 		switch {
+		case errors.Is(err, errUnchanged):
+			a.cfg.Log.Info("definitions not imported: they are those of the last import", "node", a.cfg.Node)
+			return nil
 		case err == nil && !r.Report.Imported:
 			return refusedDefinitions(&r.Report)
 		case err == nil:
@@ -127,6 +132,34 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 		pause = time.Second
 		a.cfg.Log.Warn("cluster not ready for the definitions; trying again", "node", a.cfg.Node, "error", err)
 	}
+}
+
+// importedParameter is the global parameter with the hash of the definitions that were imported last under
+// definitions.skip_if_unchanged. It is set in the same change as they are.
+const importedParameter = "warren_imported_definitions"
+
+var errUnchanged = errors.New("the definitions have not changed")
+
+// applyChanged is apply, but heeds definitions.skip_if_unchanged.
+func (a *adapter) applyChanged(ctx context.Context, all []admin.Definition, o check.Options) (check.Result, error) {
+	cfg := a.cfg.Config
+	if !cfg.DefinitionsOnce {
+		return a.apply(ctx, all, false, o)
+	}
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
+	for _, d := range all {
+		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
+	}
+	mark := &state.SetGlobalParameter{Name: importedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
+	unchanged := false
+	a.n.View(func(s *state.State) {
+		unchanged = slices.ContainsFunc(s.Globals(), func(g *state.Global) bool { return g.Name == mark.Name && g.Value == mark.Value })
+	})
+	if unchanged {
+		return check.Result{}, errUnchanged
+	}
+	return a.apply(ctx, all, false, o, mark)
 }
 
 // provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.

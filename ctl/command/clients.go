@@ -86,7 +86,12 @@ func connectionColumns() []column[info.Connection] {
 		fixed("peer_cert_validity", tlsText(func(t *info.TLS) string { return t.PeerValidity })),
 		fixed("state", func(x x) any { return format.Atom(x.State) }),
 		fixed("channels", func(x x) any { return x.Channels }),
-		fixed("protocol", func(x) any { return format.Version{0, 9, 1} }),
+		fixed("protocol", func(x x) any {
+			if x.Protocol != "" {
+				return x.Protocol
+			}
+			return format.Version{0, 9, 1}
+		}),
 		fixed("auth_mechanism", func(x x) any { return x.Mechanism }),
 		fixed("user", func(x x) any { return x.User }),
 		fixed("vhost", func(x x) any { return x.VHost }),

@@ -18,6 +18,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/info"
 )
 
 // Node is the node that the API belongs to.
@@ -32,6 +33,8 @@ type Node interface {
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
 	Dial(user amqp.User) (net.Conn, error)
+	// Follow lists a long-lived request among the connections until done. end is called if somebody closes it.
+	Follow(about info.Connection, end func(reason string)) (done func())
 	// Budget is the memory that traces share with the node's shovels and links.
 	Budget() *amqp.Budget
 }
@@ -151,6 +154,11 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	result, err := m.run(req)
 	if err != nil {
 		return err
+	}
+	if stream, ok := result.(endless); ok {
+		req.watch = req.principal.Watch()
+		req.right = m.right
+		return watched{req, stream}
 	}
 	if list, ok := result.(answerable); ok {
 		result, err = list.answer(ctx, r.URL.Query())

@@ -153,7 +153,7 @@ func TestTransport(t *testing.T) {
 	}
 	w := ask(a, "GET", "/mq/api/whoami", "management", "", "Accept", "application/bert", "Origin", "http://a.example")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" || w.Header().Get("Access-Control-Allow-Origin") != "http://a.example" ||
-		w.Header().Get("Content-Security-Policy") == "" || w.Body.String() != `{"login_session_timeout":480,"name":"management","tags":["management"]}` {
+		w.Header().Get("Content-Security-Policy") == "" || w.Body.String() != `{"is_internal_user":false,"login_session_timeout":480,"name":"management","tags":["management"]}` {
 		t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
 	}
 	if w := ask(a, "GET", "/mq/api/whoami", "management", "", "Origin", "http://b.example"); w.Header().Get("Access-Control-Allow-Origin") != "" {

@@ -40,7 +40,8 @@ type tlsFacts struct {
 
 func describeConnection(c info.Connection) connection {
 	out := connection{
-		Connection: c, Name: c.Name(), Node: c.PID.Node, Type: "network", Protocol: "AMQP 0-9-1", SSL: c.TLS != nil, CreatedBy: c.User,
+		Connection: c, Name: c.Name(), Node: c.PID.Node, Type: "network", Protocol: cmp.Or(c.Protocol, "AMQP 0-9-1"),
+		SSL: c.TLS != nil, CreatedBy: c.User,
 	}
 	if seconds := time.Since(time.UnixMilli(c.ConnectedAt)).Seconds(); seconds > 0 {
 		out.ReceivedDetails.Rate, out.SentDetails.Rate = float64(c.Received)/seconds, float64(c.Sent)/seconds

@@ -296,7 +296,12 @@ func (r *request) findBinding() (info.Binding, error) {
 	}
 	given := r.path["properties"]
 	for _, b := range all {
-		if r.between(b) && (propertiesKey(b) == given || len(b.Arguments) == 0 && b.RoutingKey == given && given != "") {
+		if r.between(b) && propertiesKey(b) == given {
+			return b, nil
+		}
+	}
+	for _, b := range all { // the router has taken the escapes out of a key that was sent as the API gave it
+		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.between(b) && plain == given {
 			return b, nil
 		}
 	}

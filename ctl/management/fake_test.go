@@ -29,6 +29,8 @@ func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
 func (*fakeNode) Budget() *amqp.Budget { return nil }
 
+func (*fakeNode) Follow(info.Connection, func(string)) func() { return func() {} }
+
 func (*fakeNode) Dial(amqp.User) (net.Conn, error) { return nil, errors.New("no AMQP here") }
 
 func (*fakeNode) LogIn(_ context.Context, l admin.Login) (*rights.Principal, error) {

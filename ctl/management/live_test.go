@@ -93,7 +93,7 @@ func TestLive(t *testing.T) {
 	t.Cleanup(server.Close)
 	const query = "get=whoami&get=queues/%252F/?columns=messages&get=nope&every=1"
 	f := followLive(t, server, query, "")
-	who, nope := `0 200 {"login_session_timeout":480,"name":"administrator","tags":["administrator"]}`, `2 404 {"error":"Object Not Found","reason":"Not Found"}`
+	who, nope := `0 200 {"is_internal_user":false,"login_session_timeout":480,"name":"administrator","tags":["administrator"]}`, `2 404 {"error":"Object Not Found","reason":"Not Found"}`
 	f.want(who, `1 200 [{"messages":0}]`, nope, "complete")
 	length.Store(5)
 	f.want(`1 200 [{"messages":5}]`)

@@ -190,5 +190,8 @@ func partial(err error) error {
 }
 
 func (r *request) whoAmI() (any, error) {
-	return map[string]any{"name": r.user.Name, "tags": r.user.Tags, "login_session_timeout": r.api.cfg.SessionTimeout.Minutes()}, nil
+	return map[string]any{
+		"name": r.user.Name, "tags": r.user.Tags, "is_internal_user": r.principal.Internal(),
+		"login_session_timeout": r.api.cfg.SessionTimeout.Minutes(),
+	}, nil
 }

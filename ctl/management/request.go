@@ -28,6 +28,10 @@ type request struct {
 	visible map[string]bool
 	// home is the node that queues count as declared at; "": this one.
 	home string
+	// Of a request that goes on until its client leaves: who asks, and what that user has to keep.
+	watch *rights.Watch
+	right right
+	needs []amqp.Question
 }
 
 func (r *request) node() admin.Node { return r.api.node.Self() }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 	"warren/metadata/state"
 )
 
@@ -40,6 +41,11 @@ func (r *request) trace() (any, error) {
 	if err == nil && !v.Tracing {
 		err = badRequest("tracing is off in vhost '%s'; an administrator turns it on with rabbitmqctl trace_on", v.Name)
 	}
+	r.needs = []amqp.Question{
+		{Kind: amqp.KindVHost, VHost: v.Name},
+		{Kind: amqp.KindExchange, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange},
+		{Kind: amqp.KindTopic, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange, RoutingKey: "#"},
+	}
 	return traceStream{r}, err
 }
 
@@ -60,7 +66,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 		defer window.Close()
 		err := consumeTrace(ch)
 		if err == nil {
-			sendTrace(ctx, newEventStream(w, r), ch, window)
+			t.send(ctx, newEventStream(w, r), ch, window)
 		}
 		return err
 	})
@@ -82,7 +88,7 @@ func consumeTrace(ch *amqp.OutboundChannel) error {
 	return err
 }
 
-func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel, window *amqp.Window) {
+func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel, window *amqp.Window) {
 	defer s.close()
 	heartbeat := time.NewTicker(liveHeartbeat)
 	defer heartbeat.Stop()
@@ -94,6 +100,9 @@ func sendTrace(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel, wi
 			return
 		}
 		deliveries, cancelled := ch.Deliveries()
+		if ctx.Err() != nil || t.request.stillAllowed() != nil {
+			return
+		}
 		for _, d := range deliveries {
 			m, _ := describeMessage(d, "auto", tracePayload) // the node has written these properties itself
 			if text, err := json.Marshal(tracedMessage{time.Now().UnixMilli(), m}); err == nil {

@@ -29,11 +29,17 @@ type vhostMetadata struct {
 	Description string    `json:"description"`
 	Tags        info.Tags `json:"tags"`
 	Protected   bool      `json:"protected_from_deletion,omitempty"`
+	// DefaultQueueType is left out unless the virtual host has one.
+	DefaultQueueType string `json:"default_queue_type,omitempty"`
 }
 
 func describeVHost(v info.VHost) vhost {
 	out := vhost{
-		VHost: v, Metadata: vhostMetadata{v.Description, v.Tags, v.Protected}, ClusterState: map[string]string{},
+		VHost: v, Metadata: vhostMetadata{Description: v.Description, Tags: v.Tags, Protected: v.Protected},
+		ClusterState: map[string]string{},
+	}
+	if v.DefaultQueueType != "undefined" {
+		out.Metadata.DefaultQueueType = v.DefaultQueueType
 	}
 	for _, s := range v.ClusterState {
 		out.ClusterState[s.Node] = s.Text

@@ -192,6 +192,11 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 // Budget implements management.Node.
 func (n *webNode) Budget() *amqp.Budget { return n.a.n.Dialer().Budget }
 
+// Follow implements management.Node.
+func (n *webNode) Follow(about info.Connection, end func(reason string)) (done func()) {
+	return n.a.n.Clients.Follow(about, end)
+}
+
 // Dial implements management.Node.
 func (n *webNode) Dial(user amqp.User) (c net.Conn, err error) {
 	err = clients.ErrNotServing

@@ -305,6 +305,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			if c.User != "" {
 				inc.clients.UserDeleted(c.User)
 			}
+			inc.clients.PermissionsChanged()
 		case state.ExchangeDeleted:
 			inc.node.Traffic.Forget(c.Exchange.Vhost, c.Exchange.Name)
 		case state.VhostDeleted:

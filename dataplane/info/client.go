@@ -25,7 +25,12 @@ type Connection struct {
 	Pending     uint64    `json:"send_pend"`    // octets that the peer has not acknowledged
 	ConnectedAt int64     `json:"connected_at"` // ms since 1970
 	Properties  Arguments `json:"client_properties" msgpack:"properties"`
+	// Protocol is empty for AMQP 0-9-1.
+	Protocol string `json:"-" msgpack:"protocol,omitempty"`
 }
+
+// ProtocolHTTP marks a request to the HTTP API that goes on until its client leaves.
+const ProtocolHTTP = "HTTP"
 
 // Name returns "peer:port -> host:port".
 func (c Connection) Name() string {

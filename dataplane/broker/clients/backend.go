@@ -103,6 +103,7 @@ func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) er
 		return amqp.Errorf(amqp.NotAllowed, "New secret was refused by one of the backends")
 	}
 	c.ending.Reset(time.Until(info.User.Pass.Expires()))
+	c.CheckConsumers() // the new token may allow less
 	return nil
 }
 

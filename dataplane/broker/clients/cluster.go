@@ -34,6 +34,8 @@ type Cluster struct {
 	Server func() *Server
 	// Logins counts clients' attempts to log in to this node.
 	Logins Logins
+	// Requests are this node's long-lived requests over HTTP.
+	Requests Requests
 }
 
 // Register makes the answers known to the links, which must not have been started yet.
@@ -43,10 +45,7 @@ func (c *Cluster) Register() {
 		return toLegacy(c.here(q)), nil
 	}))
 	c.Links.HandleCall(callClose, link.Answer(func(ctx context.Context, which Selection) (uint64, error) {
-		if s := c.Server(); s != nil {
-			return s.CloseSelected(ctx, which)
-		}
-		return 0, nil
+		return c.closeHere(ctx, which)
 	}))
 	c.Links.HandleCall(callCount, link.Answer(func(_ context.Context, q countQuestion) (n counts, _ error) {
 		if s := c.Server(); s != nil {
@@ -56,11 +55,27 @@ func (c *Cluster) Register() {
 	}))
 }
 
-func (c *Cluster) here(q listQuestion) []Client {
+func (c *Cluster) here(q listQuestion) (page []Client) {
 	if s := c.Server(); s != nil {
-		return s.list(q)
+		page = s.list(q)
 	}
-	return nil
+	if q.Detail == Connections {
+		page = append(page, c.Requests.list(q.After)...)
+	}
+	return page[:min(len(page), listPage)]
+}
+
+func (c *Cluster) closeHere(ctx context.Context, which Selection) (closed uint64, err error) {
+	if s := c.Server(); s != nil {
+		closed, err = s.CloseSelected(ctx, which)
+	}
+	if which.Limit > 0 {
+		if closed >= which.Limit {
+			return closed, err
+		}
+		which.Limit -= closed
+	}
+	return closed + c.Requests.close(which), err
 }
 
 // List calls row for the connections of all nodes that are up, with Consumers only for those of the virtual host, node by node as they

@@ -10,5 +10,6 @@
 //	limits.go      limits on connections and channels of virtual hosts and users
 //	logins.go      counts of logins
 //	list.go        connections, channels and consumers, as operators see and close them
+//	requests.go    long-lived requests over HTTP, which are listed and closed with the connections
 //	cluster.go     what nodes ask each other; calls.go has the questions
 package clients

@@ -43,7 +43,7 @@ func (s *Server) describe() []amqp.Description {
 func (s *Server) client(d amqp.Description, detail Detail) Client {
 	c := d.Session.(*connection)
 	out := Client{Connection: d.Info}
-	out.Connection.PID = info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
+	out.Connection.PID = s.pid(c)
 	if d.TLS != nil {
 		out.Connection.TLS = clienttls.Describe(d.TLS)
 	}
@@ -71,7 +71,7 @@ func (s *Server) client(d amqp.Description, detail Detail) Client {
 // CloseSelected closes connections of this node with 320 and the reason, and returns how many. The error is ctx's.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	for _, d := range s.describe() {
-		if !s.selected(d, which) || which.Limit > 0 && closed >= which.Limit {
+		if !which.selects(s.pid(d.Session.(*connection)), d.User.Name, d.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
 		}
 		if closed > 0 && which.Delay > 0 {
@@ -88,19 +88,38 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 	return closed, nil
 }
 
-func (s *Server) selected(d amqp.Description, which Selection) bool {
+func (s *Server) pid(c *connection) info.PID {
+	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
+}
+
+func (which Selection) selects(pid info.PID, user, vhost string) bool {
 	switch {
 	case which.Number != 0:
-		return which.Incarnation == s.cfg.Self.Incarnation && d.Session.(*connection).Number() == which.Number
+		return which.Incarnation == pid.Creation && which.Number == pid.ID
 	case which.User != "":
-		return d.User.Name == which.User
+		return user == which.User
 	}
-	return !which.ByVhost || d.VHost == which.Vhost
+	return !which.ByVhost || vhost == which.Vhost
 }
 
 // UserDeleted closes the connections of a user who is gone; it does not wait.
 func (s *Server) UserDeleted(user string) {
 	s.closeAside(Selection{User: user, Reason: "user '" + user + "' is deleted"})
+}
+
+// PermissionsChanged ends the consumers whose users may no longer read their queues; it does not wait.
+func (s *Server) PermissionsChanged() {
+	if s.checkDue.Swap(true) { // an import changes thousands of permissions at once
+		return
+	}
+	s.cfg.Go(func() {
+		s.checkDue.Store(false)
+		for _, c := range s.open.list() {
+			if user := c.Info().User; user.Rights == nil && !user.System {
+				c.CheckConsumers()
+			}
+		}
+	})
 }
 
 // VhostDeleted closes the connections of a virtual host that is gone; it does not wait.
@@ -109,6 +128,7 @@ func (s *Server) VhostDeleted(vhost string) {
 }
 
 func (s *Server) closeAside(which Selection) {
+	s.cfg.Cluster.Requests.close(which)
 	s.cfg.Go(func() {
 		if n, err := s.CloseSelected(s.ctx, which); err != nil || n > 0 {
 			s.cfg.Log.Info("client connections closed", "connections", n, "reason", which.Reason, "error", err)

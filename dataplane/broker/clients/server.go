@@ -60,6 +60,8 @@ type Server struct {
 	ctx  context.Context
 	cfg  Config
 	open connections
+	// checkDue: a look at all consumers' permissions is about to begin.
+	checkDue atomic.Bool
 
 	// changing is held by who starts, stops or suspends, which may take until clients have closed. Who only looks takes mu.
 	changing chan struct{}
@@ -285,6 +287,7 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 		ConsumerTimeout: cfg.ConsumerTimeout, HandshakeTimeout: cfg.HandshakeTimeout, MaxMessageSize: cfg.MaxMessageSize,
 		MaxConnections: cfg.ConnectionMax, MaxChannels: cfg.NodeChannelMax, MaxConsumers: cfg.ChannelConsumerMax, MaxDescriptor: int(Descriptors()),
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
+		Prefetch: cfg.Prefetch, GlobalPrefetch: cfg.GlobalPrefetch,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
 		Capabilities: []string{"consumer_priorities", "direct_reply_to", amqp.Resends},
 	}

@@ -58,7 +58,7 @@ func (p *Principal) Check(q amqp.Question) error {
 		q.Name = "amq.default"
 	}
 	if p.allows(q) {
-		return nil
+		return p.checkOwners(q)
 	}
 	switch q.Kind {
 	case amqp.KindVHost:

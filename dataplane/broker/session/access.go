@@ -1,6 +1,9 @@
 package session
 
 import (
+	"maps"
+	"slices"
+
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/exchange"
@@ -80,4 +83,24 @@ func (a *access) restricted(name string) bool {
 
 func (a *access) routingKey(act, name, key string) error {
 	return a.principal.Check(amqp.Question{Kind: amqp.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
+}
+
+// CheckConsumers closes the channels that consume from a queue which the user may no longer read. Other operations ask
+// for their permission each time.
+func (s *Session) CheckConsumers() {
+	s.mu.Lock()
+	channels := slices.Collect(maps.Values(s.channels))
+	s.mu.Unlock()
+	for _, c := range channels {
+		c.mu.Lock()
+		consumers := slices.Collect(maps.Values(c.consumers))
+		c.mu.Unlock()
+		for _, k := range consumers {
+			if err := s.access.read(k.Queue); err != nil {
+				s.service.cfg.Log.Warn("channel closed: its user has lost a permission", "vhost", s.info.VHost, "error", err)
+				c.sink.Fail(err)
+				break
+			}
+		}
+	}
 }

@@ -45,10 +45,13 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	}
 	args.Prefetch = c.global.share(args.Prefetch)
 	c.mu.Unlock()
-	if err := c.queues.Consume(ctx, from, args); err != nil {
+	if err = c.access.read(r.Queue); err == nil { // again: CheckConsumers may have run before the consumer was noted
+		err = callError(q, c.queues.Consume(ctx, from, args))
+	}
+	if err != nil {
 		c.forget(r.Tag)
 		c.ended(r.Tag)
-		return callError(q, err)
+		return err
 	}
 	c.consumerEvent("consumer.created", k)
 	if q.AutoDelete && !q.HadConsumers {

@@ -1,0 +1,90 @@
+package management
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/info"
+)
+
+// watchInterval is how often the rights behind an endless answer are looked at while nothing is sent.
+const watchInterval = time.Second
+
+// watched is an endless answer that operators list and close like a connection, and that ends with its user's rights.
+type watched struct {
+	request *request
+	stream  endless
+}
+
+func (e watched) serve(a *API, w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithCancel(r.Context())
+	end := func(reason string) {
+		a.log.Info("HTTP request ended by the server", "user", e.request.user.Name, "peer", r.RemoteAddr, "reason", reason)
+		cancel()
+	}
+	done := a.node.Follow(e.describe(r), end)
+	defer done()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(watchInterval):
+			}
+			if err := e.request.stillAllowed(); err != nil {
+				end(err.Error())
+			}
+		}
+	})
+	e.stream.serve(a, w, r.WithContext(ctx))
+}
+
+// stillAllowed checks the login, the tag and the permissions of an endless request anew.
+func (r *request) stillAllowed() error {
+	now, err := r.watch.Now()
+	if err != nil {
+		return err
+	}
+	if !has(now.Tags(), r.right.tag()) {
+		return fmt.Errorf("user '%s' has lost the tag %s", r.user.Name, r.right.tag())
+	}
+	for _, q := range r.needs {
+		err = errors.Join(err, now.Check(q))
+	}
+	return err
+}
+
+func (e watched) describe(r *http.Request) info.Connection {
+	c := info.Connection{
+		Protocol: info.ProtocolHTTP, User: e.request.user.Name, VHost: e.request.path["vhost"], State: "running",
+		Mechanism: "HTTP", ConnectedAt: time.Now().UnixMilli(),
+		Properties: amqp.Table{"connection_name": r.Method + " " + r.URL.EscapedPath()}.Describe(),
+	}
+	c.PeerHost, c.PeerPort = hostAndPort(r.RemoteAddr)
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		c.Host, c.Port = hostAndPort(local.String())
+	}
+	if r.TLS != nil {
+		c.TLS = clienttls.Describe(r.TLS)
+	}
+	return c
+}
+
+func hostAndPort(address string) (string, uint16) {
+	parsed, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return address, 0
+	}
+	return parsed.Addr().Unmap().String(), parsed.Port()
+}

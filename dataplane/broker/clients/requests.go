@@ -1,0 +1,72 @@
+package clients
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"warren/dataplane/info"
+)
+
+// firstRequest is above the numbers of AMQP connections, after which requests are listed.
+const firstRequest = 1 << 40
+
+// Requests are the requests over HTTP that go on until their clients leave. Operators list and close them like
+// connections. The zero value is ready for use. All methods may be called from any goroutine.
+type Requests struct {
+	mu    sync.Mutex
+	begun uint64
+	open  map[uint64]request
+}
+
+type request struct {
+	about info.Connection
+	end   func(reason string)
+}
+
+// Follow lists a request until it is closed or done is called. end must not wait.
+func (c *Cluster) Follow(about info.Connection, end func(reason string)) (done func()) {
+	about.PID.Node = c.Self
+	if s := c.Server(); s != nil {
+		about.PID.Creation = s.cfg.Self.Incarnation
+	}
+	r := &c.Requests
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.open == nil {
+		r.open = map[uint64]request{}
+	}
+	r.begun++
+	about.PID.ID = firstRequest + r.begun
+	r.open[about.PID.ID] = request{about, end}
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.open, about.PID.ID)
+	}
+}
+
+// list returns the requests with numbers above after, in their order.
+func (r *Requests) list(after uint64) (out []Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, number := range slices.Sorted(maps.Keys(r.open)) {
+		if number > after {
+			out = append(out, Client{Connection: r.open[number].about})
+		}
+	}
+	return out
+}
+
+func (r *Requests) close(which Selection) (closed uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for number, one := range r.open {
+		if which.selects(one.about.PID, one.about.User, one.about.VHost) && (which.Limit == 0 || closed < which.Limit) {
+			one.end(which.Reason)
+			delete(r.open, number)
+			closed++
+		}
+	}
+	return closed
+}

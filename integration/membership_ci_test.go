@@ -46,7 +46,7 @@ func TestLeaveAndJoin(t *testing.T) {
 		s := statusOf(c, a)
 		return slices.Equal(s.Disk, []string{c.Name(a), c.Name(b)})
 	})
-	c.Ctl(gone, "join_cluster", c.Name(b))
+	c.Ctl(gone, "join_cluster", "--ram", c.Name(b))
 	c.Ctl(gone, "start_app")
 	allAgree(t, c, 1, 2, 3)
 	mirrorsListed(t, c, gone, "orders", 2)

@@ -32,12 +32,13 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 	}
 }
 
+const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
+
 func absentCommands() []command {
-	const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
 	const encryption = "encrypted configuration values are not supported by Warren"
 	cipher := []flag{{"cipher", 0, flagText}, {"hash", 0, flagText}, {"iterations", 0, flagInteger}}
 	return []command{
-		absent("eval", "Operations", "Not supported: Warren does not run on Erlang", "<expression>", 1, anyNumber, nil, erlang),
+		evalCommand(),
 		absent("eval_file", "Operations", "Not supported: Warren does not run on Erlang", "<file path>", 1, 1, nil, erlang),
 		absent("exec", "Operations", "Not supported: Warren does not run on Elixir", "<expression> [--offline]", 1, 1, nil, erlang).
 			with(flag{"offline", 0, flagBool}),

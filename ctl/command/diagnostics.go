@@ -318,16 +318,16 @@ func checkUnit(c *call) error {
 }
 
 func serverVersionCommand() command {
-	return diagnostic("server_version", "Prints the version that the node runs", timeoutUsage,
+	return diagnostic("server_version", "Prints the release of RabbitMQ that the node announces", timeoutUsage,
 		"Asking node %s for its RabbitMQ version...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
 				return err
 			}
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"result": "ok", "value": s.Version})
+				return c.document(map[string]any{"result": "ok", "value": s.RabbitMQ})
 			}
-			return c.message(s.Version)
+			return c.message(s.RabbitMQ)
 		})
 }
 

@@ -23,7 +23,7 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 func readEnvFile(file string) (set map[string]string, unread []string) {
 	content, _ := os.ReadFile(file) // most have none; checkEnvFile reports one that cannot be read
 	set = map[string]string{}
-	for text := range strings.Lines(string(content)) {
+	for _, text := range shellLines(string(content)) {
 		name, value, found := strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "export "), "=")
 		if !found || strings.ContainsAny(name, " \t#$") {
 			continue
@@ -40,6 +40,34 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 		}
 	}
 	return set, unread
+}
+
+// shellLines joins the lines that a shell joins: after a backslash, and within quotes.
+func shellLines(script string) (lines []string) {
+	var line []byte
+	var quote byte // that is open
+	for i := 0; i < len(script); i++ {
+		switch c := script[i]; {
+		case c == '\\' && quote != '\'' && i+1 < len(script):
+			if i++; script[i] != '\n' {
+				line = append(line, c, script[i])
+			}
+		case quote == 0 && c == '#' && (len(line) == 0 || line[len(line)-1] == ' ' || line[len(line)-1] == '\t'):
+			comment, _, _ := strings.Cut(script[i:], "\n")
+			i += len(comment) - 1
+		case quote == 0 && c == '\n':
+			lines = append(lines, string(line))
+			line = nil
+		default:
+			if c == quote {
+				quote = 0
+			} else if quote == 0 && (c == '"' || c == '\'') {
+				quote = c
+			}
+			line = append(line, c)
+		}
+	}
+	return append(lines, string(line))
 }
 
 // rabbitEnvFile is where rabbitmq-env.conf is; etc may be empty.

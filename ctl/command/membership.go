@@ -123,10 +123,8 @@ func badNodeType() error {
 	return &usageError{status: exitDataErr, text: "Bad argument: The node type must be either disc or ram."}
 }
 
-// errNoRAM refuses what only RabbitMQ has.
-func errNoRAM() error {
-	return errorf(exitUnavailable, "there are no RAM nodes here: every node keeps the metadata on its disk")
-}
+// noRAM is said to whoever asks for a RAM node. RabbitMQ's keep their messages on disk, too, so scripts lose nothing.
+const noRAM = "The node type has no effect: every node keeps the metadata on its disk"
 
 func joinClusterCommand() command {
 	return command{
@@ -158,7 +156,7 @@ func joinClusterCommand() command {
 
 func joinCluster(ctx context.Context, c *call, node Client) error {
 	if c.set["ram"] {
-		return errNoRAM()
+		c.warn(noRAM)
 	}
 	target, err := locate.NodeName(c.args[0], c.env.Hostname)
 	if err != nil {
@@ -263,7 +261,7 @@ func changeNodeTypeCommand() command {
 		},
 		run: func(_ context.Context, c *call) error {
 			if c.args[0] == "ram" {
-				return errNoRAM()
+				return c.message(noRAM)
 			}
 			return c.message("Node type is already disc")
 		},
@@ -273,7 +271,7 @@ func changeNodeTypeCommand() command {
 func forceBootCommand() command {
 	return command{
 		name: "force_boot", tools: []string{toolCtl}, group: "Cluster",
-		summary: "Lets a stopped node start without waiting for its peers",
+		summary: "Not supported: a node starts only with a majority; see 'warren recover'",
 		guides:  []string{"clustering"},
 		run: func(ctx context.Context, c *call) error {
 			err := requireStopped(ctx, c)

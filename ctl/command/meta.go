@@ -36,9 +36,9 @@ func helpCommand() command {
 func versionCommand() command {
 	return command{
 		name: "version", tools: []string{toolCtl, toolDiagnostics, toolPlugins}, group: "Help",
-		summary: "Prints the version of this program",
+		summary: "Prints the release of RabbitMQ that Warren announces; 'warren version' prints its own",
 		run: func(_ context.Context, c *call) error {
-			print(c.env.Stdout, Version+"\n")
+			print(c.env.Stdout, announcedRelease()+"\n")
 			return nil
 		},
 	}

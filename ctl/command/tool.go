@@ -148,7 +148,7 @@ func without(args []string, name string) []string {
 func (t *tool) runWithoutCommand(p parsed, env Env) int {
 	switch {
 	case p.set["version"]:
-		print(env.Stdout, Version+"\n")
+		print(env.Stdout, announcedRelease()+"\n")
 		return exitOK
 	case p.set["help"]:
 		print(env.Stdout, t.help())

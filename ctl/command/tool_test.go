@@ -212,7 +212,7 @@ func TestHelp(t *testing.T) {
 	}
 	s.run("rabbitmqctl", "help", "set_polic").want(t, exitUsage, "", "Did you mean 'set_policy'?")
 	s.run("rabbitmqctl").want(t, exitUsage, "", "Available commands:")
-	s.run("rabbitmqctl", "--version").want(t, exitOK, Version+"\n", "")
+	s.run("rabbitmqctl", "--version").want(t, exitOK, "3.13.7\n", "")
 }
 
 // The names of a tool's commands are a column, however long the longest is.

@@ -3,6 +3,8 @@ package command
 import (
 	"fmt"
 	"runtime"
+
+	"warren/dataplane/amqp"
 )
 
 // Version is the version of this build of Warren, and Commit what it was built from; the build sets them (see the Makefile).
@@ -19,3 +21,6 @@ func versionText() string {
 	}
 	return fmt.Sprintf("%s (%s)", Version, from)
 }
+
+// announcedRelease is what the tools with RabbitMQ's names print as their version: scripts choose their commands by it.
+func announcedRelease() string { return amqp.DefaultProduct().Version }

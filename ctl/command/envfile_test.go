@@ -1,0 +1,22 @@
+package command
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestContinuedLinesOfTheEnvFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "rabbitmq-env.conf")
+	const script = "# it's a comment \\\nNODENAME=rabbit@\\\nhost # isn't it\nA=\"-x \\\n-y\"\nB='one\nC=two'\nD=last"
+	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{
+		"RABBITMQ_NODENAME": "rabbit@host", "RABBITMQ_A": "-x -y", "RABBITMQ_B": "one\nC=two", "RABBITMQ_D": "last",
+	}
+	if got, _ := readEnvFile(file); !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

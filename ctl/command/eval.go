@@ -1,0 +1,129 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"warren/ctl/admin"
+)
+
+// expression is a fixed Erlang expression that a deployment tool sends, and its answer as Erlang prints it.
+type expression struct {
+	// form has no white space, and an empty string in the place of each string.
+	form   string
+	answer func(ctx context.Context, node Client, texts []string) (string, error)
+}
+
+func expressions() []expression {
+	cluster := func(answer func(admin.Cluster) string) func(context.Context, Client, []string) (string, error) {
+		return func(ctx context.Context, node Client, _ []string) (string, error) {
+			s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+			return answer(s), err
+		}
+	}
+	return []expression{
+		// Puppet
+		{`rabbit_access_control:check_user_pass_login(list_to_binary(""),list_to_binary("")).`, checkLogin},
+		{`rabbit_access_control:check_user_pass_login(<<"">>,<<"">>).`, checkLogin},
+		{`application:get_env(rabbit,plugins_dir).`, cluster(func(admin.Cluster) string { return "undefined" })},
+		// The cluster operator's startup probe
+		{`rabbit_nodes:reached_target_cluster_size().`, reachedTargetSize},
+		// Scripts that wait for a node
+		{`rabbit_nodes:is_running(node(),rabbit).`, isRunning},
+		{`rabbit_mnesia:is_clustered().`, cluster(func(s admin.Cluster) string { return strconv.FormatBool(len(s.Nodes) > 1) })},
+		{`node().`, cluster(func(s admin.Cluster) string { return erlangAtom(s.Node) })},
+	}
+}
+
+func evalCommand() command {
+	return command{
+		name: "eval", tools: []string{toolCtl}, group: "Operations",
+		summary: "Answers the fixed expressions that deployment tools send, and refuses all others",
+		usage:   "<expression>", least: 1, most: anyNumber,
+		run: func(ctx context.Context, c *call) error {
+			form, texts := splitExpression(c.args[0])
+			for _, e := range expressions() {
+				if e.form != form {
+					continue
+				}
+				node, err := c.client(ctx)
+				if err != nil {
+					return err
+				}
+				answer, err := e.answer(ctx, node, texts)
+				if err != nil {
+					return err
+				}
+				return c.message(answer)
+			}
+			return errorf(exitUnavailable, "%s", erlang)
+		},
+	}
+}
+
+var (
+	erlangString = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"`)
+	erlangEscape = regexp.MustCompile(`(?s)\\.`)
+	bareAtom     = regexp.MustCompile(`^[a-z][a-zA-Z0-9_@]*$`)
+)
+
+// splitExpression takes the strings out of an expression.
+func splitExpression(text string) (form string, texts []string) {
+	controls := strings.NewReplacer("b", "\b", "d", "\x7f", "e", "\x1b", "f", "\f", "n", "\n", "r", "\r", "s", " ", "t", "\t", "v", "\v")
+	form = erlangString.ReplaceAllStringFunc(text, func(quoted string) string {
+		plain := erlangEscape.ReplaceAllStringFunc(quoted[1:len(quoted)-1], func(escape string) string {
+			return controls.Replace(escape[1:])
+		})
+		texts = append(texts, plain)
+		return `""`
+	})
+	return strings.Join(strings.Fields(form), ""), texts
+}
+
+func erlangAtom(name string) string {
+	if bareAtom.MatchString(name) {
+		return name
+	}
+	return "'" + name + "'"
+}
+
+// checkLogin has the word refused in its answer only if the password is wrong, whatever the user's name is.
+func checkLogin(ctx context.Context, node Client, texts []string) (string, error) {
+	err := admin.Authenticate.Do(ctx, node, admin.Credentials{Name: texts[0], Password: texts[1]})
+	if admin.CodeOf(err) == admin.CodeDenied {
+		return fmt.Sprintf(`{refused,<<%q>>,"user '~ts' - invalid credentials",[<<%[1]q>>]}`, texts[0]), nil
+	}
+	return "{ok,user}", err
+}
+
+func isRunning(ctx context.Context, node Client, _ []string) (string, error) {
+	if status, err := admin.Status.Ask(ctx, node, admin.None{}); err != nil || status.State == stoppedState {
+		return "false", err
+	}
+	s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+	running := false
+	for _, n := range s.Nodes {
+		running = running || n.Name == s.Node && n.Running()
+	}
+	return strconv.FormatBool(running), err
+}
+
+// reachedTargetSize is true once all configured nodes have joined the cluster, and it has a leader. A member that is
+// down counts: the probe would otherwise keep restarting the nodes that are left.
+func reachedTargetSize(ctx context.Context, node Client, _ []string) (string, error) {
+	settings, err := admin.Environment.All(ctx, node, admin.None{})
+	if err != nil {
+		return "", err
+	}
+	target := 0
+	for _, s := range settings {
+		if strings.HasPrefix(s.Name, "cluster_formation.classic_config.nodes.") {
+			target++
+		}
+	}
+	s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+	return strconv.FormatBool(s.HasLeader && len(s.Nodes) >= target), err
+}

@@ -1,0 +1,171 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// TestDeploymentTools does what Puppet, Ansible, the cluster operator and start-up scripts do to a node.
+func TestDeploymentTools(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	c.Ctl(1, "add_user", "refused", `se"cr et`)
+	const login = `rabbit_access_control:check_user_pass_login(list_to_binary("refused"), list_to_binary("%s")).`
+	for expression, want := range map[string]string{
+		fmt.Sprintf(login, `se\"cr et`):               "{ok,user}",
+		fmt.Sprintf(login, `se\"cret`):                `{refused,<<"refused">>,"user '~ts' - invalid credentials",[<<"refused">>]}`,
+		"rabbit_nodes:reached_target_cluster_size().": "true",
+		"rabbit_nodes:is_running(node(), rabbit).":    "true",
+		"rabbit_mnesia:is_clustered().":               "false",
+		"application:get_env(rabbit, plugins_dir).":   "undefined",
+		"node().": c.Name(1),
+	} {
+		if got := strings.TrimSpace(c.Ctl(1, "eval", expression)); got != want {
+			t.Errorf("eval %s: got %s, want %s", expression, got, want)
+		}
+	}
+	if r := c.Tool("rabbitmqctl", 1, "eval", "node(), halt()."); r.Code != 69 {
+		t.Errorf("another expression: %+v", r)
+	}
+	for _, command := range []string{"version", "server_version"} {
+		if r := c.Tool("rabbitmq-diagnostics", 1, "-q", command); r.Stdout != "3.13.7\n" {
+			t.Errorf("%s: %+v", command, r)
+		}
+	}
+	c.Ctl(1, "enable_feature_flag", "message_containers")
+
+	const path = "bindings/%2F/e/amq.topic/q/bound"
+	httpAPI(t, c, 1, "PUT", "queues/%2F/bound", "{}")
+	for _, key := range []string{"#", "a.*", "a b", "a/b", "a%23", "~"} {
+		httpAPI(t, c, 1, "POST", path, fmt.Sprintf(`{"routing_key":%q,"arguments":{"x-match":"all"}}`, key))
+		_, list := httpAPI(t, c, 1, "GET", path, "")
+		properties := regexp.MustCompile(`"properties_key":"(.*?)"`).FindStringSubmatch(list)[1]
+		if status, _ := httpAPI(t, c, 1, "DELETE", path+"/"+properties, ""); status != http.StatusNoContent {
+			t.Fatalf("the binding with the key %q stays: %d", key, status)
+		}
+	}
+	httpAPI(t, c, 1, "PUT", "vhosts/typed", `{"default_queue_type":"quorum"}`)
+	if _, got := httpAPI(t, c, 1, "GET", "vhosts/typed?columns=metadata", ""); !strings.Contains(got, `"default_queue_type":"quorum"`) {
+		t.Errorf("the metadata of a virtual host: %s", got)
+	}
+	closesCleanly(t, c)
+}
+
+// keptSocket is a socket that its AMQP client cannot close.
+type keptSocket struct {
+	net.Conn
+	ended chan error
+}
+
+func (keptSocket) Close() error { return nil }
+
+func (s keptSocket) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	if err != nil {
+		s.ended <- err
+	}
+	return n, err
+}
+
+// closesCleanly: after close-ok the socket is the client's to close, and the connection is in no list.
+func closesCleanly(t *testing.T, c *cluster.Cluster) {
+	nc, err := net.Dial("tcp", c.Address(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	socket := keptSocket{nc, make(chan error, 1)}
+	conn, err := amqp.DialConfig(c.URI(1), amqp.Config{Dial: func(string, string) (net.Conn, error) { return socket, nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	if err := conn.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, list := httpAPI(t, c, 1, "GET", "connections", ""); list != "[]" {
+		t.Errorf("a closed connection is listed: %s", list)
+	}
+	if err := next(t, socket.ended, "the end of the socket"); !errors.Is(err, io.EOF) || time.Since(began) < time.Second {
+		t.Errorf("the socket ended after %v with %v", time.Since(began), err)
+	}
+}
+
+func TestUnchangedDefinitionsAreNotImportedAgain(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "definitions.json")
+	define := func(user string) {
+		text := fmt.Sprintf(`{"vhosts":[{"name":"/"}],"users":[{"name":%q,"password":"x","tags":""}]}`, user)
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	define("leaver")
+	c := cluster.StartConfigured(t, 1, "load_definitions = "+file+"\ndefinitions.skip_if_unchanged = true")
+	usersAfterRestart := func() string {
+		c.StopNode(1)
+		c.StartNode(1)
+		return c.Ctl(1, "list_users")
+	}
+	c.Ctl(1, "delete_user", "leaver")
+	if users := usersAfterRestart(); strings.Contains(users, "leaver") {
+		t.Errorf("the deleted user is back:\n%s", users)
+	}
+	define("newcomer")
+	if users := usersAfterRestart(); !strings.Contains(users, "newcomer") {
+		t.Errorf("the changed file was not imported:\n%s", users)
+	}
+	if exported := c.Ctl(1, "export_definitions", "-"); strings.Contains(exported, "warren_imported") {
+		t.Errorf("the hash is exported: %s", exported)
+	}
+}
+
+// TestLongRequestsEndWithTheirRights takes rights away through another node than the one that answers.
+func TestLongRequestsEndWithTheirRights(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 2)
+	c.Ctl(1, "trace_on")
+	const trace, live = "trace/%2F", "live?get=whoami"
+	for i, step := range []struct{ path, command string }{
+		{trace, "delete_user USER"},
+		{trace, "clear_permissions USER"},
+		{trace, `set_permissions USER .* .* ^amq\.gen`},
+		{trace, "close_all_user_connections USER bye"},
+		{live, "delete_user USER"},
+		{live, "set_user_tags USER none"},
+		{live, "close_all_user_connections USER bye"},
+	} {
+		user := fmt.Sprint("user", i)
+		httpAPI(t, c, 1, "PUT", "users/"+user, `{"password":"secret","tags":"management"}`)
+		httpAPI(t, c, 1, "PUT", "permissions/%2F/"+user, `{"configure":".*","write":".*","read":".*"}`)
+		address := strings.Replace(c.HTTPAddress(2), "://", "://"+user+":secret@", 1)
+		answer, err := (&http.Client{Timeout: time.Minute}).Get(address + "/api/" + step.path)
+		if err != nil || answer.StatusCode != http.StatusOK {
+			t.Fatal(step, answer, err)
+		}
+		if _, list := httpAPI(t, c, 1, "GET", "connections/username/"+user, ""); !strings.Contains(list, `"protocol":"HTTP"`) {
+			t.Errorf("%s is not listed: %s", step.path, list)
+		}
+		c.Ctl(1, strings.Fields(strings.Replace(step.command, "USER", user, 1))...)
+		httpAPI(t, c, 2, "POST", "exchanges/%2F/amq.fanout/publish",
+			`{"routing_key":"","properties":{},"payload":"confidential","payload_encoding":"string"}`)
+		sent, err := io.ReadAll(answer.Body)
+		_ = answer.Body.Close()
+		if err != nil || strings.Contains(string(sent), "confidential") {
+			t.Errorf("%s after %s: %v, %s", step.path, step.command, err, sent)
+		}
+	}
+}

@@ -132,7 +132,7 @@ func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	if err := json.Unmarshal([]byte(c.Ctl(1, "cluster_status", "--formatter", "json")), &status); err != nil || len(status.Running) != 1 {
 		t.Errorf("the running nodes are %v: %v", status.Running, err)
 	}
-	for _, line := range []string{"report", "list_queues", "list_users", "list_connections", "why orders", "list_policies"} {
+	for _, line := range []string{"report", "list_queues", "list_users", "list_connections", "why orders", "list_policies", "salvage"} {
 		if r := c.Tool("rabbitmqctl", 1, strings.Fields(line)...); r.Code != 0 || !strings.Contains(r.Stderr, "has no majority") {
 			t.Errorf("%s: %+v", line, r)
 		}
@@ -152,12 +152,12 @@ func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 
 func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	for path, want := range map[string]string{
-		"nodes?columns=running":                     `[{"running":true},{"running":false},{"running":false}]`,
-		"queues/%2F/orders?columns=state,messages":  `{"messages":null,"state":"unknown"}`,
-		"overview?columns=warren_unknown_queues":    `{"warren_unknown_queues":1}`,
-		"freshness?columns=stale,unreachable_nodes": `{"stale":true,"unreachable_nodes":["` + c.Name(2) + `"]}`,
-		"vhosts/%2F?columns=cluster_state":          `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown"}}`,
-		"findings?columns=healthy":                  `{"healthy":false}`,
+		"nodes?columns=running": `[{"running":true},{"running":false},{"running":false}]`,
+		"queues/%2F/orders?columns=state,messages,message_bytes_ready": `{"state":"unknown"}`,
+		"overview?columns=warren_unknown_queues":                       `{"warren_unknown_queues":1}`,
+		"freshness?columns=stale,unreachable_nodes":                    `{"stale":true,"unreachable_nodes":["` + c.Name(2) + `"]}`,
+		"vhosts/%2F?columns=cluster_state":                             `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown"}}`,
+		"findings?columns=healthy":                                     `{"healthy":false}`,
 	} {
 		if _, got := httpAPI(t, c, 1, "GET", path, ""); got != want {
 			t.Errorf("%s answers %s, want %s", path, got, want)
@@ -177,7 +177,7 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 		t.Errorf("no header says how old the answer is: %v", answer.Header)
 	}
 	metrics := fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics")
-	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1"} {
+	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1", "warren_queues_unmeasured 1"} {
 		if !strings.Contains(metrics, "\n"+line+"\n") {
 			t.Errorf("the metrics lack %q", line)
 		}

@@ -81,7 +81,8 @@ type NodeStatus struct {
 	Running     bool          `msgpack:"running"` // serves clients; false while it starts, pauses or stops
 	State       string        `msgpack:"state"`   // starting, running, paused, stopping
 	Maintenance bool          `msgpack:"maintenance"`
-	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
+	Suspended   bool          `msgpack:"suspended"` // by SuspendListeners
+	Waiting     string        `msgpack:"waiting"`   // what keeps a node that starts from being up, if it knows
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 

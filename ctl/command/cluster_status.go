@@ -66,7 +66,7 @@ func maintenance(n info.Node) string {
 	switch n.Status {
 	case "draining":
 		return "marked for maintenance"
-	case admin.StatusUnreachable:
+	case admin.StatusUnreachable, "stopped", "down", "unknown":
 		return "unknown"
 	}
 	return "not under maintenance"

@@ -91,9 +91,13 @@ func explainPlan(p admin.PromotionPlan) string {
 	if p.Vouched {
 		return fmt.Sprintf("The copy on %s %s and was synchronised when the queue went down: nothing that was confirmed is lost\n", p.Node, held)
 	}
+	example := ", such as that of its last master " + p.LastMaster + ","
+	if p.LastMaster == p.Node { // the record names an heir once the last master has been removed
+		example = ""
+	}
 	return fmt.Sprintf("The copy on %s %s and was NOT synchronised when the queue went down.\n"+
-		"Messages that only other copies hold, such as that of its last master %s, are lost to the queue; when such a copy\n"+
-		"comes back it is set aside on its node's disk and not merged.\n", p.Node, held, p.LastMaster)
+		"Messages that only other copies hold%s are lost to the queue; when such a copy\n"+
+		"comes back it is set aside on its node's disk and not merged.\n", p.Node, held, example)
 }
 
 // noQueue is the answer about a queue that does not exist.

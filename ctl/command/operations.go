@@ -184,7 +184,11 @@ func initialSyncCommand() command {
 			here := func(p info.PID) bool { return p.Node == c.node }
 			for _, v := range vhosts {
 				if err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: v.Name}, func(q info.Queue) error {
-					if q.Type == "quorum" && slices.Contains(q.Replicas, c.node) && !here(q.PID) && !slices.ContainsFunc(q.InSync, here) {
+					switch {
+					case q.Type != "quorum" || !slices.Contains(q.Replicas, c.node):
+					case q.State == admin.StateUnknown:
+						lines = append(lines, fmt.Sprintf("queue '%s' in vhost '%s' is in an unknown state", q.Name, q.VHost))
+					case !here(q.PID) && !slices.ContainsFunc(q.InSync, here):
 						lines = append(lines, fmt.Sprintf("queue '%s' in vhost '%s' is not synchronised on node %s", q.Name, q.VHost, c.node))
 					}
 					return nil

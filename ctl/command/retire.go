@@ -62,8 +62,8 @@ func (r retirement) run(ctx context.Context) error {
 			return err
 		}
 		if err := r.retire(ctx, n); err != nil {
-			print(r.env.Stderr, "Node "+n.Name+" keeps its data. After 'rabbitmqctl start_app' on it, run this command again, "+
-				"or put it back into service with 'rabbitmq-upgrade revive'.\n")
+			print(r.env.Stderr, "Node "+n.Name+" keeps its data. If its application is stopped, run 'rabbitmqctl start_app' on it. "+
+				"Then run this command again, or put it back into service with 'rabbitmq-upgrade revive'.\n")
 			return err
 		}
 	}

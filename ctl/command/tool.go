@@ -299,7 +299,7 @@ func (c *call) requireRunning(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.command.readsOnly() && (status.Running || status.State == "paused") {
+	if c.readsOnly() && (status.Running || status.State == "paused") {
 		c.warnOfDoubt(status.Knowledge)
 		return nil
 	}

@@ -37,12 +37,7 @@ func (e *examination) majority() {
 		return
 	}
 	if len(e.nodesThat(e.serves)) == 0 {
-		e.add(admin.Finding{
-			Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
-			Cause:   "Every node for queues is down, starting or in maintenance.",
-			Cure:    "Start a node, or take one out of maintenance.",
-			Command: Command("rabbitmq-upgrade", e.Cluster.Node, "revive"),
-		})
+		e.noService()
 	}
 	outlook := e.Outlook
 	outlook.Queues = nil
@@ -51,9 +46,26 @@ func (e *examination) majority() {
 	}
 }
 
+func (e *examination) noService() {
+	f := admin.Finding{
+		Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
+		Cause: "Every node for queues is down, starting, in maintenance or not listening.",
+		Cure:  "Put one of them back into service.", Command: startCommand,
+	}
+	for _, node := range e.nodesThat(func(n info.Node) bool { return !n.Witness }) {
+		switch status := e.Reports[node].Status; {
+		case status.Maintenance:
+			f.Command = Command("rabbitmq-upgrade", node, "revive")
+		case status.Suspended:
+			f.Command = Command("rabbitmqctl", node, "resume_listeners")
+		}
+	}
+	e.add(f)
+}
+
 func (e *examination) serves(n info.Node) bool {
 	s := e.Reports[n.Name].Status
-	return !n.Witness && s.Running && !s.Maintenance
+	return !n.Witness && s.Running && !s.Maintenance && !s.Suspended
 }
 
 func (e *examination) lostMajority() {
@@ -136,6 +148,12 @@ func (e *examination) nodes() {
 				Cause: "An operator has drained it, so it serves no clients and gets no new copies.",
 				Cure:  "Put it back into service when the work is done.", Command: Command("rabbitmq-upgrade", n.Name, "revive"),
 			})
+		case status.Suspended:
+			e.add(admin.Finding{
+				Kind: "node_suspended", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " takes no new connections",
+				Cause: "An operator has run suspend_listeners.",
+				Cure:  "Open its listeners again.", Command: Command("rabbitmqctl", n.Name, "resume_listeners"),
+			})
 		case !status.Running || !n.Running():
 			e.starting(n, status)
 		}
@@ -158,13 +176,13 @@ func (e *examination) paused(node string, k admin.Knowledge) {
 }
 
 func (e *examination) starting(n info.Node, status admin.NodeStatus) {
-	cause := "It is starting or stopping, or its listeners are suspended."
+	cause := "It is starting or stopping."
 	if status.Waiting != "" {
 		cause = "It waits because " + status.Waiting + "."
 	}
 	e.add(admin.Finding{
 		Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs, but serves no clients", Cause: cause,
-		Cure:    "If this lasts, read its log. After suspend_listeners, run resume_listeners.",
+		Cure:    "If this lasts, read its log.",
 		Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 	})
 }

@@ -110,8 +110,8 @@ func (e *examination) reportRisks(t queueTroubles) {
 	}, e.explain)
 	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
 		Kind: "queues_unmirrored", Severity: admin.SeverityNote,
-		Cause: "No policy asks for a mirror, so the queue is down while its node is, and is lost with that disk.",
-		Cure:  "Set a policy with ha-mode for those that matter.",
+		Cause: "Nothing asks for a second copy, so the queue is down while its node is, and is lost with that disk.",
+		Cure:  "Give a classic queue a policy with ha-mode, a quorum queue add_member, and a stream add_replica.",
 	}, e.explain)
 }
 

@@ -95,6 +95,9 @@ func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 		if plan.Messages < 0 {
 			held = "holds an unknown number of messages"
 		}
+		if plan.LastMaster == plan.Node {
+			plan.LastMaster = "its last master"
+		}
 		return nil, badRequest("the copy on %s %s, but may lack some that %s had; to promote it anyway, set accept_loss to true",
 			plan.Node, held, plan.LastMaster)
 	}

@@ -173,7 +173,9 @@ func (r *request) countMessages(all []copiesOf) error {
 	}
 	err := r.measure(queues)
 	for i := range all {
-		all[i].Messages = queues[i].Total
+		if queues[i].Known {
+			all[i].Messages = &queues[i].Total
+		}
 	}
 	return err
 }

@@ -29,21 +29,10 @@ type queue struct {
 	SingleActiveConsumerTag   *string   `json:"single_active_consumer_tag"`
 	HeadMessageTimestamp      *int64    `json:"head_message_timestamp"`
 	ConsumerUtilisation       float64   `json:"consumer_utilisation"`
-	MessagesPagedOut          uint64    `json:"messages_paged_out"`
-	MessageBytesPagedOut      uint64    `json:"message_bytes_paged_out"`
-	BackingQueueStatus        storage   `json:"backing_queue_status"`
-	MessagesReadyRAM          uint64    `json:"messages_ready_ram"`
-	MessagesUnacknowledgedRAM uint64    `json:"messages_unacknowledged_ram"`
 	process
 	changes
-	// Counts are absent while the master does not answer, as in RabbitMQ. They hide those of info.Queue.
-	Total          *uint64 `json:"messages,omitempty"`
-	Ready          *uint64 `json:"messages_ready,omitempty"`
-	Unacknowledged *uint64 `json:"messages_unacknowledged,omitempty"`
-	Bytes          *uint64 `json:"message_bytes,omitempty"`
-	ConsumerCount  *uint64 `json:"consumers,omitempty"`
-	LostCount      *uint64 `json:"messages_lost,omitempty"`
-	FiguresKnown   bool    `json:"warren_figures_known"`
+	*counts
+	FiguresKnown bool `json:"warren_figures_known"`
 
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
@@ -52,6 +41,44 @@ type queue struct {
 	ConsumerDetails []consumer `json:"consumer_details,omitzero"`
 	Incoming        any        `json:"incoming,omitempty"`
 	Deliveries      any        `json:"deliveries,omitempty"`
+}
+
+// counts are absent while a queue's master does not answer, as in RabbitMQ. They hide those of info.Queue.
+type counts struct {
+	Total               uint64  `json:"messages"`
+	Ready               uint64  `json:"messages_ready"`
+	Unacknowledged      uint64  `json:"messages_unacknowledged"`
+	Persistent          uint64  `json:"messages_persistent"`
+	InRAM               uint64  `json:"messages_ram"`
+	ReadyInRAM          uint64  `json:"messages_ready_ram"`
+	UnacknowledgedInRAM uint64  `json:"messages_unacknowledged_ram"`
+	PagedOut            uint64  `json:"messages_paged_out"`
+	DeadLetters         uint64  `json:"messages_dlx"`
+	LostCount           uint64  `json:"messages_lost"`
+	Bytes               uint64  `json:"message_bytes"`
+	BytesReady          uint64  `json:"message_bytes_ready"`
+	BytesUnacknowledged uint64  `json:"message_bytes_unacknowledged"`
+	BytesPersistent     uint64  `json:"message_bytes_persistent"`
+	BytesInRAM          uint64  `json:"message_bytes_ram"`
+	BytesPagedOut       uint64  `json:"message_bytes_paged_out"`
+	ConsumerCount       uint64  `json:"consumers"`
+	BackingQueueStatus  storage `json:"backing_queue_status"`
+}
+
+func countsOf(f *info.Figures) *counts {
+	if !f.Known {
+		return nil
+	}
+	readyInRAM := min(f.MessagesReady, f.MessagesRAM)
+	return &counts{
+		Total: f.Messages, Ready: f.MessagesReady, Unacknowledged: f.MessagesUnacknowledged, Persistent: f.MessagesPersistent,
+		InRAM: f.MessagesRAM, ReadyInRAM: readyInRAM, UnacknowledgedInRAM: f.MessagesRAM - readyInRAM,
+		PagedOut: f.Messages - min(f.Messages, f.MessagesRAM), DeadLetters: f.MessagesDLX, LostCount: f.Lost,
+		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
+		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
+		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
+		BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
+	}
 }
 
 type storage struct {
@@ -64,17 +91,10 @@ func describeQueue(q info.Queue) queue {
 	out := queue{
 		Queue: q, Type: q.TypeName(), Policy: orNull(q.Policy), OperatorPolicy: orNull(q.OperatorPolicy), EffectivePolicyDefinition: q.EffectivePolicy,
 		ExclusiveConsumerTag: orNull(q.ExclusiveConsumerTag), SingleActiveConsumerTag: orNull(q.SingleActiveConsumerTag),
-		MessagesPagedOut: q.Messages - min(q.Messages, q.MessagesRAM), MessageBytesPagedOut: q.MessageBytes - min(q.MessageBytes, q.MessageBytesRAM),
-		BackingQueueStatus: storage{Length: q.MessagesReady, Mode: "default", Version: 1}, MessageStats: statsOf(q.MessageStats),
-		MessagesReadyRAM: min(q.MessagesReady, q.MessagesRAM), MessagesUnacknowledgedRAM: q.MessagesRAM - min(q.MessagesReady, q.MessagesRAM),
+		counts: countsOf(&q.Figures), FiguresKnown: q.Known, MessageStats: statsOf(q.MessageStats),
 	}
 	if out.EffectivePolicyDefinition == "" {
 		out.EffectivePolicyDefinition = "{}"
-	}
-	if f := &q.Figures; f.Known {
-		counts := [...]uint64{f.Messages, f.MessagesReady, f.MessagesUnacknowledged, f.MessageBytes, f.Consumers, f.Lost}
-		out.Total, out.Ready, out.Unacknowledged, out.Bytes = &counts[0], &counts[1], &counts[2], &counts[3]
-		out.ConsumerCount, out.LostCount, out.FiguresKnown = &counts[4], &counts[5], true
 	}
 	out.add(q.MessageStats)
 	out.IdleSince = idleSince(q.MessageStats)

@@ -202,14 +202,16 @@ func (c *collector) queues(f *figures) error {
 	return nil
 }
 
-// orphans are the queues that are down and whose master's node is not running. Only the leader of the metadata has any, so that a sum over
-// the nodes counts each once.
+// orphans are the queues whose master's node is not running. Only one node has any, so that a sum over the nodes counts each once: the
+// leader of the metadata or, without a majority, the first of those that are left.
 func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
-	if !f.leads() {
+	first := slices.IndexFunc(f.cluster.Nodes, info.Node.Running)
+	standsIn := f.cluster.Knowledge.Stale && first >= 0 && f.cluster.Nodes[first].Name == f.cluster.Node
+	if !f.leads() && !standsIn {
 		return nil, nil
 	}
-	down, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: true})
-	return slices.DeleteFunc(down, func(q info.Queue) bool {
+	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
+	return slices.DeleteFunc(queues, func(q info.Queue) bool {
 		return slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
 	}), err
 }

@@ -16,11 +16,11 @@ import (
 func (a *adapter) forecastHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Forecast.By(a.forecast), admin.TryZone.By(a.tryZone),
-		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.Critical()), nil
+		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+			return a.critical(a.n.Masters.Critical(a.closedNodes(ctx)...)), nil
 		}),
-		admin.QuorumCritical.By(func(context.Context, admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.QuorumCritical()), nil
+		admin.QuorumCritical.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+			return a.critical(a.n.Masters.QuorumCritical(a.closedNodes(ctx)...)), nil
 		}),
 		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
 			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
@@ -28,7 +28,7 @@ func (a *adapter) forecastHandlers() []admin.Handler {
 	}
 }
 
-func (a *adapter) forecast(_ context.Context, p admin.Plan) (admin.StopOutcome, error) {
+func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
 	for _, node := range slices.Concat(p.Drain, p.Fail, p.LoseDisks, p.Stop, p.Remove) {
 		if !a.hasNode(node) {
 			return admin.StopOutcome{}, admin.Errorf(admin.CodeNotFound, "%s", node)
@@ -45,7 +45,9 @@ func (a *adapter) forecast(_ context.Context, p admin.Plan) (admin.StopOutcome, 
 	for _, node := range p.Remove {
 		steps = append(steps, forecast.Remove(node))
 	}
-	return stopOutcome(forecast.Of(a.n.Masters.Outlook(), steps...), slices.Concat(p.Fail, p.Stop)), nil
+	outlook := a.n.Masters.Outlook()
+	outlook.Closed = a.closedNodes(ctx)
+	return stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop)), nil
 }
 
 // stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.
@@ -107,8 +109,9 @@ func (a *adapter) checkRemoval(ctx context.Context, node string) error {
 		"retire_nodes, or use --force if its disk is lost", node, strings.Join(losses, ", and "))
 }
 
-func (a *adapter) tryZone(_ context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
+func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
 	outlook := a.n.Masters.Outlook()
+	outlook.Closed = a.closedNodes(ctx)
 	nodes := outlook.Zone(zone.Name)
 	if len(nodes) == 0 || zone.Name == "" {
 		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
@@ -143,11 +146,12 @@ func (a *adapter) critical(danger masters.Danger) admin.Critical {
 }
 
 // addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
-func (a *adapter) addForecasts(ring *admin.RingInfo, q *state.Queue) {
+func (a *adapter) addForecasts(ctx context.Context, ring *admin.RingInfo, q *state.Queue) {
 	if q.Status != state.QueueRunning {
 		return
 	}
 	outlook := a.n.Masters.OutlookOf(q)
+	outlook.Closed = a.closedNodes(ctx)
 	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
 	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
 	var zones []string

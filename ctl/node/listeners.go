@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,7 +26,7 @@ const (
 func (a *adapter) listeners() []info.Listener {
 	in := a.cfg.Config.Internode.Listen
 	out := []info.Listener{a.listener(in, "clustering", "inter-node and CLI tool communication")}
-	if a.n.Serving() {
+	if a.n.Serving() && !a.suspended() {
 		for _, l := range a.cfg.Config.Listeners {
 			out = append(out, a.listener(l, "amqp", purposeAMQP))
 		}
@@ -46,7 +45,7 @@ func (a *adapter) listener(l config.Listener, protocol, purpose string) info.Lis
 	return info.Listener{Node: a.cfg.Node, Interface: host, Port: l.Port, Protocol: protocol, Purpose: purpose}
 }
 
-// listListeners lists the listeners of all nodes that run. The metadata do not name those for HTTP, so each node is asked for them.
+// listListeners lists the listeners of all nodes that run. The metadata name neither those for HTTP nor which are closed, so each node is asked.
 func (a *adapter) listListeners(ctx context.Context, _ admin.None) ([]info.Listener, error) {
 	cluster, err := a.clusterStatus(ctx, admin.None{})
 	if err != nil {
@@ -69,13 +68,12 @@ func (a *adapter) listListeners(ctx context.Context, _ admin.None) ([]info.Liste
 	wg.Wait()
 	var out []info.Listener
 	for i, n := range cluster.Nodes {
+		if asked[i] != nil {
+			out = append(out, asked[i]...)
+			continue
+		}
 		for _, l := range cluster.Listeners {
 			if l.Node == n.Name {
-				out = append(out, l)
-			}
-		}
-		for _, l := range asked[i] {
-			if strings.HasPrefix(l.Protocol, "http") {
 				out = append(out, l)
 			}
 		}

@@ -45,7 +45,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 			return ring, refusal(err)
 		}
 	}
-	a.addForecasts(&ring, q)
+	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
 		for _, m := range q.Members {

@@ -55,7 +55,7 @@ func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ e
 			text := "running"
 			switch {
 			case !n.Status.Up():
-				continue
+				continue // as in RabbitMQ
 			case unreachable(knowledge, n.Name):
 				text = "nodedown"
 			case knowledge.Stale:

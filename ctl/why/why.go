@@ -119,6 +119,9 @@ func kindOf(s admin.Successor) string {
 
 func downPhrase(r admin.RingInfo) string {
 	down := "The queue is down: its last master was " + r.Master + ". "
+	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
+		down = "The queue is down. " // the record names an heir once the last master has been removed
+	}
 	if len(r.Recoverers) == 0 {
 		return down + "No copy is known to have all its messages, so it waits for an operator to promote one."
 	}
@@ -164,6 +167,8 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 			stands += "; after warren.mirror_replacement_delay a node without a copy takes its place, if there is one"
 		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands
+	case m.State == "joining" && r.Status == "down" && m.Age > 0:
+		return "has a copy, and waits until the queue runs again" + stands
 	case m.State == "joining":
 		return "is assigned a mirror and is about to join" + stands
 	case m.Node == r.Master:
@@ -212,7 +217,7 @@ func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 	promoted := s.Node + ", the oldest synchronised mirror, is promoted; nothing confirmed is lost"
 	switch {
 	case s.NoService:
-		return promoted + ", but no node serves clients, since all others are down or in maintenance"
+		return promoted + ", but no node serves clients, since all others are down or out of service"
 	case s.Refuse:
 		return promoted + ", but too few synchronised copies are left to confirm a publish"
 	}

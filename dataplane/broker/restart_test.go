@@ -41,8 +41,10 @@ func TestRestartEndsMaintenance(t *testing.T) {
 		a.config.KeepMaintenance = false
 
 		check(t, a.Maintenance.MarkRetiring())
-		if !restart() || !restart() {
-			t.Fatal("a node that is being retired came back into service")
+		for range 2 {
+			if !restart() {
+				t.Fatal("a node that is being retired came back into service")
+			}
 		}
 		check(t, a.Maintenance.Revive(t.Context()))
 		drain()

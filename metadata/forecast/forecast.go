@@ -19,6 +19,8 @@ type Cluster struct {
 	Silent []string
 	// Stopping are the nodes that have announced their stop. They count as stopped.
 	Stopping []string
+	// Closed are the nodes that take no clients although the metadata would let them, as after suspend_listeners.
+	Closed []string
 }
 
 // Zone names the nodes of a zone.
@@ -77,7 +79,7 @@ type Outcome struct {
 	Votes Votes // afterwards; when the majority was lost, at that moment
 	// NoMajority: the nodes that are left pause, whatever Queues says. A cluster that has no majority has none afterwards.
 	NoMajority bool
-	// NoService: a node takes clients now, and afterwards none is up and out of maintenance.
+	// NoService: a node takes clients now, and afterwards none does.
 	NoService bool
 	// Queues are those that have a copy on one of the steps' nodes.
 	Queues []Fate
@@ -92,7 +94,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 	queues := slices.DeleteFunc(slices.Clone(c.Queues), func(q *state.Queue) bool {
 		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(touched, m.Node) })
 	})
-	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters)}
+	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
 	r.Close(state.ReasonFailure, c.Silent...)
 	for _, node := range c.Stopping {
 		r.stop(node)
@@ -121,6 +123,7 @@ type run struct {
 	*state.Rehearsal
 	Outcome
 	voters    []string
+	closed    []string
 	destroyed []string // nodes whose copies are gone for good
 }
 
@@ -136,7 +139,9 @@ func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
 func (r *run) up() []string { return r.nodesThat(func(n *state.Node) bool { return n.Status.Up() }) }
 
 func (r *run) serves() bool {
-	return len(r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeRunning && !n.Witness })) > 0
+	return slices.ContainsFunc(r.Nodes(), func(n *state.Node) bool {
+		return n.Status == state.NodeRunning && !n.Witness && !slices.Contains(r.closed, n.Name)
+	})
 }
 
 func (r *run) stop(node string) {

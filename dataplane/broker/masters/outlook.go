@@ -38,9 +38,9 @@ type Danger struct {
 	Unmirrored forecast.Outcome
 }
 
-// Critical is the danger of a stop for the cluster and its mirrored queues.
-func (m *Masters) Critical() Danger {
-	return m.danger(func(f forecast.Fate) bool {
+// Critical is the danger of a stop for the cluster and its mirrored queues. closed is as in forecast.Cluster.
+func (m *Masters) Critical(closed ...string) Danger {
+	return m.danger(closed, func(f forecast.Fate) bool {
 		// Whether quorum queues and streams keep their majority is the question of QuorumCritical.
 		return f.Harmed() && !(f.Before.Type.ByMajority() && f.Refuses())
 	})
@@ -48,10 +48,13 @@ func (m *Masters) Critical() Danger {
 
 // QuorumCritical is the danger of a stop for the cluster, and for the quorum queues and streams that need this node for
 // their majority or have none although it is a member.
-func (m *Masters) QuorumCritical() Danger { return m.danger(forecast.Fate.WithoutQuorum) }
+func (m *Masters) QuorumCritical(closed ...string) Danger {
+	return m.danger(closed, forecast.Fate.WithoutQuorum)
+}
 
-func (m *Masters) danger(forbids func(forecast.Fate) bool) Danger {
+func (m *Masters) danger(closed []string, forbids func(forecast.Fate) bool) Danger {
 	outlook := m.Outlook()
+	outlook.Closed = closed
 	if !slices.ContainsFunc(outlook.Nodes, func(n *state.Node) bool { return n.Name != m.self && !n.Witness }) {
 		return Danger{Alone: true}
 	}

@@ -38,7 +38,7 @@ function names({ count: n, queues }) {
 // verdict says in a list what would become of queues, the worst first.
 function verdict({ outcome }) {
   if (outcome.no_majority) return notice('bad', h('strong', {}, 'The cluster would be without its majority. '), 'All nodes would pause, and no queue could be used.');
-  return [outcome.no_service && notice('bad', 'No node would serve clients: all others are down or in maintenance.'), fates(outcome)];
+  return [outcome.no_service && notice('bad', 'No node would serve clients: all others are down or out of service.'), fates(outcome)];
 }
 
 function fates(outcome) {

@@ -163,7 +163,7 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	}
 	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
-			"mirror them by a policy, or delete them", n.Name, len(alone), alone[0].Name, alone[0].VHost)
+			"mirror them by a policy, give quorum queues and streams another member, or delete them", n.Name, len(alone), alone[0].Name, alone[0].VHost)
 	}
 	return r.on(ctx, n, func(ctx context.Context, _ *call, node Client) error {
 		if !n.Running() { // its application is stopped, and cannot be asked
@@ -209,6 +209,10 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		}
 		return len(left) == 0, err
 	})
+	if errors.Is(err, context.DeadlineExceeded) && len(left) > 0 && len(left[0].InSync) == 0 {
+		return errorf(exitUnavailable, "time is up, and queue '%s' in vhost '%s' has no synchronised mirror that could take over from %s; "+
+			"'rabbitmqctl why' says where its policy allows one", left[0].Name, left[0].VHost, there.node)
+	}
 	if err != nil && len(left) > 0 {
 		return errorf(exitUnavailable, "move queue '%s' in vhost '%s' off %s: %v", left[0].Name, left[0].VHost, there.node, err)
 	}

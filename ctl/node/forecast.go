@@ -57,7 +57,7 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Refuse: noFates(), Alone: noFates(),
 		Costs:      append([]string{}, o.Costs()...),
 		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
-		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes }).Costs(),
+		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes || f.Homeless && f.Loses }).Costs(),
 		Replicated: lossesOfReplicated(o),
 	}
 	awaited := func(m state.Member) bool { return m.State == state.MemberAway && slices.Contains(gone, m.Node) }

@@ -130,7 +130,9 @@ func downPhrase(r admin.RingInfo) string {
 
 func lossPhrase(r admin.RingInfo) string {
 	when, positions := "because a disk could not read them any more", ""
-	if r.LossEpoch > 0 {
+	if r.LossEpoch > 0 && r.Mode == "" {
+		when = fmt.Sprintf("when the queue went on from a copy that was not complete (last at the beginning of epoch %d)", r.LossEpoch)
+	} else if r.LossEpoch > 0 {
 		when = fmt.Sprintf("when a mirror was promoted that was not synchronised (last at the beginning of epoch %d)", r.LossEpoch)
 	}
 	if r.LostPositions != "" {

@@ -23,6 +23,7 @@ func (o Outcome) Costs() []string {
 		holds func(Fate) bool
 		text  string
 	}{
+		{func(f Fate) bool { return f.Homeless && f.Deleted() }, "would be deleted, since its policy allows no other node"},
 		{Fate.Deleted, "would be deleted"},
 		{func(f Fate) bool { return f.Loses }, "would lose confirmed messages"},
 		{Fate.Stops, "would be down"},

@@ -3,6 +3,7 @@ package forecast
 import (
 	"slices"
 
+	"warren/metadata/placement"
 	"warren/metadata/state"
 )
 
@@ -16,11 +17,17 @@ type Fate struct {
 	Replicated bool
 	// TooFewNodes: even when all nodes that remain are up, the queue has fewer copies than a confirm needs.
 	TooFewNodes bool
+	// Homeless: the queue's policy lists its nodes, and none of them remains.
+	Homeless bool
 }
 
 func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node) {
 	f.After = after
 	f.Replicated = len(f.Before.Members) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
+	if mode, _, listed := f.Before.Effective.Placement(); mode == placement.ModeNodes {
+		allowed := func(n *state.Node) bool { return slices.Contains(listed, n.Name) }
+		f.Homeless = slices.ContainsFunc(nodesBefore, allowed) && !slices.ContainsFunc(nodesAfter, allowed)
+	}
 	if after == nil {
 		f.Loses = f.Before.Durable && !f.Before.Exclusive
 		return

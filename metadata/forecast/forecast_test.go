@@ -100,6 +100,7 @@ func TestFates(t *testing.T) {
 		{"lose with the later disk", []forecast.Step{forecast.Fail("b"), forecast.LoseDisks(a)}, loses, "pair strict single"},
 		{"keep a copy that failed with it", []forecast.Step{forecast.Fail(a, "b"), forecast.LoseDisks(a)}, loses, "single"},
 		{"are deleted", []forecast.Step{forecast.Remove(a)}, forecast.Fate.Deleted, "single"},
+		{"have no home", []forecast.Step{forecast.Remove(a), forecast.Remove("b")}, func(f forecast.Fate) bool { return f.Homeless }, "pair strict"},
 		{"have too few nodes", []forecast.Step{forecast.Remove("b")}, tooFew, "strict"},
 	} {
 		if got := names(forecast.Of(newCluster(t).outlook(), tc.steps...), tc.holds); got != tc.want {

@@ -65,3 +65,11 @@ func TestPasswordsStayHidden(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsQuoteNoPassword(t *testing.T) {
+	for _, uri := range []string{"amqp://u:hunter2/x#y@h", "amqp://u:hunter2?x@h", "amqp://u:%hunter2@h", "amqp://u:hunter2 x@h"} {
+		if _, err := ParseURI(uri); err == nil || strings.Contains(err.Error(), "hu") {
+			t.Errorf("%s: %v", uri, err)
+		}
+	}
+}

@@ -38,6 +38,9 @@ func ParseURI(text string) (URI, error) {
 		return URI{}, fmt.Errorf("{unexpected_uri_scheme,%q}", scheme)
 	}
 	u, err := url.Parse(text)
+	if err != nil && strings.Contains(rest, "@") { // the parser quotes the part that it stumbles over, which may be of the password
+		return URI{}, errors.New(`{unable_to_parse_uri,"it is malformed; characters such as / # ? % in a password must be URL-encoded"}`)
+	}
 	if err != nil {
 		var fault *url.Error
 		if errors.As(err, &fault) {

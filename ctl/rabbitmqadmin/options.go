@@ -1,6 +1,7 @@
 package rabbitmqadmin
 
 import (
+	"slices"
 	"fmt"
 	"io"
 	"os"
@@ -63,7 +64,21 @@ func newOptions() *options {
 	f.Bool("version", false, "print the version")
 	f.Bool("bash-completion", false, "print the bash completion script")
 	f.BoolP("help", "h", false, "print this")
+	var names []string
+	f.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
+	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(expand(name, names))
+	})
 	return o
+}
+
+// expand completes an abbreviation that fits only one name, as RabbitMQ's tool does. Puppet writes --user.
+func expand(abbreviation string, names []string) string {
+	fitting := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, abbreviation) })
+	if len(fitting) == 1 {
+		return fitting[0]
+	}
+	return abbreviation
 }
 
 func readOptions(args []string) (*options, error) {

@@ -185,7 +185,8 @@ func (s sessionNode) AwaitsReplies(ctx context.Context, node protocol.NodeID, na
 func (inc *incarnation) clientsConfig() clients.Config {
 	n := inc.node
 	server := clients.AMQPConfig(n.cfg.Config)
-	server.Version, server.Logger, server.UnfinishedBytes = n.cfg.Version, inc.log, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
+	server.Logger = clients.ConnectionLog(inc.log, n.cfg.Config)
+	server.Version, server.UnfinishedBytes = n.cfg.Version, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.ClusterName = func() (name string) {
 		n.meta.View(func(s *state.State) { name = s.ClusterName() })

@@ -376,6 +376,9 @@ type Log struct {
 	FileJSON  bool
 	MaxSize   int64 // bytes of the file after which a new one is begun
 	MaxFiles  int   // older files that are kept
+
+	// ConnectionLevel names the lowest level that is logged about AMQP connections; "": that of the whole log.
+	ConnectionLevel string
 }
 
 func defaultLog() Log { return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10} }

@@ -11,6 +11,11 @@ func logKeys() []key {
 		level,
 		again("log.default.level", level),
 		again("log.console.level", level),
+		value("log.connection.level", func(c *Config) *string { return &c.Log.ConnectionLevel },
+			form[string]{func(name string) (string, error) {
+				_, err := ParseLogLevel(name)
+				return name, err
+			}, given[string]}),
 		value("log.console", func(c *Config) *bool { return &c.Log.Console }, flag()),
 		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, either("plaintext", "json")),
 		value("log.dir", func(c *Config) *string { return &c.Log.Dir }, optional(text())),
@@ -38,6 +43,9 @@ func (p *parser) setLogFile(_, value string) error {
 }
 
 func (p *parser) finishLog() {
+	if level, err := ParseLogLevel(p.c.Log.ConnectionLevel); err == nil && level < p.c.LogLevel {
+		p.warn("log.connection.level has no effect below log.level; lower that, too")
+	}
 	if p.noLogFile {
 		p.c.Log.Dir = ""
 	}

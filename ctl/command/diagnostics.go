@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -324,10 +325,11 @@ func serverVersionCommand() command {
 			if err != nil {
 				return err
 			}
+			release := cmp.Or(s.RabbitMQ, announcedRelease()) // a node after stop_app does not say
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"result": "ok", "value": s.RabbitMQ})
+				return c.document(map[string]any{"result": "ok", "value": release})
 			}
-			return c.message(s.RabbitMQ)
+			return c.message(release)
 		})
 }
 

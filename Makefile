@@ -162,7 +162,8 @@ clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7.
-compare: compare-generated compare-adopt compare-ctl compare-amqp compare-frameworks compare-amqp091 compare-prometheus compare-management ## all comparisons with a live RabbitMQ cluster
+compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,generated adopt ctl amqp frameworks amqp091 prometheus management)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -191,6 +192,6 @@ compare-prometheus: build ## check the packaged alerts and dashboard with a Prom
 	.ci/need prometheus
 	$(GO) test -tags compare -timeout 10m -count=1 -v -run TestPrometheus ./integration
 
-compare-management: build ## run Ansible's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
-	.ci/need ansible-playbook=ansible,python3-requests
-	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestRabbitHole' ./integration
+compare-management: build ## run Ansible's and Puppet's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
+	.ci/need ansible-playbook=ansible,python3-requests puppet=puppet-agent,puppet-module-puppetlabs-rabbitmq
+	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestPuppet|TestRabbitHole' ./integration

@@ -41,6 +41,37 @@ func TestAnsible(t *testing.T) {
 	}
 }
 
+// TestPuppet applies a manifest twice. The second time, nothing changes.
+func TestPuppet(t *testing.T) {
+	c := cluster.Start(t, 3)
+	port := c.HTTPAddress(1)[strings.LastIndex(c.HTTPAddress(1), ":")+1:]
+	tools := filepath.Dir(cluster.Binary(t))
+	// The module has fixed paths below /etc and /usr/bin, which the overlays keep from the machine. Its facts come from
+	// a file: Facter would inspect the machine, and ask a cloud's metadata service.
+	script := fmt.Sprintf(`for dir in /etc /usr/bin; do
+  mkdir -p "%[1]s$dir/upper" "%[1]s$dir/work"
+  mount -t overlay -o "lowerdir=$dir,upperdir=%[1]s$dir/upper,workdir=%[1]s$dir/work" overlay $dir
+done
+ln -sf %[2]s/rabbitmqadmin /usr/bin/rabbitmqadmin
+mkdir -p /etc/rabbitmq
+printf '[default]\nport = %[3]s\n' >/etc/rabbitmq/rabbitmqadmin.conf
+mkdir -p %[1]s/facts
+echo '{"name":"test","values":{}}' >%[1]s/facts/test.json
+puppet apply --detailed-exitcodes --color=false --vardir %[1]s/var \
+  --certname test --facts_terminus json --client_datadir %[1]s testdata/puppet.pp`, t.TempDir(), tools, port)
+	for _, want := range []int{2, 0} { // Puppet's statuses for changes, and for none
+		cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "sh", "-ec", script)
+		cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+c.Dir, "RABBITMQ_NODENAME="+c.Name(1), "LC_ALL=C.UTF-8",
+			"PATH="+tools+":"+os.Getenv("PATH"))
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want {
+			t.Fatalf("%v, want the exit status %d after\n%s", err, want, out)
+		}
+	}
+	if got := c.Ctl(2, "-s", "list_queues", "-p", "shop", "name", "policy"); got != "orders\ttwo\n" {
+		t.Errorf("queues: %q", got)
+	}
+}
+
 // TestRabbitHole runs the tests of the Go client of the HTTP API, unchanged, against a node on the usual ports. Those fail that need what
 // Warren does not have, and no others.
 func TestRabbitHole(t *testing.T) {

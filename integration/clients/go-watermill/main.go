@@ -115,6 +115,32 @@ func watermillPubSub(name string) error {
 	return nil
 }
 
+// connectAndClose hangs in Close if the server ends the socket before the client has dealt with close-ok.
+func connectAndClose(name string, times int) error {
+	config := watermillamqp.NewNonDurableQueueConfig(uri)
+	closed := make(chan error, 1)
+	for i := range times {
+		publisher, err := watermillamqp.NewPublisher(config, watermill.NopLogger{})
+		if err != nil {
+			return err
+		}
+		if err := publisher.Publish(name, message.NewMessage(watermill.NewUUID(), nil)); err != nil {
+			return err
+		}
+		go func() { closed <- publisher.Close() }()
+		select {
+		case err = <-closed:
+		case <-time.After(limit):
+			err = fmt.Errorf("close %d hangs", i+1)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	say("closed", times)
+	return nil
+}
+
 func main() {
 	scenarios := []struct {
 		name string
@@ -122,6 +148,7 @@ func main() {
 	}{
 		{"watermill", func() error { return watermillPubSub("go.watermill") }},
 		{"ha.watermill", func() error { return watermillPubSub("ha.go.watermill") }},
+		{"watermill.close", func() error { return connectAndClose("go.watermill.close", 300) }},
 	}
 	for _, s := range scenarios {
 		if len(os.Args) > 1 && !slices.Contains(os.Args[1:], s.name) {

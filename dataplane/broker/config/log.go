@@ -45,6 +45,7 @@ func (p *parser) setLogFile(_, value string) error {
 func (p *parser) finishLog() {
 	if level, err := ParseLogLevel(p.c.Log.ConnectionLevel); err == nil && level < p.c.LogLevel {
 		p.warn("log.connection.level has no effect below log.level; lower that, too")
+		p.c.Log.ConnectionLevel = ""
 	}
 	if p.noLogFile {
 		p.c.Log.Dir = ""

@@ -1,11 +1,11 @@
 package rabbitmqadmin
 
 import (
-	"slices"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 

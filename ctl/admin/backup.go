@@ -12,7 +12,7 @@ const (
 	// BackupObjects lists what the metadata hold for applications likewise, in the order of a restore.
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
-	BackupDefine Query[BackupDefinitions, ImportReport] = "backup_define"
+	BackupDefine Query[BackupDefinitions, BackupDefined] = "backup_define"
 
 	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
 	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
@@ -86,6 +86,13 @@ type BackupDefinitions struct {
 	Queue  string   `msgpack:"queue"`
 }
 
+// BackupDefined is the answer to BackupDefine.
+type BackupDefined struct {
+	Report ImportReport `msgpack:"report"`
+	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
+	Limited []BackupQueue `msgpack:"limited"`
+}
+
 // BackupQueue is a durable queue, and where it can be read.
 type BackupQueue struct {
 	ID    uint64 `msgpack:"id"`
@@ -95,6 +102,9 @@ type BackupQueue struct {
 	Down  bool   `msgpack:"down"`
 	// Moves: the queue has a dead letter exchange, holds delayed messages, or is the source of a shovel.
 	Moves bool `msgpack:"moves"`
+	// Beyond MaxLength messages or MaxBytes of bodies, the queue drops its oldest messages. nil: it has no such limit.
+	MaxLength *int64 `msgpack:"max_length"`
+	MaxBytes  *int64 `msgpack:"max_bytes"`
 	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`

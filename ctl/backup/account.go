@@ -36,9 +36,7 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 	if p.Account.Consumed > 0 {
 		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.out.Notes = append(r.out.Notes, note)
+	r.note("%s", note)
 	return nil
 }
 
@@ -73,7 +71,8 @@ func (q *destination) line(dryRun bool) RestoredQueue {
 	switch {
 	case q.skipped:
 	case dryRun:
-		line.Messages = q.readable()
+		line.Dropped = q.excess
+		line.Messages = q.readable() - q.excess
 	default:
 		held := min(q.account.Held, line.InBackup)
 		line.Consumed = min(q.account.Consumed, line.InBackup-held)

@@ -57,7 +57,7 @@ func (r *restoration) fillRound(ctx context.Context) error {
 }
 
 // claim begins the restore in a queue, or finds out how far it has come there. What has arrived in a queue since the
-// plan found it empty, such as events, stays in front.
+// plan found it empty, such as events, stays in front, unless another restore has brought it.
 func (r *restoration) claim(ctx context.Context, q *destination) error {
 	step := snapshot.StepAppend
 	switch {
@@ -68,7 +68,8 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 	case q.unknown && r.IfNotEmpty != Append:
 		step = snapshot.StepBegin
 	}
-	p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: step})
+	alone := step == snapshot.StepAppend && r.IfNotEmpty != Append
+	p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: step, Alone: alone, Turn: q.turn})
 	switch {
 	case err != nil:
 		return err
@@ -76,10 +77,16 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 		return waitingError(p.Waiting)
 	case p.Begun:
 		q.claimed, q.number, q.account = true, p.Number, snapshot.Account{}
+		if step == snapshot.StepReplace && p.Number == 0 && p.Messages > 0 {
+			r.note("%s keeps %d unacknowledged messages beside those of the backup", q.Name, p.Messages)
+		}
 	case step == snapshot.StepRewind:
 		return errForgotten
 	case r.IfNotEmpty == Skip:
 		q.skipped = true
+		r.note("%s has got other messages meanwhile: skip", q.Name)
+	case alone:
+		return errOvertaken
 	default:
 		return admin.Errorf(admin.CodeRefused, "it has %d messages; say what to do with --if-not-empty", p.Messages)
 	}

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/message"
 	"warren/dataplane/snapshot"
 	"warren/metadata/state"
 )
@@ -22,8 +22,11 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.list(ctx); err != nil {
 		return err
 	}
+	if err := r.checkNewName(); err != nil {
+		return err
+	}
 	r.noteMissing(sh)
-	r.selectQueues()
+	r.selectQueues(sh)
 	r.checkTypes()
 	if err := r.checkEmpty(ctx); err != nil {
 		return err
@@ -31,14 +34,33 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.verify(ctx); err != nil {
 		return err
 	}
+	if err := r.checkRoom(ctx); err != nil {
+		return err
+	}
 	return r.planObjects(ctx)
 }
 
+// checkNewName refuses to declare a queue that no application could declare.
+func (r *restoration) checkNewName() error {
+	if r.ToQueue == "" {
+		return nil
+	}
+	if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: r.ToQueue}]; exists {
+		return nil
+	}
+	if strings.HasPrefix(r.ToQueue, "amq.") {
+		return noSuch("--to-queue %q has the reserved prefix \"amq.\"; choose another name", r.ToQueue)
+	}
+	return nil
+}
+
 func (r *restoration) note(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.out.Notes = append(r.out.Notes, fmt.Sprintf(format, args...))
 }
 
-func (r *restoration) selectQueues() {
+func (r *restoration) selectQueues(sh *shelf) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
 		if q := &b.Queues[i]; r.includes(q.Name) && len(q.Blocks) > 0 {
@@ -55,7 +77,7 @@ func (r *restoration) selectQueues() {
 		return
 	}
 	if len(r.queues) == 0 {
-		r.note("the backup has no message of the queue; --id chooses an earlier backup")
+		r.note("the backup has no message of the queue; %s", sh.earlierMessages(b, archive.Name{VHost: r.VHosts[0], Name: r.Queue}))
 	}
 	if hint := r.elsewhere(b); hint != "" {
 		r.note("the queue is taken from vhost %q of the backup; %s", r.VHosts[0], hint)
@@ -86,8 +108,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	err := r.insist(ctx, existing, lookPatience, func(ctx context.Context, q *destination) error {
 		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
-			q.occupied = uint64(p.Messages)
+			q.occupied, q.bytes = uint64(p.Messages), p.Bytes
 		}
+		q.turn = p.Turn
 		return err
 	})
 	if err != nil {
@@ -100,6 +123,11 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 			q.failure, q.unknown, q.stall = nil, true, stall{}
 		}
 		if q.occupied == 0 {
+			continue
+		}
+		if q.id <= r.run.Counted && r.IfNotEmpty != Replace {
+			q.skipped = true
+			r.note("%s was restored and counted by the earlier attempt, and has %d messages now", q.Name, q.occupied)
 			continue
 		}
 		if r.IfNotEmpty == Refuse {
@@ -126,21 +154,8 @@ func (r *restoration) purges(q *destination) bool {
 func (r *restoration) verify(ctx context.Context) error {
 	queues := filter(r.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
 	err := each(ctx, readers, queues, func(ctx context.Context, q *destination) error {
-		var buffer []byte
-		for i, b := range q.source.Blocks {
-			data, err := r.dir.Read(b, buffer)
-			if err == nil {
-				buffer = data
-				err = snapshot.Decode(data, b.Positions, func(uint64, message.Message) {})
-			}
-			if err != nil {
-				q.damaged[i] = err
-			}
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-		}
-		return nil
+		_, err := r.bodyBytes(ctx, q)
+		return err
 	})
 	if err != nil {
 		return err

@@ -159,7 +159,7 @@ func checkVersion(c admin.BackupClusterInfo) error {
 	return nil
 }
 
-// carryOut is a restore after its plan. The record of the run stays for as long as a queue is unfinished.
+// carryOut is a restore after its plan. The record of the run goes last, so that every interruption leaves it.
 func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err
@@ -175,14 +175,17 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.list(ctx); err != nil {
 		return err
 	}
-	for {
+	for before := r.run.Counted; ; {
 		if err := r.settle(ctx); err != nil {
+			return err
+		}
+		if err := r.checkAlone(ctx); err != nil {
 			return err
 		}
 		if err := r.defineLate(ctx); err != nil || r.unfinished() {
 			return err
 		}
-		if err := r.end(ctx); err != nil {
+		if err := r.conclude(ctx); err != nil {
 			return err
 		}
 		// A node may have crashed while the metadata were changed.
@@ -191,8 +194,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		}
 		if !r.unfinished() {
 			r.release(ctx)
-			return nil
+			return r.end(ctx)
 		}
+		r.run.Counted = before
 		if err := r.begin(ctx); err != nil {
 			return err
 		}
@@ -265,15 +269,16 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	request := admin.BackupDefinitions{
 		Packed: packed, DryRun: mode.dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
 	}
-	var report admin.ImportReport
+	var defined admin.BackupDefined
 	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		report, err = admin.BackupDefine.Ask(ctx, n, request)
+		defined, err = admin.BackupDefine.Ask(ctx, n, request)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("create the definitions: %w", err)
 	}
-	for _, line := range report.Lines {
+	r.announceLimits(defined.Limited)
+	for _, line := range defined.Report.Lines {
 		text := fmt.Sprintf("%s: %s (%s)", line.Subject, line.Reason, line.Cure)
 		if mode.announce {
 			r.announce(text)
@@ -283,7 +288,7 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		}
 	}
 	if mode.count {
-		r.out.Definitions += report.Created
+		r.out.Definitions += defined.Report.Created
 	}
 	return nil
 }

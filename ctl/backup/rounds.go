@@ -24,6 +24,8 @@ var (
 	errReplaced  = admin.Errorf(admin.CodeRefused, "the queue was deleted and declared again")
 	errForgotten = admin.Errorf(admin.CodeRefused,
 		"the queue has lost its progress: another restore has replaced its messages, or it lost all copies")
+	errOvertaken = admin.Errorf(admin.CodeRefused,
+		"another restore has come first since this one looked at the queue; let that one end, and choose --if-not-empty")
 	errDown = errors.New("the queue is down")
 )
 
@@ -45,6 +47,9 @@ type destination struct {
 	id     uint64 // in the cluster; 0 until it is found
 
 	occupied uint64 // messages of others that it had
+	bytes    int64  // of their bodies
+	turn     uint64 // its snapshot.Progress.Turn at that time
+	excess   uint64 // of the backup's messages, over its length limit
 	unknown  bool   // it did not say whether it has any
 	skipped  bool   // it is left as it is
 	refusal  string // why, unless the operator has asked for it

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -22,6 +23,9 @@ type runRecord struct {
 	Run    uint64 `json:"run,string"`
 	// Selection tells whose record it is after the backup has been pruned.
 	Selection string `json:"selection,omitempty"`
+	// Counted is not 0 once all queues were found whole, and may have forgotten the run. It is the highest of their IDs: a
+	// queue with a higher one was declared later.
+	Counted uint64 `json:"counted,string,omitempty"`
 }
 
 // run is a restore over all its attempts.
@@ -44,13 +48,9 @@ func (s *Selection) recordName(b *archive.Backup) string {
 
 // findRun chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
 func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
-	var all []info.Parameter
-	err := r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
-		return err
-	})
+	all, err := r.globals(ctx)
 	if err != nil {
-		return fmt.Errorf("look for an unfinished restore: %w", err)
+		return err
 	}
 	r.run.runRecord = runRecord{Run: rand.Uint64(), Selection: digest(r.text())}
 	for _, p := range all {
@@ -75,6 +75,38 @@ func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
 	return nil
 }
 
+func (r *restoration) globals(ctx context.Context) (all []info.Parameter, err error) {
+	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look for an unfinished restore: %w", err)
+	}
+	return all, nil
+}
+
+// checkAlone fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
+func (r *restoration) checkAlone(ctx context.Context) error {
+	if !slices.ContainsFunc(r.queues, func(q *destination) bool {
+		return errors.Is(q.failure, errForgotten) || errors.Is(q.failure, errOvertaken)
+	}) {
+		return nil
+	}
+	all, err := r.globals(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range all {
+		var record runRecord
+		if p.Name == r.recordName(r.out.Backup) && json.Unmarshal([]byte(p.Value), &record) == nil && record == r.run.runRecord {
+			return nil
+		}
+	}
+	return admin.Errorf(admin.CodeRefused, "another warren backup restore has taken over the same queues, so this one "+
+		"cannot count them; see that one's account")
+}
+
 // consider looks at the record of an unfinished restore.
 func (r *restoration) consider(p info.Parameter) error {
 	var record runRecord
@@ -86,7 +118,8 @@ func (r *restoration) consider(p info.Parameter) error {
 	switch {
 	case !here && record.Selection != r.run.Selection:
 	case here && !r.out.Resumed && (r.ID == "" || r.ID == b.ID):
-		r.out.Backup, r.out.Resumed, r.run.Run = b, true, record.Run
+		r.out.Backup, r.out.Resumed = b, true
+		r.run.Run, r.run.Counted = record.Run, record.Counted
 	case here || r.ID != "":
 		r.run.superseded = append(r.run.superseded, p.Name)
 	default:
@@ -128,8 +161,9 @@ func (r *restoration) begin(ctx context.Context) error {
 	return nil
 }
 
-// end clears the record. After a whole backup of another cluster, this cluster is that one's successor.
-func (r *restoration) end(ctx context.Context) error {
+// conclude records that all queues were counted. After a whole backup of another cluster, this cluster is that one's
+// successor.
+func (r *restoration) conclude(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
 	if len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
 		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster})
@@ -138,7 +172,21 @@ func (r *restoration) end(ctx context.Context) error {
 			return fmt.Errorf("record where the cluster's contents are from: %w", err)
 		}
 	}
-	if err := r.clearGlobal(ctx, r.recordName(b)); err != nil {
+	// A repeat takes Counted for a success, so after a loss it has to look at the queues anew.
+	if !slices.ContainsFunc(r.queues, func(q *destination) bool { return q.skipped || len(q.damaged) > 0 }) {
+		for _, q := range r.queues {
+			r.run.Counted = max(r.run.Counted, q.id)
+		}
+	}
+	if err := r.setGlobal(ctx, r.recordName(b), r.run.runRecord); err != nil {
+		return fmt.Errorf("record that the queues were counted: %w", err)
+	}
+	return nil
+}
+
+// end clears the record.
+func (r *restoration) end(ctx context.Context) error {
+	if err := r.clearGlobal(ctx, r.recordName(r.out.Backup)); err != nil {
 		return fmt.Errorf("record the end of the restore: %w", err)
 	}
 	return nil

@@ -169,6 +169,25 @@ func (sh *shelf) lastWith(b *archive.Backup) map[archive.Name]string {
 	return last
 }
 
+// earlierMessages says which is the newest backup of b's cluster before b that has messages of a queue.
+func (sh *shelf) earlierMessages(b *archive.Backup, name archive.Name) string {
+	for _, id := range slices.Backward(sh.ids) {
+		if id >= b.ID {
+			continue
+		}
+		old, _, err := sh.dir.Load(id)
+		if err != nil || old.Cluster != b.Cluster {
+			continue // it is of no help
+		}
+		for _, q := range old.Queues {
+			if q.Name == name && len(q.Blocks) > 0 {
+				return fmt.Sprintf("--id %s chooses an earlier backup with %d", id, q.Messages())
+			}
+		}
+	}
+	return "no earlier backup of its cluster that can be read has one"
+}
+
 // elsewhere names the other virtual hosts in which a backup has a queue of the selected name; empty: there are none.
 func (s *Selection) elsewhere(b *archive.Backup) string {
 	var vhosts []string

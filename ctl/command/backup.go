@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
@@ -61,6 +63,11 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				if cc.NArg() != 1 && !cc.Bool("from-data") {
 					return &cliUsageError{fmt.Sprintf("backup %s takes one directory; see warren backup %[1]s --help", name)}
 				}
+				if name == "rehearse" && !signal.Ignored(syscall.SIGHUP) { // it removes its node when its terminal closes, too
+					var stop context.CancelFunc
+					cc.Context, stop = signal.NotifyContext(cc.Context, syscall.SIGHUP)
+					defer stop()
+				}
 				return c.failure(run(c, cc.Context))
 			},
 		}
@@ -102,6 +109,8 @@ func (c *backupCall) failure(err error) error {
 	switch {
 	case err == nil || errors.As(err, &usage):
 		return err
+	case c.cc.Context.Err() != nil && c.cc.Command.Name != "create" && c.cc.Command.Name != "restore":
+		return errorf(exitTempFail, "%s was interrupted; run it again", c.command.name)
 	case c.cc.Context.Err() != nil:
 		return errorf(exitTempFail, "%s was interrupted; the same command goes on where this one was", c.command.name)
 	case errors.Is(err, vfs.ErrLocked), errors.Is(err, context.DeadlineExceeded), admin.CodeOf(err) == admin.CodeTimeout:

@@ -101,8 +101,13 @@ func backupStatus(b *archive.Backup) string {
 }
 
 func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
+	sizes, err := dir.DataFiles()
+	if err != nil {
+		return err
+	}
 	rows := c.rows([]string{"id", "finished", "status", "cluster", "vhosts", "queues", "messages"}, true)
 	var unreadable error
+	var damage string
 	for _, id := range ids {
 		b, _, err := dir.Load(id)
 		if err != nil {
@@ -113,7 +118,12 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 		if len(b.VHosts) > 0 {
 			vhosts = strings.Join(b.VHosts, ",")
 		}
-		row := []any{b.ID, b.Finished.Format(time.RFC3339), backupStatus(b), b.ClusterName, vhosts, len(b.Queues), b.Messages()}
+		status := backupStatus(b)
+		if err := b.Lacks(sizes); err != nil {
+			status = "damaged"
+			damage += fmt.Sprintf("Backup %s is damaged: %v; warren backup verify says what it has lost\n", b.ID, err)
+		}
+		row := []any{b.ID, b.Finished.Format(time.RFC3339), status, b.ClusterName, vhosts, len(b.Queues), b.Messages()}
 		if err := rows.Row(row); err != nil {
 			return err
 		}
@@ -121,6 +131,7 @@ func (c *backupCall) listBackups(dir *archive.Dir, ids []string) error {
 	if err := rows.Close(); err != nil {
 		return err
 	}
+	print(c.env.Stderr, damage)
 	unfinished, err := dir.Unfinished()
 	if len(unfinished) > 0 {
 		print(c.env.Stderr, "A further backup is running or was interrupted; it cannot be restored, and the next create goes on with it\n")

@@ -28,6 +28,8 @@ func TestBackupCommandLines(t *testing.T) {
 	}{
 		{"list @whole", exitOK, second + "\t2026-12-25T21:00:44Z\tcomplete\tlocal\tall\t1\t3\n"},
 		{"list @whole --formatter json --id " + first, exitOK, `"name":"orders","type":"classic","messages":3`},
+		{"list @damaged", exitOK, second + "\t2026-12-25T21:00:44Z\tdamaged\t"},
+		{"list @damaged", exitOK, first + "\t2026-12-25T21:00:44Z\tcomplete\t"},
 		{"list @whole --id nope", exitDataErr, `has no backup "nope"`},
 		{"list @absent", exitDataErr, "no such file"},
 		{"verify -q @whole", exitOK, "No damage in 2 backups"},

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/queue"
 	"warren/dataplane/snapshot"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -131,7 +132,14 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(), Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
 	}
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	b.Moves = declare.SettingsOf(q, args).DeadLetter
+	settings := declare.SettingsOf(q, args)
+	b.Moves = settings.DeadLetter
+	switch {
+	case q.Type == state.Stream:
+		b.MaxBytes = limitValue(settings.Retention.MaxBytes)
+	case settings.Overflow == queue.DropHead:
+		b.MaxLength, b.MaxBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+	}
 	for _, m := range q.Members {
 		place := admin.BackupCopy{Node: m.Node, JoinIndex: m.JoinIndex}
 		switch {
@@ -145,6 +153,23 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		}
 	}
 	return b
+}
+
+func limitValue(l queue.Limit) *int64 {
+	if !l.Set {
+		return nil
+	}
+	return &l.Value
+}
+
+// limitedQueues describes those of the queues that drop their oldest messages beyond a length.
+func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
+	for _, q := range queues {
+		if b := backupQueue(q); b.MaxLength != nil && len(limited) < admin.MaxImportLines {
+			limited = append(limited, admin.BackupQueue{VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength})
+		}
+	}
+	return limited
 }
 
 // Predecessors are the IDs of the clusters whose backups were restored into this one as a whole.

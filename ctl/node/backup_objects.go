@@ -29,14 +29,14 @@ func (a *adapter) backupObjects(ctx context.Context, _ admin.None) ([]admin.Back
 	return catalog.Export(now.State())
 }
 
-func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (admin.ImportReport, error) {
+func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
 	objects, err := catalog.Unpack(d.Packed)
 	if err != nil {
-		return admin.ImportReport{}, admin.Errorf(admin.CodeBadRequest, "%v", err)
+		return out, admin.Errorf(admin.CodeBadRequest, "%v", err)
 	}
 	sessions, err := a.n.Sessions()
 	if err != nil {
-		return admin.ImportReport{}, admin.Errorf(admin.CodeUnavailable, "%v", err)
+		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	o := check.Options{
 		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
@@ -44,27 +44,31 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 	for attempt := 1; ; attempt++ {
 		now, err := a.currentImage(ctx)
 		if err != nil {
-			return admin.ImportReport{}, err
+			return out, err
 		}
 		r := check.Restore(catalog.Named(objects), now, a.cfg.Config.Quotas, o)
 		if d.Survey {
-			if err := check.NoteShortQueues(&r, now, d.VHosts, d.Queue, ctx.Err); err != nil {
-				return r.Report, accessRefusal(err)
+			queues, err := check.QueuesAfter(r, now, d.VHosts, d.Queue, ctx.Err)
+			if err != nil {
+				return out, accessRefusal(err)
 			}
+			check.NoteShortQueues(&r, queues)
+			out.Limited = limitedQueues(queues)
 		}
+		out.Report = r.Report
 		if d.DryRun {
-			return r.Report, nil
+			return out, nil
 		}
 		err = a.execute(ctx, r.Commands)
 		var refused *state.Error
 		switch {
 		case err == nil:
-			r.Report.Imported = true
-			return r.Report, nil
+			out.Report.Imported = true
+			return out, nil
 		case !errors.As(err, &refused):
-			return r.Report, admin.Errorf(admin.CodeUnavailable, "%v", err)
+			return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
 		case attempt == importAttempts: // before that, somebody may have changed what it was checked against
-			return r.Report, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
+			return out, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
 		}
 	}
 }

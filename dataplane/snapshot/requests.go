@@ -82,6 +82,9 @@ type RestoreRequest struct {
 	Step    Step   `msgpack:"step"`
 	Queue   uint64 `msgpack:"queue"`
 	Source  uint64 `msgpack:"source"` // the queue in the backup
+	// With Alone, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn.
+	Alone bool   `msgpack:"alone"`
+	Turn  uint64 `msgpack:"turn"`
 
 	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first one. After is the number that the
 	// queue must have reached: the one before First, or less if damaged blocks are skipped.
@@ -113,6 +116,10 @@ type Progress struct {
 	// Waiting says why the queue takes nothing at present.
 	Waiting string  `msgpack:"waiting"`
 	Account Account `msgpack:"account"`
+	// Bytes, of the bodies that the queue holds, and Turn are answers to StepLook. Turn changes whenever a restore
+	// begins or ends at this master.
+	Bytes int64  `msgpack:"bytes"`
+	Turn  uint64 `msgpack:"turn"`
 }
 
 // WaitingForSync is the Waiting of a queue that confirms no publish either.

@@ -118,12 +118,12 @@ func restoreWithCrashes(t *testing.T, rng *rand.Rand, c *Cluster, dir string) (c
 		if attempt < crashes {
 			left.Store(1 + rng.Int64N(oneOf[int64](rng, 12, 80, 160)))
 		}
-		b := tool{oneOf(rng, c.Nodes...), dir, func(request string, _ any) {
+		b := tool{oneOf(rng, c.Nodes...), dir, func(_ string, args any) {
 			if left.Add(-1) == 0 {
 				close(due)
 				<-struck
 			}
-			if request == string(admin.ClearGlobalParameter) { // a crash after the end is no part of the restore
+			if concludes(args) { // a crash after the last change of the metadata is no part of the restore
 				left.Store(0)
 			}
 		}}

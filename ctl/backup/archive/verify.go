@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"path"
 	"slices"
 )
 
@@ -139,4 +141,21 @@ func (v *verifier) note(err error) {
 	if damage := (*DamageError)(nil); errors.As(err, &damage) && v.damaged[damage.File] == nil {
 		v.damaged[damage.File] = damage
 	}
+}
+
+// Lacks returns why a backup cannot be restored, as far as the sizes of the data files show it; sizes are those of
+// DataFiles. It reads nothing.
+func (b *Backup) Lacks(sizes map[string]int64) error {
+	for i := range b.Queues {
+		for _, block := range b.Queues[i].Blocks {
+			size, exists := sizes[block.File]
+			switch {
+			case !exists:
+				return &DamageError{path.Join(dataDir, block.File), fs.ErrNotExist}
+			case size < block.Offset+int64(block.Size):
+				return &DamageError{path.Join(dataDir, block.File), errors.New("it is cut short")}
+			}
+		}
+	}
+	return nil
 }

@@ -159,25 +159,33 @@ func explainRestore(err error) (reason, cure string) {
 	return reason, "delete what is in its way"
 }
 
-// NoteShortQueues adds a line to a result's report for each policy whose queues, once the commands are executed, have
-// fewer members than ha-min-in-sync asks for. Only queues of vhosts and of the name queue count, unless these are empty.
-func NoteShortQueues(r *Result, now *state.Image, vhosts []string, queue string, interrupted func() error) error {
+// QueuesAfter returns the queues as they are once a result's commands are executed. Only queues of vhosts and of the
+// name queue count, unless these are empty.
+func QueuesAfter(r Result, now *state.Image, vhosts []string, queue string, interrupted func() error) ([]*state.Queue, error) {
 	trial := state.NewTrial(now)
 	all, err := state.NewImport(r.Commands)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	matched, err := state.Gather(all, trial.State()).Complete(interrupted)
 	if err == nil {
 		_, err = trial.Do(matched)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
+	return slices.DeleteFunc(slices.Clone(trial.State().Queues()), func(q *state.Queue) bool {
+		return len(vhosts) > 0 && !slices.Contains(vhosts, q.Vhost) || queue != "" && q.Name != queue
+	}), nil
+}
+
+// NoteShortQueues adds a line to a result's report for each policy whose queues have fewer members than ha-min-in-sync
+// asks for.
+func NoteShortQueues(r *Result, queues []*state.Queue) {
 	var order [][2]string
 	short := map[[2]string][]*state.Queue{} // by virtual host and policy
-	for _, q := range trial.State().Queues() {
-		if !q.LacksMembers() || len(vhosts) > 0 && !slices.Contains(vhosts, q.Vhost) || queue != "" && q.Name != queue {
+	for _, q := range queues {
+		if !q.LacksMembers() {
 			continue
 		}
 		key := [2]string{q.Vhost, cmp.Or(q.Policy, q.OperatorPolicy)}
@@ -199,5 +207,4 @@ func NoteShortQueues(r *Result, now *state.Image, vhosts []string, queue string,
 			Cure: "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy",
 		})
 	}
-	return nil
 }

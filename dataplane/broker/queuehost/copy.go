@@ -67,23 +67,24 @@ type queueCopy struct {
 	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
 	record   atomic.Pointer[state.Queue] // q
 
-	log        *slog.Logger
-	q          *state.Queue
-	args       amqp.Table // q's; other copies may share it
-	replica    *mirror.Replica
-	store      backingqueue.Queue // the replica's
-	found      bool               // the store had something of this queue when it was opened
-	unwritten  bool               // it had nothing, and shows no sign of having lost it
-	salvage    bool               // its messages are set aside before it leaves
-	ring       *driver.Member     // of the replica, once it has joined
-	process    *queue.Process
-	timed      bool // the process has been told the time in this batch
-	doubt      mastership.Doubt
-	wakeAt     int64 // when it is to be woken
-	flushAgain bool  // something was done after the last Flush
-	failed     bool
-	asked      bool            // for its figures
-	restored   []queue.Barrier // behind the steps of a restore that are under way
+	log         *slog.Logger
+	q           *state.Queue
+	args        amqp.Table // q's; other copies may share it
+	replica     *mirror.Replica
+	store       backingqueue.Queue // the replica's
+	found       bool               // the store had something of this queue when it was opened
+	unwritten   bool               // it had nothing, and shows no sign of having lost it
+	salvage     bool               // its messages are set aside before it leaves
+	ring        *driver.Member     // of the replica, once it has joined
+	process     *queue.Process
+	timed       bool // the process has been told the time in this batch
+	doubt       mastership.Doubt
+	wakeAt      int64 // when it is to be woken
+	flushAgain  bool  // something was done after the last Flush
+	failed      bool
+	asked       bool            // for its figures
+	restored    []queue.Barrier // behind the steps of a restore that are under way
+	restoreTurn uint64          // see snapshot.Progress.Turn
 
 	damage  damage
 	failure failure

@@ -41,12 +41,16 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	re := restoring{b, c, queue.RestoreOrigin(r.Session, r.Source)}
 	switch r.Step {
 	case snapshot.StepLook:
-		return re.change(ctx, func(queue.RestoreState) error { return nil })
+		return re.look(ctx)
 	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
 		return re.settle(ctx, func(s queue.RestoreState) error {
 			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
 				return nil
 			}
+			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // 0: a new master, which has seen no restore
+				return nil
+			}
+			c.restoreTurn++
 			return c.process.BeginRestore(re.origin, r.Step == snapshot.StepReplace)
 		})
 	case snapshot.StepWrite:
@@ -61,6 +65,20 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
 }
 
+// look returns the progress with what a tool needs for its plan.
+func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
+	var bytes int64
+	var turn uint64
+	p, err := re.change(ctx, func(queue.RestoreState) error {
+		bytes, turn = re.c.replica.Store().Stats().Bytes, re.c.restoreTurn
+		return nil
+	})
+	if err == nil && p.Waiting == "" {
+		p.Bytes, p.Turn = bytes, turn
+	}
+	return p, err
+}
+
 // count returns the progress with its account. With end the queue forgets the restore afterwards.
 func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
 	var begun bool
@@ -68,6 +86,7 @@ func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, err
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
 		begun, account = s.Begun, re.c.process.CountRestore(re.origin)
 		if end {
+			re.c.restoreTurn++
 			return re.c.process.EndRestore(re.origin)
 		}
 		return nil

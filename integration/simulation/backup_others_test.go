@@ -1,0 +1,185 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/dataplane/info"
+	snap "warren/dataplane/snapshot"
+)
+
+// Restores that meet other restores, and the messages and limits of their target.
+
+// concludes reports whether a request records that a restore has counted all its queues.
+func concludes(args any) bool {
+	p, ok := args.(info.Parameter)
+	return ok && strings.HasPrefix(p.Name, admin.RestoreParameters) && strings.Contains(string(p.Value), `"counted"`)
+}
+
+func stepIs(step snap.Step) func(snap.RestoreRequest) bool {
+	return func(r snap.RestoreRequest) bool { return r.Step == step }
+}
+
+// purgedAfterBackup returns a tool with a backup of the numbers 0 to 2 in the queue q, which is empty now.
+func purgedAfterBackup(t *testing.T) (*Node, tool) {
+	c := serving(t, 1, 1)
+	n := c.Nodes[0]
+	c.fill(n, "q", 3)
+	b := tool{node: n, dir: t.TempDir()}
+	b.create()
+	n.purge("q")
+	return n, b
+}
+
+func TestRestoreGoesOnAfterADeathAtItsEnd(t *testing.T) {
+	for name, dies := range map[string]func(request string, args any) bool{
+		"in the last count": func(_ string, args any) bool {
+			r, ok := args.(snap.RestoreRequest)
+			return ok && r.Step == snap.StepCount
+		},
+		"before the last order": func(request string, _ any) bool { return request == string(admin.ClearGlobalParameter) },
+	} {
+		for _, choice := range []backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace} {
+			for _, purged := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, ",", choice, ",", purged), func(t *testing.T) {
+					inBubble(t, func(t *testing.T) {
+						n, b := purgedAfterBackup(t)
+						ctx, kill := context.WithCancel(t.Context())
+						defer kill()
+						var concluded atomic.Bool
+						dying := tool{n, b.dir, func(request string, args any) {
+							if concludes(args) {
+								concluded.Store(true)
+							} else if concluded.Load() && dies(request, args) {
+								n.Kill() // the request must not arrive
+								kill()
+							}
+						}}
+						o := backup.RestoreOptions{IfNotEmpty: choice}
+						if _, err := dying.tryRestore(ctx, o); err == nil {
+							t.Fatal("the restore has finished")
+						}
+						n.Start()
+						n.peekAll("/", "q")
+						if purged {
+							n.purge("q")
+						}
+						if !b.restore(o).Resumed {
+							t.Error("the repeat is a new restore")
+						}
+						n.holdsNumbers("q", 0, 3)
+						if b.restore(o).Resumed {
+							t.Error("the restore has left its record")
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// A second restore runs from its beginning to its end while the first is at some step.
+func TestTwoRestoresAtOnceBringEachMessageOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		at     snap.Step
+		second backup.Selection
+		says   string
+	}{
+		"the same, before the claim": {at: snap.StepAppend, says: "see that one's account"},
+		"the same, before the count": {at: snap.StepCount, says: "see that one's account"},
+		"another, before the claim":  {at: snap.StepAppend, second: backup.Selection{Queue: "q"}, says: "another restore has come first"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				n, b := purgedAfterBackup(t)
+				first := tool{n, b.dir, nth(1, stepIs(c.at), func(snap.RestoreRequest) {
+					if r, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: c.second}); err != nil || len(r.Failures) > 0 {
+						t.Errorf("the second restore: %v, %+v", err, r)
+					}
+				})}
+				if r, err := first.tryRestore(t.Context(), backup.RestoreOptions{}); err != nil {
+					says(t, []string{err.Error()}, c.says)
+				} else {
+					says(t, r.Failures, c.says)
+				}
+				n.holdsNumbers("q", 0, 3)
+			})
+		})
+	}
+}
+
+func TestAppendPushesNoMessageOut(t *testing.T) {
+	for policy, fits := range map[string]bool{
+		`{"max-length":4}`: false, `{"max-length":5}`: true, `{"max-length-bytes":49}`: false, `{"max-length-bytes":50}`: true,
+		`{"max-length":4,"overflow":"reject-publish"}`: true,
+	} {
+		t.Run(policy, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				n := serving(t, 1, 1).Nodes[0]
+				ch := n.channel()
+				declareQueue(t, ch, "q", nil)
+				publishSized(t, ch, "q", 0, 3, 10)
+				b := tool{node: n, dir: t.TempDir()}
+				b.create()
+				n.purge("q")
+				must(t, setPolicy(n, policy))
+				publishSized(t, ch, "q", 7, 9, 10)
+				r, err := b.tryRestore(t.Context(), backup.RestoreOptions{IfNotEmpty: backup.Append})
+				must(t, err)
+				if fits {
+					n.holdsNumbers("q", 7, 9, 0, 3)
+					return
+				}
+				says(t, r.Losses, "would push its own 2 out")
+				n.holdsNumbers("q", 7, 9)
+			})
+		})
+	}
+}
+
+func TestRestoreNamesALengthLimitFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		_, err := n.channel().QueueDelete("q", false, false, false)
+		must(t, err)
+		must(t, setPolicy(n, `{"max-length":1}`))
+		for _, dryRun := range []bool{true, false} {
+			var obstacles []string
+			r := b.restore(backup.RestoreOptions{DryRun: dryRun, Obstacle: func(text string) { obstacles = append(obstacles, text) }})
+			says(t, obstacles, "drops the oldest 2 of its 3")
+			if q := r.Queues[0]; q.Messages != 1 || q.Dropped != 2 {
+				t.Errorf("with dry run %t the account is %+v", dryRun, q)
+			}
+		}
+	})
+}
+
+func TestRestoreOfOneQueueGivesAdvice(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		_, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: backup.Selection{Queue: "q", ToQueue: "amq.q"}})
+		if !errors.As(err, new(*backup.SelectionError)) {
+			t.Errorf("restore under a reserved name: %v", err)
+		}
+		full := b.restore(backup.RestoreOptions{}).Backup.ID
+		ch := n.channel()
+		var held rabbit.Delivery
+		held, _, err = ch.Get("q", false)
+		must(t, err)
+		says(t, b.restore(backup.RestoreOptions{IfNotEmpty: backup.Replace}).Notes, "keeps 1 unacknowledged")
+		must(t, held.Ack(false))
+		n.purge("q")
+		time.Sleep(time.Second)
+		b.create()
+		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}}).Notes, "--id "+full+" chooses an earlier backup with 3")
+	})
+}

@@ -132,17 +132,22 @@ func TestShovelKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 	}
 }
 
+// federateFanout has a link bring the messages of amq.fanout to the queue ha.to.
+func federateFanout(t *testing.T, n []*member, c *client) {
+	check(t, c.QueueBind("ha.to", "", "amq.direct", false, nil))
+	n[0].do(&state.SetParameter{
+		Vhost: "/", Component: parameter.ComponentUpstream, Name: "u", Value: `{"uri":"amqp://","exchange":"amq.fanout","prefetch-count":1}`,
+	})
+	d, err := policy.Parse(`{"federation-upstream":"u"}`, false)
+	check(t, err)
+	n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^amq.direct$", ApplyTo: policy.ApplyToAll, Definition: d}})
+	time.Sleep(3 * time.Second)
+}
+
 func TestLinkKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha.to", roomForOne)
-		check(t, c.QueueBind("ha.to", "", "amq.direct", false, nil))
-		n[0].do(&state.SetParameter{
-			Vhost: "/", Component: parameter.ComponentUpstream, Name: "u", Value: `{"uri":"amqp://","exchange":"amq.fanout","prefetch-count":1}`,
-		})
-		d, err := policy.Parse(`{"federation-upstream":"u"}`, false)
-		check(t, err)
-		n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^amq.direct$", ApplyTo: policy.ApplyToAll, Definition: d}})
-		time.Sleep(3 * time.Second)
+		federateFanout(t, n, c)
 		before := n[0].queuesNamed("federation: ")
 		c.broadcast("1", "2", "3")
 		n[0].rename("other")
@@ -153,6 +158,30 @@ func TestLinkKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 			t.Errorf("the link had %q, and has %q", before, now)
 		}
 	})
+}
+
+// Without the feature flag nothing records the old name, so the next node would not find a queue that still had it.
+func TestJobsReplaceTheirQueuesWhenTheClusterIsRenamedWithoutTheFlag(t *testing.T) {
+	for prefix, begin := range map[string]func(*testing.T, []*member, *client){
+		"shovel: ":     func(_ *testing.T, n []*member, _ *client) { setShovel(n, sourceElsewhere+fromFanout) },
+		"federation: ": federateFanout,
+	} {
+		withComputers(t, 1, "", func(t *testing.T, n []*member) {
+			startWithout(n, state.FeatureRelease3)
+			c := n[0].client().declare("ha.to", nil)
+			begin(t, n, c)
+			for _, name := range []string{"second", "third"} {
+				c.broadcast("before")
+				n[0].rename(name)
+				until(t, "the only queue has the new name", func() bool {
+					now := n[0].queuesNamed(prefix)
+					return len(now) == 1 && strings.Contains(now[0], name)
+				})
+				c.broadcast("after")
+				c.empties("ha.to", "before", "after")
+			}
+		})
+	}
 }
 
 // The release before has a quorum queue under the cluster's name, or under one that the cluster once had.
@@ -278,18 +307,22 @@ func TestShovelLeavesItsLastPosition(t *testing.T) {
 	})
 }
 
+// The new stream may be shorter or longer than the old one when the shovel finds it.
 func TestShovelBeginsAStreamAnewThatWasReplaced(t *testing.T) {
-	inCluster(t, 1, "", func(t *testing.T, n []*member) {
-		stream := rabbit.Table{"x-queue-type": "stream"}
-		c := n[0].client().declare("events", stream).declare("ha.to", nil)
-		setShovel(n, sourceHere+`,"src-queue":"events","src-predeclared":true`)
-		c.publish("events", "1", "2", "3")
-		c.empties("ha.to", "1", "2", "3")
-		_, err := c.QueueDelete("events", false, false, false)
-		check(t, err)
-		c.declare("events", stream).publish("events", "4")
-		c.empties("ha.to", "4")
-	})
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			stream := rabbit.Table{"x-queue-type": "stream"}
+			c := n[0].client().declare("events", stream).declare("ha.to", nil)
+			c.publish("events", "old")
+			setShovel(n, source+`,"src-queue":"events","src-predeclared":true`)
+			for _, bodies := range [][]string{{"1", "2", "3"}, {"4"}, {"5"}, {"6", "7", "8"}} {
+				_, err := c.QueueDelete("events", false, false, false)
+				check(t, err)
+				c.declare("events", stream).publish("events", bodies...)
+				c.empties("ha.to", bodies...)
+			}
+		})
+	}
 }
 
 // A shovel holds no more bytes than its window while the destination is full, and moves everything in order afterwards.

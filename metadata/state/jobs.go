@@ -17,6 +17,8 @@ type Position struct {
 	// Source names the stream in which Next is the first offset that has not been moved; "": the source is no stream.
 	Source string `msgpack:"s,omitempty"`
 	Next   int64  `msgpack:"n,omitempty"`
+	// Last is a fingerprint of the message before Next, which tells the stream from a later one of its name; 0: unknown.
+	Last uint64 `msgpack:"l,omitempty"`
 	// Moved counts the messages towards src-delete-after. A new value of the parameter starts it again.
 	Moved int64 `msgpack:"m,omitempty"`
 }
@@ -50,7 +52,9 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 		now.Position = p
 	case was.Position != nil && was.Position.Source == p.Source:
 		advanced := *was.Position
-		advanced.Next = max(advanced.Next, p.Next)
+		if p.Next > advanced.Next {
+			advanced.Next, advanced.Last = p.Next, p.Last
+		}
 		if c.Version == was.Version {
 			advanced.Moved = max(advanced.Moved, p.Moved)
 		}

@@ -19,18 +19,18 @@ func noteOf(p *Parameter, at *Position) *NoteProgress {
 func TestSiteAndPositionOutlastTheClustersName(t *testing.T) {
 	m, shovel := withShovel(t, "a")
 	first := m.s.ClusterName()
-	m.ok(noteOf(shovel(), &Position{Source: "x", Next: 7, Moved: 2}))
+	m.ok(noteOf(shovel(), &Position{Source: "x", Next: 7, Last: 9, Moved: 2}))
 	for _, name := range []string{"second", "third"} {
 		m.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: name})
 	}
 	other, restored := withShovel(t, "b")
 	other.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: "elsewhere"})
 	other.ok(m.s.Recreation(shovel()))
-	if p := restored(); other.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Moved: 2}) {
+	if p := restored(); other.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Last: 9, Moved: 2}) {
 		t.Errorf("site %q, want %q; position %+v", other.s.SiteOf(p), first, p.Position)
 	}
 	m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: "edited"})
-	if p := shovel(); m.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7}) {
+	if p := shovel(); m.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Last: 9}) {
 		t.Errorf("after an edit: site %q, position %+v", m.s.SiteOf(p), p.Position)
 	}
 }
@@ -48,7 +48,9 @@ func TestEarlierRunnerOnlyAdvancesThePosition(t *testing.T) {
 		{before, Position{Source: "x", Next: 8}, 8}, {before, Position{Source: "x", Next: 6}, 8},
 		{before, Position{Source: "y", Next: 9}, 8}, {shovel(), Position{Source: "x", Next: 0}, 0},
 	} {
-		if m.ok(noteOf(step.from, &step.at)); shovel().Position.Next != step.want {
+		step.at.Last = uint64(step.at.Next)
+		m.ok(noteOf(step.from, &step.at))
+		if now := shovel().Position; now.Next != step.want || now.Last != uint64(step.want) {
 			t.Errorf("after %+v of term %d: %+v", step.at, step.from.Term, shovel().Position)
 		}
 	}

@@ -100,7 +100,7 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	now.Crashes, now.OnTrial = 0, false
 	now.Site = cmp.Or(c.Site, now.Site)
 	if now.Position != nil {
-		now.Position = &Position{Source: now.Position.Source, Next: now.Position.Next}
+		now.Position = &Position{Source: now.Position.Source, Next: now.Position.Next, Last: now.Position.Last}
 	}
 	now.Position = cmp.Or(c.Position, now.Position)
 	if now.Runner == (Place{}) {

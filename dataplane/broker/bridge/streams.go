@@ -60,7 +60,7 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 	}
 	var got []amqp.Received
 	err = c.Do(func(ch *amqp.OutboundChannel) (err error) {
-		got, err = lastMessages(ctx, ch, name, doubt)
+		got, err = messagesFrom(ctx, ch, name, "last", doubt)
 		return err
 	})
 	switch {
@@ -75,8 +75,26 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 	return 0, nil
 }
 
-func lastMessages(ctx context.Context, ch *amqp.OutboundChannel, name string, wait time.Duration) ([]amqp.Received, error) {
-	tag, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: "last"})
+// StreamMessage returns the message at an offset before a stream's end; nil if the stream has lost or removed it.
+func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqp.Received, error) {
+	var got []amqp.Received
+	err := c.Do(func(ch *amqp.OutboundChannel) (err error) {
+		got, err = messagesFrom(ctx, ch, name, offset, StreamPatience)
+		return err
+	})
+	for i := range got {
+		if at, ok := Offset(&got[i]); ok && at == offset {
+			return &got[i], err
+		}
+	}
+	return nil, err
+}
+
+// messagesFrom returns the first deliveries of a consumer that starts at an x-stream-offset.
+func messagesFrom(
+	ctx context.Context, ch *amqp.OutboundChannel, name string, start any, wait time.Duration,
+) ([]amqp.Received, error) {
+	tag, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: start})
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +108,7 @@ func lastMessages(ctx context.Context, ch *amqp.OutboundChannel, name string, wa
 			return nil, ctx.Err()
 		}
 	}
-	// RabbitMQ sends its whole last chunk, whatever the prefetch, and before it answers this.
+	// RabbitMQ sends a whole chunk, whatever the prefetch, and before it answers this.
 	if err := ch.Cancel(tag); err != nil {
 		return nil, err
 	}

@@ -24,8 +24,11 @@ type buffer struct {
 	bound   map[binding]bool
 }
 
-// site stands for this cluster in the buffer's name. It stays when the cluster gets another name.
-func (l *link) site() string { return cmp.Or(l.Record.Site, l.Cluster) }
+// presentSite stands for this cluster in the name that the buffer should have now.
+func (l *link) presentSite() (site string) {
+	l.View(func(s *state.State) { site = l.site.Follow(s) })
+	return site
+}
 
 // bufferNames are the buffer's name, and those that it may have had: while it was replaced, and in earlier releases.
 func (l *link) bufferNames(site, upstreamVHost string) (name, interim, legacy string) {
@@ -43,7 +46,8 @@ func (l *link) bufferNames(site, upstreamVHost string) (name, interim, legacy st
 // openBuffer declares and binds the buffer, and takes the messages of its predecessors. A queue's arguments cannot be changed, so one with
 // other arguments is emptied and deleted while an interim queue stands in. Each step can be repeated after a failure.
 func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*buffer, error) {
-	name, interim, legacy := l.bufferNames(l.site(), l.up.VHost)
+	before := l.site.Name()
+	name, interim, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
 	b, err := l.declareBuffer(name, control)
 	if inequivalent(err) {
 		if _, err = l.declareBuffer(interim, control); inequivalent(err) { // it is bound since an earlier attempt
@@ -61,8 +65,12 @@ func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*
 	}
 	l.dropInlets(name)
 	predecessors := []string{legacy, interim}
-	if renamed, _, _ := l.bufferNames(l.Cluster, l.up.VHost); renamed != name {
-		// The cluster may have taken the name of one that it replaces.
+	// The cluster may have been renamed since the link began, or have taken the name of one that it replaces.
+	for _, site := range slices.Compact([]string{l.Cluster, before}) {
+		renamed, _, _ := l.bufferNames(site, l.up.VHost)
+		if renamed == name {
+			continue
+		}
 		if q, err := l.up.Inspect(renamed); err == nil && q.Consumers == 0 {
 			predecessors = append(predecessors, renamed)
 		}
@@ -135,11 +143,17 @@ func (l *link) clean(ctx context.Context) error {
 			return err
 		}
 	}
-	name, interim, legacy := l.bufferNames(l.site(), up.VHost)
+	name, interim, legacy := l.bufferNames(l.site.Name(), up.VHost)
 	for _, queue := range []string{name, interim, legacy} {
 		if err := up.DeleteQueue(queue); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
 			return err
 		}
 	}
 	return nil
+}
+
+// renamed reports whether presentSite would be another one.
+func (l *link) renamed() (is bool) {
+	l.View(func(s *state.State) { is = l.site.Outdated(s) })
+	return is
 }

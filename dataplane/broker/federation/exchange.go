@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,6 +16,8 @@ import (
 
 // bindingsEvery is how often the bindings here are compared with those at the upstream.
 const bindingsEvery = 250 * time.Millisecond
+
+var errRenamed = errors.New("the cluster has another name, and the link needs another queue")
 
 // followExchange keeps a queue at the upstream with the bindings that the exchange has here, and publishes its messages to the exchange.
 func (l *link) followExchange(ctx context.Context) error {
@@ -31,6 +34,7 @@ func (l *link) followExchange(ctx context.Context) error {
 		if control, err = l.up.Channel(); err != nil {
 			return err
 		}
+		defer control.Close()
 	}
 	b, err := l.openBuffer(ctx, control)
 	if err != nil {
@@ -95,6 +99,9 @@ func (l *link) followBindings(ctx context.Context, b *buffer) error {
 		case <-time.After(bindingsEvery):
 		case <-ctx.Done():
 			return nil
+		}
+		if l.renamed() {
+			return errRenamed
 		}
 		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -64,15 +65,17 @@ func (l Link) Source() string {
 // Job runs a link until it is not wanted any more.
 func (c Config) Job(l Link) bridge.Job {
 	j := bridge.Job{Key: l.key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
+	var site *bridge.Site
 	if l.Kind == state.KindExchange {
 		j = j.After(l.Record, c.Doubt, c.Note)
+		site = bridge.NewSite(l.Record, c.Cluster)
 	}
 	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
-		j.Clean = (&link{Config: c, Link: l}).clean
+		j.Clean = (&link{Config: c, Link: l, site: site}).clean
 	}
 	attempts, sizes := 0, &bridge.Sizes{}
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
-		r := &link{Config: c, Link: l, progress: p, sizes: sizes}
+		r := &link{Config: c, Link: l, progress: p, sizes: sizes, site: site}
 		uri := l.Upstream.URIs[attempts%len(l.Upstream.URIs)]
 		attempts++
 		return r.run(ctx, uri)
@@ -86,6 +89,7 @@ type link struct {
 	Link
 	progress *bridge.Progress
 	sizes    *bridge.Sizes
+	site     *bridge.Site // of an exchange's link
 	up, here *bridge.Connection
 }
 
@@ -102,10 +106,14 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 		return err
 	}
 	defer l.here.Close()
-	if l.Kind == state.KindExchange {
-		return l.followExchange(ctx)
+	if l.Kind != state.KindExchange {
+		return l.followQueue(ctx)
 	}
-	return l.followQueue(ctx)
+	for {
+		if err := l.followExchange(ctx); !errors.Is(err, errRenamed) {
+			return err
+		}
+	}
 }
 
 // flow passes the messages of an upstream queue on.

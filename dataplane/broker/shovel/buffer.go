@@ -24,8 +24,8 @@ const (
 	localSite = "(local)"
 	// bufferExpiry removes the buffer of a shovel that was cleared while its source could not be reached.
 	bufferExpiry = 7 * 24 * time.Hour
-	// flagsEvery is how often a shovel looks whether a feature flag allows it a better buffer.
-	flagsEvery = time.Second
+	// termsEvery is how often a shovel looks whether it needs another buffer.
+	termsEvery = time.Second
 )
 
 // buffer is the queue that is bound to the source exchange.
@@ -48,21 +48,29 @@ func bindingOf(source parameter.End, queue string) amqp.Binding {
 	return b
 }
 
-// flags are the feature flags by which a buffer is chosen.
-func (s *shovel) flags() [2]bool {
-	return [2]bool{s.enabled(state.FeatureBridges), s.enabled(state.FeatureRelease3)}
+// terms are what a buffer is chosen by. They do not change any more when both feature flags are enabled.
+type terms struct {
+	bridges, release3 bool
+	site              string
+}
+
+func (s *shovel) terms() (t terms) {
+	s.View(func(st *state.State) {
+		t = terms{st.FeatureEnabled(state.FeatureBridges), st.FeatureEnabled(state.FeatureRelease3), s.site.Follow(st)}
+	})
+	return t
 }
 
 // followExchange moves what is published to the source exchange.
 func (s *shovel) followExchange(ctx context.Context) error {
-	flags := s.flags()
+	chosen := s.terms()
 	b, err := s.bindBuffer(buffer{})
 	for err == nil {
 		if err := s.retire(ctx, b.earlier); err != nil || s.count.reached() {
 			return err
 		}
 		var next *buffer
-		next, err = s.moveBuffer(ctx, b, &flags)
+		next, err = s.moveBuffer(ctx, b, &chosen)
 		if err != nil || next == nil || s.count.reached() {
 			return err
 		}
@@ -71,8 +79,8 @@ func (s *shovel) followExchange(ctx context.Context) error {
 	return s.atSource(err)
 }
 
-// moveBuffer moves the messages of a buffer until the shovel ends, or a feature flag has brought it a successor.
-func (s *shovel) moveBuffer(ctx context.Context, b buffer, flags *[2]bool) (next *buffer, err error) {
+// moveBuffer moves the messages of a buffer until the shovel ends, or other terms have brought it a successor.
+func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next *buffer, err error) {
 	q, err := s.from.Inspect(b.name)
 	if err != nil {
 		return nil, s.atSource(err)
@@ -83,7 +91,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, flags *[2]bool) (next
 	replaced, watched := make(chan struct{}), make(chan error, 1)
 	go func() {
 		var err error
-		if next, err = s.awaitSuccessor(run, b, flags); err != nil {
+		if next, err = s.awaitSuccessor(run, b, chosen); err != nil {
 			stop()
 		} else if next != nil {
 			close(replaced)
@@ -100,16 +108,16 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, flags *[2]bool) (next
 	return next, err
 }
 
-// awaitSuccessor binds the next buffer as soon as a feature flag allows one, also while the destination holds messages up.
-func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, flags *[2]bool) (*buffer, error) {
-	for *flags != [2]bool{true, true} {
+// awaitSuccessor binds the next buffer as soon as the terms change, also while the destination holds messages up.
+func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*buffer, error) {
+	for !chosen.bridges || !chosen.release3 {
 		select {
-		case <-time.After(flagsEvery):
+		case <-time.After(termsEvery):
 		case <-ctx.Done():
 			return nil, nil
 		}
-		if now := s.flags(); now != *flags {
-			*flags = now
+		if now := s.terms(); now != *chosen {
+			*chosen = now
 			if next, err := s.bindBuffer(b); err != nil || next.name != b.name {
 				return &next, err
 			}
@@ -170,7 +178,7 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 		return s.from.EnsureQueue(s.bufferName(site), false, args)
 	}
 	if !s.from.URI.Local {
-		return ensure(s.site, nil)
+		return ensure(s.site.Name(), nil)
 	}
 	if s.enabled(state.FeatureRelease3) {
 		q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
@@ -181,9 +189,9 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 			return q, err
 		}
 	}
-	q, err := ensure(s.site, map[string]any{state.ArgQueueType: "quorum"})
+	q, err := ensure(s.site.Name(), map[string]any{state.ArgQueueType: "quorum"})
 	if amqp.Refused(err, amqp.PreconditionFailed) { // quorum queues are switched off
-		return ensure(s.site, nil)
+		return ensure(s.site.Name(), nil)
 	}
 	return q, err
 }
@@ -197,7 +205,7 @@ func (s *shovel) predecessors(name string) (found []string) {
 	}
 	// A queue of the name that this cluster has here was the shovel's for sure. Any other that is in use is not.
 	return slices.DeleteFunc(found, func(other string) bool {
-		if s.from.URI.Local && other == s.bufferName(s.site) {
+		if s.from.URI.Local && other == s.bufferName(s.site.Name()) {
 			return false
 		}
 		q, err := s.from.Inspect(other)
@@ -218,7 +226,7 @@ func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 		site, begins := strings.CutPrefix(q.Name, BufferPrefix+s.key.Name+" -> ")
 		site, ends := strings.CutSuffix(site, ":"+s.key.VHost)
 		alike := begins && ends && !strings.Contains(site, " -> ") && q.DeclaredType() == state.Quorum
-		known := q.Name == s.bufferName(s.site) || q.Name == s.bufferName(s.Cluster)
+		known := q.Name == s.bufferName(s.site.Name()) || q.Name == s.bufferName(s.Cluster)
 		if q.Name != name && (known || alike && bound[q.Name] != bound[name]) {
 			found = append(found, q.Name)
 		}
@@ -262,16 +270,16 @@ func (s *shovel) clean(ctx context.Context) error {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
-		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site), err)
+		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
 	}
 	defer c.Close()
 	used := now.Exchange != nil
 	if used {
 		if used, err = s.Dialer.LeadsTo(ctx, now.URIs, "/", c); err != nil {
-			return fmt.Errorf("queue '%s': %w", s.bufferName(s.site), err)
+			return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
 		}
 	}
-	names := []string{s.bufferName(s.site)}
+	names := []string{s.bufferName(s.site.Name())}
 	if c.URI.Local {
 		names = append(names, s.bufferName(localSite))
 	}

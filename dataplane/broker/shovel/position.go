@@ -3,6 +3,7 @@ package shovel
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"strings"
 	"sync"
@@ -160,7 +161,46 @@ func sameStream(a, b string) bool {
 // streamCursor follows the offsets of an attempt that reads a stream.
 type streamCursor struct {
 	name     string
-	underWay []int64
+	underWay []streamMark
+}
+
+// streamMark is a message of a stream.
+type streamMark struct {
+	offset      int64
+	fingerprint uint64
+}
+
+// fingerprint is never 0. It leaves out the headers, which a broker may encode differently each time.
+func fingerprint(d *amqp.Received) uint64 {
+	id := amqp.EditProperties(d.Properties).Text(amqp.PropMessageID)
+	return 1<<32 | uint64(crc32.Update(crc32.ChecksumIEEE(d.Body), crc32.IEEETable, []byte(id)))
+}
+
+// checkPosition returns a position in the stream as it is now. A stream that was deleted and declared again is
+// shorter than the position, or has another message before it. AMQP offers no other way to tell.
+func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
+	var replaced error
+	if at.Next > end {
+		replaced = fmt.Errorf("it was at offset %d, and the stream ends at %d", at.Next, end)
+	} else if at.Next > 0 {
+		d, err := s.from.StreamMessage(ctx, queue, at.Next-1)
+		if err != nil {
+			return at, fmt.Errorf("read offset %d of stream '%s': %w", at.Next-1, queue, err)
+		}
+		if d == nil {
+			return at, nil
+		}
+		found := fingerprint(d)
+		if at.Last != 0 && at.Last != found {
+			replaced = fmt.Errorf("the stream has another message at offset %d than before", at.Next-1)
+		}
+		at.Last = found
+	}
+	if replaced != nil {
+		s.progress.Warn("shovel begins its stream anew", replaced)
+		at.Next, at.Last = 0, 0
+	}
+	return at, nil
 }
 
 // enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position that
@@ -168,6 +208,10 @@ type streamCursor struct {
 func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
 	s.cursor = &streamCursor{name: s.streamName(queue)}
+	if s.Type == Dynamic && s.position.read().Source == "" && !s.enabled(state.FeatureRelease3) {
+		s.progress.Warn("shovel skips or repeats messages of its stream whenever it changes node",
+			fmt.Errorf("the cluster cannot remember its offset: enable the feature flag %s", state.FeatureRelease3))
+	}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
 	if err != nil {
 		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
@@ -175,17 +219,17 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	at, start := s.position.read(), args[stream.OffsetHeader]
 	switch {
 	case !sameStream(at.Source, s.cursor.name) && (start == nil || start == "next" || start == "last" && end == 0):
-		at.Next = end
+		at.Next, at.Last = end, 0
 	case !sameStream(at.Source, s.cursor.name):
 		return args, nil // the first delivery tells where that is
-	case at.Next > end:
-		s.progress.Warn("shovel begins its stream anew", fmt.Errorf("it was at offset %d, and the stream ends at %d", at.Next, end))
-		at.Next = 0
+	}
+	if at, err = s.checkPosition(ctx, queue, at, end); err != nil {
+		return nil, err
 	}
 	if s.WholeQueue && at.Source != "" {
 		s.count.left = min(s.count.left, end-at.Next)
 	}
-	s.position.change(func(p *state.Position) { p.Source, p.Next = s.cursor.name, at.Next })
+	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
 	args[stream.OffsetHeader] = at.Next
 	return args, s.replicate(ctx)
 }
@@ -196,9 +240,9 @@ func (s *shovel) delivered(ctx context.Context, d *amqp.Received) {
 		return
 	}
 	offset, _ := bridge.Offset(d)
-	s.cursor.underWay = append(s.cursor.underWay, offset)
+	s.cursor.underWay = append(s.cursor.underWay, streamMark{offset, fingerprint(d)})
 	if s.position.read().Source != s.cursor.name {
-		s.position.change(func(p *state.Position) { p.Source, p.Next = s.cursor.name, offset })
+		s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, offset, 0 })
 		_ = s.replicate(ctx) // keepReplicated repeats it
 	}
 }
@@ -214,7 +258,8 @@ func (s *shovel) moved(n int) {
 			p.Moved = s.Count - s.count.left
 		}
 		if s.cursor != nil {
-			p.Next = s.cursor.underWay[n-1] + 1
+			last := s.cursor.underWay[n-1]
+			p.Next, p.Last = last.offset+1, last.fingerprint
 			s.cursor.underWay = s.cursor.underWay[n:]
 		}
 	})

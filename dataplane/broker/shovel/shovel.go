@@ -62,7 +62,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		}
 		return j
 	}
-	s := shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key, site: cmp.Or(p.Site, c.Cluster)}
+	s := shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key, site: bridge.NewSite(p, c.Cluster)}
 	if settings.Source.Exchange != nil {
 		j.Clean = s.clean
 	}
@@ -77,7 +77,9 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 // StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
 func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
-	return complete(j, shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}, false)
+	first := shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}
+	first.site = bridge.NewSite(&state.Parameter{}, "")
+	return complete(j, first, false)
 }
 
 // complete gives a job its attempts, each of which begins as a copy of first. takenOver: another node has run it before.
@@ -126,7 +128,7 @@ type shovel struct {
 	Config
 	Definition
 	key        bridge.Key
-	site       string // stands for this cluster in the name of a buffer at another broker
+	site       *bridge.Site // stands for this cluster in the name of a buffer at another broker
 	progress   *bridge.Progress
 	attempt    int
 	count      *count

@@ -144,4 +144,11 @@ func adoptStream(t *testing.T, old, management string) {
 		t.Fatal(err)
 	}
 	oldest(old)
+	if _, err := o.try("4. Switch", "--accept streams"); err != nil {
+		t.Fatal(err)
+	}
+	publish(old, 5)
+	published -= 5
+	publish(o.c.URI(1), 10) // Warren's stream is the longer one
+	o.refuses("5. Finish", "--ignore-clients", "left in the streams log (5)")
 }

@@ -39,7 +39,11 @@ func (c *carrier) addresser(name string) *addresser {
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
 func (a *addresser) open() (*amqp.OutboundChannel, error) {
 	l := looker{conn: a.to}
-	if _, err := l.look(a.queue.Name); err != nil {
+	_, err := l.look(a.queue.Name)
+	if amqp.Refused(err, amqp.NotFound) {
+		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there: %w", err)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("find it in the other cluster: %w", err)
 	}
 	for name := range a.inlets { // they are lost with a node of the old cluster

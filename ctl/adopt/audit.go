@@ -16,10 +16,15 @@ const auditPatience = 2 * statisticsLag
 
 // audit notes the messages that are left in the source although no round finds them.
 func (c *carrier) audit(ctx context.Context, from side) error {
+	delayed, err := from.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
+	if err != nil {
+		return err
+	}
 	all, err := c.weigh(ctx, from)
 	if err != nil {
 		return err
 	}
+	c.ledger.locked(func() { c.ledger.delays = delayed.outside(all) })
 	streams := names(all, queue.isStream)
 	holds := func(q queue) bool { return q.moves() && q.Messages > 0 && !c.ledger.tally(q.Name).skipped }
 	suspects := names(all, holds)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +19,11 @@ import (
 // counting is a side that lists queues with what a function says.
 type counting struct {
 	side
-	list func() []queue
+	list    func() []queue
+	delayed delays
 }
+
+func (c counting) delays(context.Context) (delays, error) { return c.delayed, nil }
 
 func (c counting) queues(context.Context, bool) ([]queue, error) { return c.list(), nil }
 
@@ -102,4 +106,28 @@ func TestChangesFollowRedirects(t *testing.T) {
 			bt.Says(t, behind("/guarded").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil), "it redirects with")
 		}
 	}
+}
+
+// Each node of RabbitMQ counts its own delayed messages, and one of the nodes is down.
+func TestDelayedMessagesAreLeft(t *testing.T) {
+	node := func(waiting int) old {
+		return listing(t, map[string]string{"/api/exchanges/v": fmt.Sprintf(`[{"name":"plain","type":"direct"},
+			{"name":"later","type":"x-delayed-message","messages_delayed":%d},{"name":"idle","type":"x-delayed-message"},
+			{"name":"warrens","type":"x-delayed-message","messages_delayed":1}]`, waiting)})
+	}
+	o, down := node(0), listing(t, map[string]string{"/api/exchanges/v": "401 {}"})
+	if _, err := down.delays(t.Context()); err == nil {
+		t.Error("a cluster that does not answer was counted")
+	}
+	o.record.Management = slices.Concat(down.record.Management, o.record.Management, node(7).record.Management)
+	delayed, err := o.delays(t.Context())
+	bt.Check(t, err)
+	withClusters(t, func(t *testing.T, c *clusters) {
+		old := counting{delayed: delayed, list: func() []queue { return []queue{{Name: "amq.delayed.warrens"}} }}
+		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		var out admin.NodeAdoption
+		c.ledger.Answer(admin.AdoptionVersion{Account: true}, &out)
+		bt.Says(t, out.Queues, "[{amq.delayed.later 7 0 7 at least so many are delayed in exchange 'later', and follow when they are due true}]")
+		bt.Says(t, out.Notes, "more may wait in idle, later:")
+	})
 }

@@ -33,6 +33,7 @@ type Ledger struct {
 	progress time.Time // when a message was last moved, or a queue counted
 	retries  int       // that operators have asked for
 	complete uint64    // version of the record under which every queue was found empty or given up
+	delays   delays    // as of the last audit
 	notes    []string
 	faults   []string
 }
@@ -70,6 +71,7 @@ func (l *Ledger) begin(toWarren, newMove bool) {
 	l.locked(func() {
 		if newMove || toWarren != l.toWarren {
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
+			l.delays = nil
 		}
 		l.progress = time.Now()
 	})
@@ -270,6 +272,10 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		if risk != "" {
 			out.Risks[name] = risk
 		}
+	}
+	if v.Account {
+		out.Queues = append(out.Queues, l.delays.rows()...)
+		out.Notes = append(out.Notes, l.delays.notes()...)
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]

@@ -92,7 +92,7 @@ func (e estate) findings() (all []finding) {
 	add("auto-ack", "consumers without acknowledgements lose what is under way when they reconnect", pick(e.consumers, func(c consumer) (string, bool) {
 		return c.Queue.Name, !c.Acks && slices.Contains(moving, c.Queue.Name)
 	}))
-	add("delayed", "delayed messages cannot be counted, and come over when they are due; finish after the longest delay",
+	add("delayed", "delayed messages cannot all be counted, and come over when they are due; finish after the longest delay",
 		e.exchanges(func(name, kind string) bool {
 			return kind == exchange.Delayed && !slices.ContainsFunc(e.queues, func(q queue) bool { return q.Name == state.HoldingQueue(name) })
 		}))

@@ -22,6 +22,7 @@ type side interface {
 	clients(ctx context.Context) ([]client, error)
 	consumers(ctx context.Context) (all []consumer, known bool, err error)
 	links(ctx context.Context) ([]link, error)
+	delays(ctx context.Context) (delays, error)
 	// exchangeTypes are those that can be declared; nil if the import is left to decide.
 	exchangeTypes(ctx context.Context) ([]string, error)
 	declare(ctx context.Context, t topology) error

@@ -1,0 +1,86 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+
+	"warren/dataplane/exchange"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// delays are the delayed-message exchanges of a RabbitMQ, each with the least number of messages that wait in it. Its
+// plugin keeps them on the node that received them, and the HTTP API counts only those of the node that answers.
+type delays map[string]uint64
+
+// delays asks every address of the HTTP API. Several may lead to one node, so the counts cannot be added.
+func (o old) delays(ctx context.Context) (delays, error) {
+	found := delays{}
+	var failure error
+	failures := 0
+	for _, address := range o.record.Management {
+		one := o
+		one.record.Management, one.last = []string{address}, new(answered)
+		var all []struct {
+			Name, Type string
+			Delayed    uint64 `json:"messages_delayed"`
+		}
+		if err := one.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &all); err != nil {
+			failure = err
+			failures++
+			continue
+		}
+		for _, x := range all {
+			if x.Type == exchange.Delayed {
+				found[x.Name] = max(found[x.Name], x.Delayed)
+			}
+		}
+		if len(found) == 0 { // all nodes have the same exchanges
+			break
+		}
+	}
+	if failures == len(o.record.Management) {
+		return nil, failure
+	}
+	return found, nil
+}
+
+// delays are none: Warren's delayed messages wait in queues.
+func (here) delays(context.Context) (delays, error) { return nil, nil }
+
+// outside leaves out the exchanges whose messages wait in one of the queues, as they do if the old cluster is a Warren.
+func (d delays) outside(all []queue) delays {
+	out := maps.Clone(d)
+	maps.DeleteFunc(out, func(name string, _ uint64) bool {
+		return slices.ContainsFunc(all, func(q queue) bool { return q.Name == state.HoldingQueue(name) })
+	})
+	return out
+}
+
+// waiting are the exchanges, sorted, that are known to hold messages.
+func (d delays) waiting() []string {
+	return except(slices.Sorted(maps.Keys(d)), func(name string) bool { return d[name] == 0 })
+}
+
+// rows are their lines in the account, under the names of the queues that Warren has for them.
+func (d delays) rows() (all []info.QueueAccount) {
+	for _, name := range d.waiting() {
+		all = append(all, info.QueueAccount{
+			Queue: state.HoldingQueue(name), Found: d[name], Left: d[name], Stays: true,
+			Problem: fmt.Sprintf("at least so many are delayed in exchange '%s', and follow when they are due", name),
+		})
+	}
+	return all
+}
+
+// notes say what the account cannot know.
+func (d delays) notes() []string {
+	if len(d) == 0 {
+		return nil
+	}
+	return []string{"RabbitMQ counts delayed messages only on the node that is asked, so more may wait in " +
+		some(slices.Sorted(maps.Keys(d))) + ": finish after the longest delay"}
+}

@@ -1,0 +1,122 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// recountPatience is how long a finish waits for the mover to count the streams.
+const recountPatience = 2*auditPatience + statusLimit
+
+// Finish answers admin.FinishAdoption.
+func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
+	return repeatIfStale(func() error { return s.finish(ctx, c) })
+}
+
+func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
+	r, err := s.record(c.VHost)
+	if err == nil && !c.Force {
+		if err = s.nothingLeft(ctx, r, c.IgnoreClients); err != nil {
+			err = fmt.Errorf("%w (--force finishes anyway)", err)
+		}
+	}
+	for _, l := range s.links(r.vhost) { // they would begin to run here, too, and take the old cluster's messages
+		if _, imported := r.Imported[keyOf(l.Component, l.Name)]; err == nil && !r.Here && imported {
+			err = s.remove(ctx, withdrawal{vhost: r.vhost, kind: l.Component, name: l.Name})
+		}
+	}
+	if err == nil {
+		_, err = s.Propose(ctx, &state.ClearParameter{
+			Vhost: r.vhost, Component: state.ComponentAdoption, Name: state.AdoptionName, Version: r.version, Term: r.term,
+		})
+	}
+	return err
+}
+
+// nothingLeft makes sure that neither clients nor messages depend on the cluster that is not the home.
+func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool) error {
+	if r.Phase != parameter.Settled {
+		return errors.New("it is moving: wait for the move to finish")
+	}
+	if r.Here {
+		if _, err := s.noClients(ctx, r, ignoreClients); err != nil {
+			return err
+		}
+	} else if theirs, err := takeStock(ctx, s.old(r)); err != nil || theirs.Passed > 0 {
+		return cmp.Or(err, fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed))
+	}
+	_, other := s.sides(r)
+	delayed, err := other.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
+	if err != nil {
+		return err
+	}
+	all, err := other.queues(ctx, true)
+	if err != nil {
+		return err
+	}
+	if left := delayed.outside(all).waiting(); len(left) > 0 {
+		return fmt.Errorf("delayed messages are left in the cluster being retired, in the exchanges %s", some(left))
+	}
+	if err := queuesEmpty(ctx, other, all, ignoreClients); err != nil {
+		return err
+	}
+	if streams := names(all, queue.isStream); r.Here && len(streams) > 0 {
+		return s.streamsCopied(ctx, r.vhost, streams)
+	}
+	return nil
+}
+
+// queuesEmpty makes sure that a side's queues have neither messages nor consumers.
+func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
+	// A passive declaration does not count what a client holds. And it calls a quorum queue empty whose leader is slow or away.
+	held := func(q queue) bool {
+		return q.moves() && (q.Type == quorum && q.Messages > 0 || ignoreClients && q.Unacknowledged > 0)
+	}
+	if left := names(all, held); len(left) > 0 {
+		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", some(left))
+	}
+	conn, err := other.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	replicated := names(all, func(q queue) bool { return q.Type == quorum })
+	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *looker, name string) error {
+		q, err := l.look(name)
+		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
+			q, _, err = l.verify(name)
+		}
+		if q.Messages > 0 || q.Consumers > 0 {
+			return fmt.Errorf("%d messages and %d consumers are left in the cluster being retired", q.Messages, q.Consumers)
+		}
+		return err
+	})
+}
+
+// streamsCopied has the mover count again. Both clusters may have appended to a stream, so only the mover knows where
+// its copy ended.
+func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
+	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
+	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
+		if time.Now().After(end) || !pause(ctx, glance) {
+			return fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
+		}
+		account, err = s.Account(ctx, vhost)
+	}
+	left := pick(account.Queues, func(q info.QueueAccount) (string, bool) {
+		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
+	})
+	if len(left) > 0 {
+		return fmt.Errorf("messages that were not copied are left in the streams %s; copy them with a shovel", some(left))
+	}
+	return err
+}

@@ -15,9 +15,12 @@ var update = flag.Bool("update", false, "write the golden files of a new version
 
 // laterFields were added to released commands, behind a feature flag. Without them a command keeps its bytes.
 var laterFields = map[string]bool{
+	"DeclareQueue.GroupSize":         true,
+	"DeleteMember.View":              true,
 	"EnableFeature.Vhosts":           true,
 	"MirrorUnsynchronised.Unwritten": true,
 	"MirrorUnsynchronised.Written":   true,
+	"Position.Last":                  true,
 }
 
 // fill sets every field of v to something that is not zero.

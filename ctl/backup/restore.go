@@ -196,6 +196,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 			r.release(ctx)
 			return r.end(ctx)
 		}
+		if err := r.checkAlone(ctx); err != nil {
+			return err
+		}
 		r.run.Counted = before
 		if err := r.begin(ctx); err != nil {
 			return err

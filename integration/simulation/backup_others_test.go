@@ -91,17 +91,19 @@ func TestRestoreGoesOnAfterADeathAtItsEnd(t *testing.T) {
 func TestTwoRestoresAtOnceBringEachMessageOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		at     snap.Step
+		skip   int64 // so many such steps pass first
 		second backup.Selection
 		says   string
 	}{
-		"the same, before the claim": {at: snap.StepAppend, says: "see that one's account"},
-		"the same, before the count": {at: snap.StepCount, says: "see that one's account"},
-		"another, before the claim":  {at: snap.StepAppend, second: backup.Selection{Queue: "q"}, says: "another restore has come first"},
+		"the same, before the claim":      {at: snap.StepAppend, says: "see that one's account"},
+		"the same, before the count":      {at: snap.StepCount, says: "see that one's account"},
+		"the same, before the last count": {at: snap.StepCount, skip: 1, says: "see that one's account"},
+		"another, before the claim":       {at: snap.StepAppend, second: backup.Selection{Queue: "q"}, says: "another restore has come first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				n, b := purgedAfterBackup(t)
-				first := tool{n, b.dir, nth(1, stepIs(c.at), func(snap.RestoreRequest) {
+				first := tool{n, b.dir, nth(1+c.skip, stepIs(c.at), func(snap.RestoreRequest) {
 					if r, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: c.second}); err != nil || len(r.Failures) > 0 {
 						t.Errorf("the second restore: %v, %+v", err, r)
 					}

@@ -150,6 +150,10 @@ func TestCheckConfig(t *testing.T) {
 			t.Errorf("%s\nexit %d: %s\nthe start: %s", lines, code, said, atStart)
 		}
 	}
+	h.SetConfig(1, "listeners.tcp.2 = 127.0.0.1:5999\nmanagement.tcp.port = 5999")
+	if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, "both use port 5999") {
+		t.Errorf("two listeners on one port: exit %d: %s", code, said)
+	}
 	h.SetConfig(1, "log.dir = "+filepath.Join(h.Dir, "logs"))
 	before := filesBelow(t, h.Dir, os.Geteuid())
 	if code, said := run("check-config", h.DataDir(1)); code != 0 || !strings.Contains(said, h.ConfigFile(1)) {

@@ -82,7 +82,8 @@ type NodeStatus struct {
 	State       string        `msgpack:"state"`   // starting, running, paused, stopping
 	Maintenance bool          `msgpack:"maintenance"`
 	Suspended   bool          `msgpack:"suspended"` // by SuspendListeners
-	Waiting     string        `msgpack:"waiting"`   // what keeps a node that starts from being up, if it knows
+	Witness     bool          `msgpack:"witness"`
+	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 

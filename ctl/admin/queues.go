@@ -98,6 +98,8 @@ type Critical struct {
 	Cluster []string `msgpack:"cluster,omitempty"`
 	// Unmirrored says what the stop costs the queues that are meant to have one copy. That does not forbid it.
 	Unmirrored []string `msgpack:"unmirrored,omitempty"`
+	// Counted: the node has counted the cluster's votes. One of an earlier version has not.
+	Counted bool `msgpack:"counted,omitempty"`
 }
 
 // PromotionPlan is one possible promotion. Vouched: nothing that was confirmed is lost. Messages: how many the copy holds, -1

@@ -35,6 +35,10 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			}
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
 			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
+			if s.Config.Definitions != "" {
+				print(env.Stderr, "Not checked: whether the cluster has what the definitions use without defining it, such as a "+
+					"vhost. 'rabbitmqctl import_definitions --dry-run' checks that.\n")
+			}
 			return nil
 		},
 	}

@@ -49,7 +49,7 @@ func (f *fakeNode) drain(context.Context, admin.None) error { return nil }
 func (f *fakeNode) revive(context.Context, admin.None) error { return nil }
 
 func (f *fakeNode) criticalQueues(context.Context, admin.None) (admin.Critical, error) {
-	return admin.Critical{Queues: f.critical}, nil
+	return admin.Critical{Queues: f.critical, Counted: true}, nil
 }
 
 func (f *fakeNode) enableFeature(_ context.Context, t admin.Named) error {

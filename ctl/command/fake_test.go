@@ -50,6 +50,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.OnlyCopies.By(f.onlyCopies),
 		admin.Forecast.By(func(context.Context, admin.Plan) (admin.StopOutcome, error) { return admin.StopOutcome{}, nil }),
 		admin.Drain.By(f.drain), admin.Revive.By(f.revive), admin.EnableFeature.By(f.enableFeature), admin.CriticalQueues.By(f.criticalQueues),
+		admin.QuorumCritical.By(func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{Counted: true}, nil }),
 	}, []admin.Handler{
 		admin.SetPolicy.By(f.setPolicy), admin.ClearPolicy.By(f.clearPolicy), admin.ListPolicies.From(f.listPolicies),
 		admin.SetOperatorPolicy.By(f.setOperatorPolicy), admin.ClearOperatorPolicy.By(f.clearOperatorPolicy),

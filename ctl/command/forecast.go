@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -76,4 +77,17 @@ func checkReset(ctx context.Context, c *call, node Client) error {
 		return nil
 	}
 	return nil // without a member that answers, the reset itself is refused
+}
+
+// reportFailovers names the queues that go on without the messages that only a forgotten node had.
+func (c *call) reportFailovers(lose admin.Fates, node string) {
+	for _, q := range lose.Queues {
+		if q.To != "" {
+			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' goes on from its copy on %s, without the messages that only %s had",
+				q.Name, q.VHost, q.To, node))
+		}
+	}
+	if more := lose.Count - len(lose.Queues); more > 0 {
+		c.warn(fmt.Sprintf("%d more queues may have lost messages; 'warren doctor' lists them", more))
+	}
 }

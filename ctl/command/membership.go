@@ -210,6 +210,7 @@ func forgetNodeCommand() command {
 				return err
 			}
 			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // an older node does not say
+			cost, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {
 			case admin.CodeNotFound:
@@ -218,6 +219,7 @@ func forgetNodeCommand() command {
 				return errorf(exitUnavailable, "RabbitMQ on node %[1]s must be stopped with 'rabbitmqctl -n %[1]s stop_app' before it can be removed", target)
 			}
 			if err == nil {
+				c.reportFailovers(cost.Lose, target)
 				for _, q := range only {
 					print(c.env.Stderr, fmt.Sprintf("Deleted queue '%s' in vhost '%s': its only copy was on %s\n", q.Name, q.VHost, target))
 				}

@@ -57,6 +57,11 @@ func TestFindings(t *testing.T) {
 		{func(*Facts) {}, ""},
 		{func(f *Facts) { f.LastBackup = time.Time{} }, "note no_backup"},
 		{func(f *Facts) { f.LastBackup = now.Add(-27 * time.Hour) }, "warning backup_old"},
+		{func(f *Facts) {
+			q := f.Outlook.Queues[0]
+			q.Type, q.Voters, q.Members = state.Quorum, 2, q.Members[:2]
+			f.Outlook.Nodes[2].Witness = true
+		}, "note queues_without_spare"},
 		{validFor(31 * 24 * time.Hour), ""},
 		{validFor(29 * 24 * time.Hour), "warning certificate"},
 		{validFor(-time.Second), "critical certificate"},

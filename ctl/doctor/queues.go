@@ -12,7 +12,7 @@ import (
 )
 
 // queueTroubles are the queues by what is wrong with them.
-type queueTroubles struct{ down, refusing, lost, unknown, oneDisk, short, unmirrored subjects }
+type queueTroubles struct{ down, refusing, lost, unknown, oneDisk, short, unmirrored, noSpare subjects }
 
 func (e *examination) queues() {
 	var t queueTroubles
@@ -36,6 +36,8 @@ func (e *examination) queues() {
 			t.short.add(q.Vhost, q.Name, fmt.Sprintf("%d of %d copies", copies, wanted))
 		case copies == 1 && several && q.Durable && !q.Exclusive:
 			t.unmirrored.add(q.Vhost, q.Name, "on "+q.Master)
+		case copies > 1 && copies == q.MinCopies():
+			t.noSpare.add(q.Vhost, q.Name, fmt.Sprintf("a confirm needs all of its %d copies", copies))
 		}
 	}
 	e.reportOutages(t)
@@ -107,6 +109,11 @@ func (e *examination) reportRisks(t queueTroubles) {
 	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
 		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
 		Cause: "Some mirrors are away or not synchronised.",
+	}, e.explain)
+	e.addAbout(t.noSpare, "queue cannot spare a copy", "queues cannot spare a copy", admin.Finding{
+		Kind: "queues_without_spare", Severity: admin.SeverityNote,
+		Cause: "A confirm needs every copy, so publishes are not confirmed while one of their nodes is away.",
+		Cure:  "Give a quorum queue or stream a third member, and a classic queue more copies than its ha-min-in-sync.",
 	}, e.explain)
 	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
 		Kind: "queues_unmirrored", Severity: admin.SeverityNote,

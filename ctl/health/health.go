@@ -10,6 +10,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
 )
 
 // Alarms returns the alarms of one node, or of all for "".
@@ -94,7 +96,11 @@ func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
 	critical, err := request.Ask(ctx, node, admin.None{})
 	if request == admin.QuorumCritical && admin.CodeOf(err) == admin.CodeUnsupported {
-		return Verdict{}, nil // a node of an earlier version: no queue needs a majority yet
+		critical, err = admin.Critical{}, nil // a node of an earlier version: no queue needs a majority yet
+	}
+	if err == nil && !critical.Alone && !critical.Counted {
+		critical.Cluster, err = majorityCosts(ctx, node)
+		critical.Costs = critical.Cluster
 	}
 	if err != nil || critical.Alone {
 		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
@@ -108,4 +114,30 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
 	}
 	return v, nil
+}
+
+// majorityCosts says what the stop of a node of an earlier version, which does not count votes itself, would cost the
+// cluster as a whole.
+func majorityCosts(ctx context.Context, node admin.Node) ([]string, error) {
+	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	var outlook forecast.Cluster
+	for _, n := range cluster.Nodes {
+		status := state.NodeDown
+		for _, known := range []state.NodeStatus{state.NodeRunning, state.NodeDraining, state.NodeStopped} {
+			if n.Status == known.String() {
+				status = known
+			}
+		}
+		outlook.Nodes = append(outlook.Nodes, &state.Node{Name: n.Name, Status: status, Witness: n.Witness})
+		if n.Voter {
+			outlook.Voters = append(outlook.Voters, n.Name)
+		}
+	}
+	for _, unreachable := range cluster.Unreachable {
+		outlook.Silent = append(outlook.Silent, unreachable.Node)
+	}
+	return forecast.Of(outlook, forecast.Stop(cluster.Node)).ClusterCosts(), nil
 }

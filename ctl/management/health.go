@@ -181,13 +181,15 @@ func (r *request) checkCertificates() (any, error) {
 // checkInService answers probes that have no credentials: whether the node serves clients.
 func (r *request) checkInService() (any, error) {
 	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil || s.Running && !s.Maintenance && !s.Suspended {
+	if err != nil || s.Running && !s.Maintenance && !s.Suspended && !s.Witness {
 		if err == nil && len(r.refusedVHosts()) > 0 {
 			return unhealthy("the node refuses the clients that it passes through: it cannot reach the old cluster (warren adopt status)", nil)
 		}
 		return healthyUnless(err)
 	}
 	switch {
+	case s.Witness:
+		s.State = "a witness"
 	case s.Maintenance && s.Running:
 		s.State = "in maintenance"
 	case s.Suspended:

@@ -72,6 +72,8 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		case f.Moves():
 			successor = f.After.Master
 			fate(&out.Move, f.Before, successor)
+		case f.Loses && f.After.Status == state.QueueRunning: // it was down, and a copy is promoted
+			successor = f.After.Master
 		}
 		if f.Loses {
 			fate(&out.Lose, f.Before, successor)
@@ -86,9 +88,11 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	return out
 }
 
-// lossesOfReplicated says which messages would be lost although their queues are meant to have several copies.
+// lossesOfReplicated says which messages would be lost although their queues are meant to have several copies,
+// and although no policy accepts that.
 func lossesOfReplicated(o forecast.Outcome) []string {
-	return forecast.Outcome{Queues: o.Where(func(f forecast.Fate) bool { return f.Replicated && f.Loses })}.Costs()
+	unaccepted := func(f forecast.Fate) bool { return f.Replicated && f.Loses && !f.FailsOver() }
+	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 
 // checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
@@ -132,7 +136,7 @@ func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutc
 
 func (a *adapter) critical(danger masters.Danger) admin.Critical {
 	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
-	out.Costs = danger.Costs()
+	out.Costs, out.Counted = danger.Costs(), true
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster

@@ -39,7 +39,7 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 // checkStart returns all faults that a start would find in the files that the configuration names.
 func checkStart(settings broker.Config) error {
 	_, ofDefinitions := definitionsToLoad(settings.Config)
-	faults := []error{ofDefinitions, broker.Check(settings)}
+	faults := []error{ofDefinitions, broker.Check(settings), settings.SharedPorts()}
 	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)

@@ -19,6 +19,8 @@ type Fate struct {
 	TooFewNodes bool
 	// Homeless: the queue's policy lists its nodes, and none of them remains.
 	Homeless bool
+
+	masterFailed bool // the node of its last master is down without having stopped in good order
 }
 
 func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node) {
@@ -28,6 +30,9 @@ func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Nod
 		allowed := func(n *state.Node) bool { return slices.Contains(listed, n.Name) }
 		f.Homeless = slices.ContainsFunc(nodesBefore, allowed) && !slices.ContainsFunc(nodesAfter, allowed)
 	}
+	f.masterFailed = slices.ContainsFunc(nodesBefore, func(n *state.Node) bool {
+		return n.Name == f.Before.Master && n.Status == state.NodeDown
+	})
 	if after == nil {
 		f.Loses = f.Before.Durable && !f.Before.Exclusive
 		return
@@ -84,6 +89,13 @@ func (f Fate) WithoutQuorum() bool {
 // Harmed says whether a replicated queue suffers what its copies are there to prevent.
 func (f Fate) Harmed() bool {
 	return f.Replicated && (f.Loses || f.Deleted() || f.Stops() || f.Refuses())
+}
+
+// FailsOver says whether the queue is down since its master's node has failed, and goes on from another copy as its
+// ha-promote-on-failure asks. The cluster would have done the same unasked, had that copy been up at the failure.
+func (f Fate) FailsOver() bool {
+	return f.masterFailed && !runs(f.Before) && runs(f.After) && !f.Before.DeclaredType().ByMajority() &&
+		f.Before.Effective.HA().PromoteOnFailure == "always"
 }
 
 // Where selects fates.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/hex"
 	"flag"
 	"fmt"
@@ -20,8 +21,12 @@ var laterFields = map[string]bool{
 	"EnableFeature.Vhosts":           true,
 	"MirrorUnsynchronised.Unwritten": true,
 	"MirrorUnsynchronised.Written":   true,
-	"Position.Last":                  true,
+	"SetParameter.Position":          true,
+	"SetParameter.Site":              true,
 }
+
+// laterCommands have a file of their own, so that the file of a release never changes.
+var laterCommands = map[string]string{"*state.NoteProgress": "commands-warren_0_3.txt"}
 
 // fill sets every field of v to something that is not zero.
 func fill(v reflect.Value, n *int64) {
@@ -69,7 +74,14 @@ func TestGoldenCommands(t *testing.T) {
 		}
 		lines = append(lines, fmt.Sprintf("%T %s", cmd, hex.EncodeToString(data)))
 	}
-	golden(t, "commands.txt", []byte(strings.Join(lines, "\n")+"\n"))
+	files := map[string]string{}
+	for _, line := range lines {
+		name, _, _ := strings.Cut(line, " ")
+		files[cmp.Or(laterCommands[name], "commands.txt")] += line + "\n"
+	}
+	for name, text := range files {
+		golden(t, name, []byte(text))
+	}
 	for i, line := range lines {
 		_, text, _ := strings.Cut(line, " ")
 		data, err := hex.DecodeString(text)

@@ -35,8 +35,18 @@ func initials(b *bt.Broker) (letters string) {
 	return letters
 }
 
-// The source's answer to a cancel comes behind what it has sent. What does not fit is neither kept nor acknowledged.
+// What does not fit is neither kept nor acknowledged. The source may answer the cancel before it has sent all that the
+// prefetch allows, and then nothing overflows, so the scene is repeated until something has.
 func TestOverflowGoesBackToTheSource(t *testing.T) {
+	for range 100 {
+		if overflows(t) || t.Failed() {
+			return
+		}
+	}
+	t.Error("no run has overflowed")
+}
+
+func overflows(t *testing.T) (overflowed bool) {
 	withLargeMessages(t, func(t *testing.T, m *move, budget *amqp.Budget) {
 		pause := make(chan struct{})
 		m.Pause = pause
@@ -51,14 +61,17 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 			t.Errorf("%d bytes are held after the cancel", held)
 		}
 		m.to.Queues.Release(m.to.ID("q"))
-		if err := <-m.ended; !errors.Is(err, errOverflow) {
+		err := <-m.ended
+		if overflowed = errors.Is(err, errOverflow); err != nil && !overflowed {
 			t.Errorf("the run ended with %v", err)
 		}
 		bt.Settle()
-		if got := initials(m.to) + "|" + initials(m.from); got != "abcde|fghijklmnopqrst" || budget.Held() != 0 {
-			t.Errorf("moved|left: %s; %d bytes are held", got, budget.Held())
+		moved, left := initials(m.to), initials(m.from)
+		if moved+left != "abcdefghijklmnopqrst" || len(moved) > 5 || overflowed && len(moved) < 5 || budget.Held() != 0 {
+			t.Errorf("moved %s, left %s; %d bytes are held", moved, left, budget.Held())
 		}
 	})
+	return overflowed
 }
 
 // A job that knows its messages to be large asks for no more than fit, and for more when they have become small.

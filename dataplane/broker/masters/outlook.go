@@ -49,7 +49,9 @@ func (m *Masters) Critical(closed ...string) Danger {
 // QuorumCritical is the danger of a stop for the cluster, and for the quorum queues and streams that need this node for
 // their majority or have none although it is a member.
 func (m *Masters) QuorumCritical(closed ...string) Danger {
-	return m.danger(closed, forecast.Fate.WithoutQuorum)
+	danger := m.danger(closed, forecast.Fate.WithoutQuorum)
+	danger.Unmirrored = forecast.Outcome{} // classic queues are the question of Critical
+	return danger
 }
 
 func (m *Masters) danger(closed []string, forbids func(forecast.Fate) bool) Danger {

@@ -5,21 +5,37 @@ import { count } from '../lib/format.js';
 import { command, link, mark } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 
+/** @typedef {{ vhost: string, name: string, detail: string }} Subject */
+/**
+ * @typedef {{ kind: string, severity: string, node?: string, summary: string, cause: string, cure: string, command: string,
+ *   count: number, subjects?: Subject[] }} Finding
+ */
+
+/** @type {Record<string, string>} */
 const marks = { critical: 'bad', warning: 'warn', note: 'off' };
+/** @type {Record<string, string[]>} */
 const screens = { shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
 const named = 12;
 
+/** @param {Finding} f */
 const aboutQueues = (f) => f.kind.startsWith('queues_') || f.kind === 'messages_lost';
 
-// subjects names the first queues, shovels or links of a finding, and says how many it leaves out.
+/**
+ * Names the first queues, shovels or links of a finding, and says how many it leaves out.
+ * @param {Finding} f
+ */
 function subjects(f) {
-  const shown = f.subjects.slice(0, named);
+  const shown = (f.subjects ?? []).slice(0, named);
   const more = f.count > shown.length && h('span', { class: 'quiet' }, `and ${count(f.count - shown.length)} more`);
   if (aboutQueues(f)) return h('p', { class: 'names' }, shown.map((s) => h('a', { href: to(['queues', s.vhost, s.name]), title: s.detail }, s.name)), more);
   return [shown.map((s) => h('p', {}, s.name, h('span', { class: 'second' }, ' · ', s.detail))), more];
 }
 
-// finding is a row of the overview's list of what is wrong. mayMonitor: the user may open the pages of nodes.
+/**
+ * A row of the overview's list of what is wrong.
+ * @param {Finding} f
+ * @param {boolean} mayMonitor whether the user may open the pages of nodes
+ */
 export function finding(f, mayMonitor) {
   const where = screens[f.kind] ?? (aboutQueues(f) ? ['copies'] : mayMonitor && f.node && ['nodes', f.node]);
   return h('li', { key: `${f.kind}\n${f.node}\n${f.subjects ? '' : f.summary}` }, mark(marks[f.severity]),

@@ -1,0 +1,47 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+)
+
+// SharedPorts is an error for each two listeners of the node that cannot both be opened. Parse accepts them, since a
+// node serves without an HTTP listener that has lost its port to an AMQP listener.
+func (c *Config) SharedPorts() error {
+	type use struct {
+		key string
+		at  Listener
+	}
+	uses := []use{
+		{"warren.internode.listen", c.Internode.Listen},
+		{"management.tcp.port", c.Management.TCP}, {"management.ssl.port", c.Management.SSL},
+		{"prometheus.tcp.port", c.Prometheus.TCP}, {"prometheus.ssl.port", c.Prometheus.SSL},
+	}
+	if !c.Witness {
+		for _, at := range c.Listeners {
+			uses = append(uses, use{"listeners.tcp", at})
+		}
+		for _, at := range c.SSLListeners {
+			uses = append(uses, use{"listeners.ssl", at})
+		}
+	}
+	var faults []error
+	for i, a := range uses {
+		for _, b := range uses[:i] {
+			if a.key != b.key && a.at.Port != 0 && a.at.Port == b.at.Port && overlap(a.at.Host, b.at.Host) {
+				faults = append(faults, fmt.Errorf("%s and %s both use port %d: give one of them another", b.key, a.key, a.at.Port))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// overlap says whether two hosts of listeners have an address in common.
+func overlap(a, b string) bool {
+	everywhere := func(host string) bool {
+		address, err := netip.ParseAddr(host)
+		return host == "" || err == nil && address.IsUnspecified()
+	}
+	return a == b || everywhere(a) || everywhere(b)
+}

@@ -43,3 +43,23 @@ func TestBackupOfChosenVirtualHosts(t *testing.T) {
 		p.says(c.Ctl(1, "list_queues", "-p", "first", "name", "messages"), step.want)
 	}
 }
+
+// A restore gives guest no right that the backup denies it, and names a user that it brings back from deletion.
+func TestRestoreOfRights(t *testing.T) {
+	t.Parallel()
+	p, old, fresh := readBackupPage(t), cluster.Start(t, 1), cluster.Start(t, 1)
+	old.Ctl(1, "add_user", "leaver", "secret")
+	old.Ctl(1, "clear_permissions", "guest")
+	p.shell(old, "warren backup create -n rabbit@host1 /backup/rights", 0)
+
+	restore := "warren backup restore -n rabbit@host1 /backup/rights"
+	p.says(p.shell(fresh, restore+" --dry-run", 0), "guest has no permissions")
+	p.says(fresh.Ctl(1, "list_permissions"), "guest")
+	p.shell(fresh, restore, 0)
+	if listed := fresh.Ctl(1, "list_permissions"); strings.Contains(listed, "guest") {
+		t.Errorf("guest has permissions that the backup lacks:\n%s", listed)
+	}
+
+	old.Ctl(1, "delete_user", "leaver")
+	p.says(p.shell(old, restore, 0), "deleted since the backup", "leaver")
+}

@@ -199,10 +199,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	for _, o := range differing {
 		r.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
 	}
-	if !r.rehearsal && len(r.VHosts) == 0 && len(b.VHosts) == 0 && catalog.KeepsDefaultUser(r.wanted, present) {
-		r.note("this cluster has the user guest with its default password, and the backup has no such user; " +
-			"rabbitmqctl delete_user guest removes it")
-	}
+	r.planRights(all, present, absent)
 	for _, o := range absent {
 		if catalog.Publishes(o) {
 			r.late = append(r.late, o)

@@ -94,6 +94,8 @@ type restoration struct {
 	queues    []*destination
 	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
 	wanted, early, late []catalog.Object
+	// revokes: guest is to lose the permission that a new cluster gives it.
+	revokes bool
 
 	listing sync.Mutex
 	listed  time.Time
@@ -162,6 +164,9 @@ func checkVersion(c admin.BackupClusterInfo) error {
 // carryOut is a restore after its plan. The record of the run goes last, so that every interruption leaves it.
 func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	if err := r.revoke(ctx); err != nil {
 		return err
 	}
 	if err := r.define(ctx, r.early, defineMode{announce: true, count: true}); err != nil {

@@ -187,6 +187,16 @@ func KeepsDefaultUser(wanted, present []Object) bool {
 	return i >= 0 && isDefault(present[i]) && !slices.ContainsFunc(wanted, isGuest)
 }
 
+// SurplusPermission reports whether guest has the permission in "/" that every new cluster gives it, although the
+// wanted objects have that virtual host without it. known says whether the backup, all, has the user at all.
+func SurplusPermission(all, wanted, present []Object) (surplus, known bool) {
+	permits := func(o Object) bool { return o.Kind == Permission && o.VHost == "/" && o.Name == defaultUser }
+	surplus = slices.ContainsFunc(wanted, func(o Object) bool { return o.Kind == VHost && o.VHost == "/" }) &&
+		!slices.ContainsFunc(wanted, permits) &&
+		slices.ContainsFunc(present, func(o Object) bool { return permits(o) && isDefault(o) })
+	return surplus, slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && o.Name == defaultUser })
+}
+
 // Transfers reports whether an object is a shovel or a federation upstream.
 func Transfers(o Object) bool {
 	return o.Kind == Parameter && (o.Detail == parameter.ComponentShovel || o.Detail == parameter.ComponentUpstream)

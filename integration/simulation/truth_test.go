@@ -291,6 +291,31 @@ func TestStagedVacate(t *testing.T) {
 	})
 }
 
+// A successor that dies while it is filled has not taken anybody's place.
+func TestStagedVacateWithoutSuccessor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, followers, outside := slowQuorumQueue(t)
+		leader, vacancy := c.Nodes[0], admin.Vacancy{Node: followers[0].Name()}
+		vacated := make(chan error)
+		go func() { vacated <- order(leader, admin.Vacate, vacancy) }()
+		time.Sleep(time.Second)
+		chosen := func(n *Node) bool {
+			return slices.ContainsFunc(leader.ring("quorum").Members, func(m admin.RingMember) bool { return m.Node == n.Name() })
+		}
+		successor := outside[slices.IndexFunc(outside, chosen)]
+		successor.Kill()
+		if err := <-vacated; err == nil || !strings.Contains(err.Error(), "2 of 3 complete copies") {
+			t.Errorf("without a successor: %v", err)
+		}
+		successor.Start()
+		insist(leader, admin.Vacate, vacancy)
+		if got := leader.complete("quorum"); len(got) != 3 || slices.Contains(got, vacancy.Node) {
+			t.Errorf("the complete copies are on %v", got)
+		}
+	})
+}
+
 func TestStagedDeleteMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,8 @@ const vacatedAtOnce = 32
 
 // Vacate prepares the removal of a node that has no masters. Each mirror on it gives its place to a node that stays, if
 // the policy leaves that choice to the cluster and there is one. Vacate returns when the copies on the nodes that stay
-// are complete. leaving are all nodes that are being removed.
+// are complete, and with an *UnsafeError if one cannot be, since its node is away. leaving are all nodes that are being
+// removed.
 func (m *Masters) Vacate(ctx context.Context, node string, leaving []string) error {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) { queues = s.Queues() })
@@ -43,7 +44,7 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 		} else if to, ok := m.successor(q, node, leaving); ok {
 			_, err = m.metadata.Propose(ctx, &state.MoveMirror{Queue: id, From: node, To: to})
 		} else {
-			return nil
+			return m.checkSuccessors(q, node, leaving)
 		}
 		if errors.Is(err, state.ErrFeature) {
 			return nil // the copy is replaced after the removal
@@ -52,6 +53,34 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 			return fmt.Errorf("copy %s to the nodes that stay: %w", nameOf(q), errors.Join(err, ctx.Err()))
 		}
 	}
+}
+
+// checkSuccessors refuses the removal of a complete copy that others should have replaced by now.
+func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string) error {
+	if own, _ := q.Member(node); !own.Synchronised {
+		return nil
+	}
+	absent := m.absent()
+	var complete []string
+	for _, member := range q.Members {
+		if member.Synchronised && member.Node != node && !slices.Contains(absent, member.Node) {
+			complete = append(complete, member.Node)
+		}
+	}
+	// A node that leaves later counts for as long as it has a complete copy.
+	left := slices.DeleteFunc(slices.Clone(m.OutlookOf().Nodes), func(n *state.Node) bool {
+		return slices.Contains(leaving, n.Name) && !slices.Contains(complete, n.Name)
+	})
+	needed := q.CopiesWanted(left)
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
+		needed = min(needed, 2) // nobody takes the copy's place, so the question is only whether a mirror is left
+	}
+	if len(complete) >= needed {
+		return nil
+	}
+	return &UnsafeError{fmt.Sprintf("%s would have %d of %d complete copies without the one on %s, because a node that "+
+		"should hold another is down or in maintenance; bring that node back or forget it, or use --force",
+		nameOf(q), len(complete), needed, node)}
 }
 
 // successor is the node that is to take the place of a queue's mirror; ok is false if there is none, or it has.

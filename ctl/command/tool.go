@@ -364,8 +364,8 @@ func (c *call) document(v any) error {
 	if err != nil {
 		return err
 	}
-	print(c.env.Stdout, string(text)+"\n")
-	return nil
+	_, err = io.WriteString(c.env.Stdout, string(text)+"\n")
+	return err
 }
 
 // withClient makes a run function of one that needs a connection.

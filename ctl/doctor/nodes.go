@@ -137,6 +137,7 @@ func (e *examination) nodes() {
 		report, answers := e.Reports[n.Name]
 		status := report.Status
 		switch {
+		case !answers && e.Cluster.Knowledge.Cause != "": // the trouble is here, and says nothing about that node
 		case !answers:
 			e.absent(n)
 		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
@@ -195,8 +196,9 @@ func (e *examination) absent(n info.Node) {
 	}
 	switch n.Status {
 	case "down":
-		f.Summary, f.Cause = n.Name+" is down", "It has crashed or is cut off. "+silence
+		f.Summary, f.Cause = n.Name+" is down", "It has crashed, is cut off, or has a disk that failed. "+silence
 		if !e.Cluster.Knowledge.Stale {
+			f.Cure += " If it runs, 'warren doctor' on its host names the cause."
 			f.Cure += " If it will not come back, remove it: " + e.ctl("forget_cluster_node", n.Name)
 		}
 	case "stopped":

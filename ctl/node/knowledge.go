@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -16,6 +17,9 @@ func (a *adapter) knowledge() admin.Knowledge {
 	k.Age, k.Stale = a.n.Stale()
 	if k.Stale && a.n.Votes().Majority() {
 		k.Cause = a.n.Paused()
+	}
+	if k.Stale { // a node with a bad disk falls silent, which makes its peers look silent to it
+		k.Cause = cmp.Or(a.n.DiskTrouble(), k.Cause)
 	}
 	for _, node := range a.n.Silent() {
 		k.Unreachable = append(k.Unreachable, admin.Silence{Node: node, For: a.n.Quiet(node)})

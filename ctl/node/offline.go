@@ -3,7 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
 
 	"warren/ctl/admin"
 	"warren/ctl/launch"
@@ -39,7 +43,7 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 // checkStart returns all faults that a start would find in the files that the configuration names.
 func checkStart(settings broker.Config) error {
 	_, ofDefinitions := definitionsToLoad(settings.Config)
-	faults := []error{ofDefinitions, broker.Check(settings), settings.SharedPorts()}
+	faults := []error{ofDefinitions, broker.Check(settings), settings.SharedPorts(), checkWritable(settings.DataDir)}
 	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)
@@ -51,6 +55,20 @@ func checkStart(settings broker.Config) error {
 		faults = append(faults, err)
 	}
 	return errors.Join(faults...)
+}
+
+// checkWritable is an error if this user can neither write to the data directory nor create it.
+func checkWritable(dataDir string) error {
+	for dir := dataDir; ; dir = filepath.Dir(dir) {
+		err := unix.Access(dir, unix.W_OK)
+		if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("data directory %s: cannot write to %s: %w", dataDir, dir, err)
+		}
+		return nil
+	}
 }
 
 // definitionsToLoad reads and checks the definitions that the configuration names.

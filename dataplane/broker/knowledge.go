@@ -73,6 +73,9 @@ func (n *Node) Votes() forecast.Votes {
 	return votes
 }
 
+// DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
+func (n *Node) DiskTrouble() string { return n.storage.Unfit(n.meta.Stalled()) }
+
 // Stale says whether this node is out of touch with a majority, so that its metadata may be out of date. age is for how
 // long; it is negative if they are from before the node's start.
 func (n *Node) Stale() (age time.Duration, stale bool) {

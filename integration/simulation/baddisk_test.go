@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,6 +111,9 @@ func badDisk(t *testing.T, kind string, node int, apart bool) {
 		t.Errorf("queues do not serve within %s", serves)
 	}
 	time.Sleep(2 * time.Minute)
+	if d, err := c.Nodes[node].diagnose(); err != nil || len(d.Findings) == 0 || !strings.Contains(d.Findings[0].Cause, "its disk") {
+		t.Errorf("the doctor does not name the disk: %+v, %v", d, err)
+	}
 	mend()
 	c.synchronised()
 	for _, n := range c.Nodes {

@@ -81,7 +81,11 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 			damaged = append(damaged, q.noteWritten()...)
 		}
 		q.forgetVoucher(c.Node)
-		s.reviveUnvouched(index, q)
+		var empty []string
+		if !c.Written && s.FeatureEnabled(FeatureUnwritten) && s.FeatureEnabled(FeatureRelease3) {
+			empty = []string{c.Node}
+		}
+		s.reviveUnvouched(index, q, empty...)
 		s.assign(q)
 	case c.Node == q.Master:
 		s.chooseAgain(q, m)

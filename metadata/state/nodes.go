@@ -165,17 +165,20 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 
 // reviveUnvouched applies the promotion table for "none synchronised" to a queue that is down and for which nobody vouches
 // any more: under always, the oldest member whose node is up goes on with what it has. It counts as a loss.
-func (s *State) reviveUnvouched(index uint64, q *Queue) {
+// The members named empty are known to have nothing, and go on only if no other can.
+func (s *State) reviveUnvouched(index uint64, q *Queue, empty ...string) {
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) {
 		return
 	}
-	for _, m := range q.byAge(MemberJoining) {
-		if m.JoinIndex == 0 {
-			continue
+	for _, takeEmpty := range []bool{false, true} {
+		for _, m := range q.byAge(MemberJoining) {
+			if m.JoinIndex == 0 || slices.Contains(empty, m.Node) != takeEmpty {
+				continue
+			}
+			p := q.member(m.Node)
+			p.State, p.JoinIndex = MemberUp, index
+			q.promote(m.Node, true)
+			return
 		}
-		p := q.member(m.Node)
-		p.State, p.JoinIndex = MemberUp, index
-		q.promote(m.Node, true)
-		return
 	}
 }

@@ -316,6 +316,24 @@ func TestStagedVacateWithoutSuccessor(t *testing.T) {
 	})
 }
 
+func TestStagedNewMemberDies(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, followers, outside := slowQuorumQueue(t)
+		member := func(n *Node) admin.Membership {
+			return admin.Membership{VHost: "/", Name: "quorum", Type: "quorum", Node: n.Name()}
+		}
+		must(t, order(c.Nodes[0], admin.AddMember, member(outside[0])))
+		deleted := make(chan error)
+		go func() { deleted <- order(c.Nodes[0], admin.DeleteMember, member(followers[0])) }()
+		time.Sleep(time.Second)
+		outside[0].Kill()
+		if err := <-deleted; admin.CodeOf(err) != admin.CodeUnsafe {
+			t.Errorf("deleting a member whose successor has died: %v", err)
+		}
+	})
+}
+
 func TestStagedDeleteMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -352,5 +370,34 @@ func TestStagedForgetLastCopy(t *testing.T) {
 			t.Fatalf("forgetting the only complete copy: %v", err)
 		}
 		must(t, order(stays, admin.ForgetNode, admin.Removal{Name: lost.Name(), Force: true}))
+	})
+}
+
+// An outdated mirror has more to offer than a last master that returns without its disk.
+func TestStagedEmptyMasterYields(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, 1, 5)
+		master := c.Nodes[0]
+		master.declareForecastQueue("single")
+		must(t, setPolicy(master, `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`))
+		c.Eventually(time.Minute, "the mirror is complete", func() bool { return len(master.complete("single")) == 2 })
+		complete := master.complete("single")
+		mirror := c.Nodes[1+slices.IndexFunc(c.Nodes[1:], func(n *Node) bool { return slices.Contains(complete, n.Name()) })]
+		mirror.Kill()
+		c.Eventually(time.Minute, "the master is alone", func() bool { return len(master.complete("single")) == 1 })
+		master.wipe()
+		time.Sleep(missed)
+		mirror.Start()
+		time.Sleep(missed)
+		master.PowerOn()
+		var messages int
+		c.Eventually(time.Minute, "the queue confirms", func() (ok bool) {
+			messages, ok = mirror.confirms("single")
+			return ok
+		})
+		if messages < backlog {
+			t.Errorf("the queue has %d of the mirror's %d messages", messages, backlog)
+		}
 	})
 }

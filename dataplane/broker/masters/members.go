@@ -78,10 +78,20 @@ func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string) (
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
 		defer cancel()
 	}
+	var awaited []string
 	for {
 		leaving, _ := q.Member(node)
 		behind := m.catchingUp(q, node)
-		if !leaving.Synchronised || len(behind) == 0 {
+		if !leaving.Synchronised {
+			break
+		}
+		for _, name := range awaited {
+			if member, has := q.Member(name); has && !member.Synchronised && !slices.Contains(behind, name) {
+				return nil, &UnsafeError{fmt.Sprintf("%s keeps its member on %s, because node %s has gone before its copy "+
+					"was complete; bring that node back, or use --force", nameOf(q), node, name)}
+			}
+		}
+		if awaited = behind; len(behind) == 0 {
 			break
 		}
 		if !pause(ctx, syncPoll) {

@@ -20,7 +20,7 @@ func (r *request) tryStop() (any, error) {
 	case "removal":
 		plan.Remove = node
 	default:
-		return nil, badRequest("reason must be shutdown or failure, lost-disk or removal, not %q", reason)
+		return nil, badRequest("reason must be shutdown, failure, lost-disk or removal, not %q", reason)
 	}
 	return admin.Forecast.Ask(r.Context(), r.node(), plan)
 }

@@ -34,10 +34,13 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.verify(ctx); err != nil {
 		return err
 	}
-	if err := r.checkRoom(ctx); err != nil {
+	if err := r.planObjects(ctx); err != nil {
 		return err
 	}
-	return r.planObjects(ctx)
+	if err := r.foreseeLimits(ctx); err != nil {
+		return err
+	}
+	return r.checkRoom(ctx)
 }
 
 // checkNewName refuses to declare a queue that no application could declare.
@@ -110,7 +113,7 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 		if err == nil && !p.Begun {
 			q.occupied, q.bytes = uint64(p.Messages), p.Bytes
 		}
-		q.turn = p.Turn
+		q.turn, q.earlier = p.Turn, p
 		return err
 	})
 	if err != nil {
@@ -121,6 +124,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 		if q.failure != nil {
 			r.announce(fmt.Sprintf("%s does not answer, and is tried again later: %v (start its nodes, or delete it)", q.Name, q.failure))
 			q.failure, q.unknown, q.stall = nil, true, stall{}
+		}
+		if q.earlier.Begun && (r.IfNotEmpty == Replace || r.IfNotEmpty == Skip) {
+			r.note("%s goes on where the earlier attempt has stopped, so --if-not-empty has no effect on it", q.Name)
 		}
 		if q.occupied == 0 {
 			continue
@@ -154,7 +160,7 @@ func (r *restoration) purges(q *destination) bool {
 func (r *restoration) verify(ctx context.Context) error {
 	queues := filter(r.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
 	err := each(ctx, readers, queues, func(ctx context.Context, q *destination) error {
-		_, err := r.bodyBytes(ctx, q)
+		_, err := r.bodyBytes(ctx, q, 0)
 		return err
 	})
 	if err != nil {

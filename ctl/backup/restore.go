@@ -270,20 +270,9 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	if len(objects) == 0 && !survey {
 		return nil
 	}
-	packed, err := catalog.Pack(objects)
+	defined, err := r.askToDefine(ctx, objects, mode.dryRun, survey)
 	if err != nil {
 		return err
-	}
-	request := admin.BackupDefinitions{
-		Packed: packed, DryRun: mode.dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
-	}
-	var defined admin.BackupDefined
-	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		defined, err = admin.BackupDefine.Ask(ctx, n, request)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("create the definitions: %w", err)
 	}
 	r.announceLimits(defined.Limited)
 	for _, line := range defined.Report.Lines {
@@ -299,6 +288,24 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		r.out.Definitions += defined.Report.Created
 	}
 	return nil
+}
+
+func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object, dryRun, survey bool) (defined admin.BackupDefined, _ error) {
+	packed, err := catalog.Pack(objects)
+	if err != nil {
+		return defined, err
+	}
+	request := admin.BackupDefinitions{
+		Packed: packed, DryRun: dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
+	}
+	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		defined, err = admin.BackupDefine.Ask(ctx, n, request)
+		return err
+	})
+	if err != nil {
+		return defined, fmt.Errorf("create the definitions: %w", err)
+	}
+	return defined, nil
 }
 
 func (r *restoration) announce(obstacle string) {

@@ -20,7 +20,7 @@ const (
 )
 
 var (
-	errNoQueue   = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name")
+	errNoQueue   = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name; delete a transient one that has it")
 	errReplaced  = admin.Errorf(admin.CodeRefused, "the queue was deleted and declared again")
 	errForgotten = admin.Errorf(admin.CodeRefused,
 		"the queue has lost its progress: another restore has replaced its messages, or it lost all copies")
@@ -46,13 +46,14 @@ type destination struct {
 	source *archive.Queue
 	id     uint64 // in the cluster; 0 until it is found
 
-	occupied uint64 // messages of others that it had
-	bytes    int64  // of their bodies
-	turn     uint64 // its snapshot.Progress.Turn at that time
-	excess   uint64 // of the backup's messages, over its length limit
-	unknown  bool   // it did not say whether it has any
-	skipped  bool   // it is left as it is
-	refusal  string // why, unless the operator has asked for it
+	occupied uint64            // messages of others that it had
+	bytes    int64             // of their bodies
+	earlier  snapshot.Progress // of an earlier attempt, if that has begun here
+	turn     uint64            // its snapshot.Progress.Turn at that time
+	excess   uint64            // of the backup's messages, over its length limit
+	unknown  bool              // it did not say whether it has any
+	skipped  bool              // it is left as it is
+	refusal  string            // why, unless the operator has asked for it
 
 	claimed, filled bool
 	number          uint64        // of the last message that it has taken

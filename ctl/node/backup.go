@@ -8,7 +8,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/queue"
 	"warren/dataplane/snapshot"
@@ -131,8 +130,7 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 	b := admin.BackupQueue{
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(), Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
 	}
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	settings := declare.SettingsOf(q, args)
+	settings := settingsOf(q)
 	b.Moves = settings.DeadLetter
 	switch {
 	case q.Type == state.Stream:
@@ -165,8 +163,8 @@ func limitValue(l queue.Limit) *int64 {
 // limitedQueues describes those of the queues that drop their oldest messages beyond a length.
 func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	for _, q := range queues {
-		if b := backupQueue(q); b.MaxLength != nil && len(limited) < admin.MaxImportLines {
-			limited = append(limited, admin.BackupQueue{VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength})
+		if b := backupQueue(q); (b.MaxLength != nil || b.MaxBytes != nil) && len(limited) < admin.MaxImportLines {
+			limited = append(limited, admin.BackupQueue{VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes})
 		}
 	}
 	return limited

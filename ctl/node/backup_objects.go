@@ -46,7 +46,10 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 		if err != nil {
 			return out, err
 		}
-		r := check.Restore(catalog.Named(objects), now, a.cfg.Config.Quotas, o)
+		r, err := a.checkRestore(ctx, objects, now, o)
+		if err != nil {
+			return out, accessRefusal(err)
+		}
 		if d.Survey {
 			queues, err := check.QueuesAfter(r, now, d.VHosts, d.Queue, ctx.Err)
 			if err != nil {

@@ -148,6 +148,67 @@ func TestAppendPushesNoMessageOut(t *testing.T) {
 	}
 }
 
+func TestContinuedRestorePushesNoMessageOut(t *testing.T) {
+	for _, policy := range []string{`{"max-length":4}`, `{"max-length-bytes":49}`} {
+		t.Run(policy, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				n := serving(t, 1, 1).Nodes[0]
+				ch := n.channel()
+				declareQueue(t, ch, "q", nil)
+				publishSized(t, ch, "q", 0, 3, 10)
+				b := tool{node: n, dir: t.TempDir()}
+				b.create()
+				n.purge("q")
+				must(t, setPolicy(n, policy))
+				ctx, die := context.WithCancel(t.Context())
+				defer die()
+				dying := tool{n, b.dir, nth(1, stepIs(snap.StepWrite), func(snap.RestoreRequest) { die() })}
+				if _, err := dying.tryRestore(ctx, backup.RestoreOptions{}); err == nil {
+					t.Fatal("the first attempt was not interrupted")
+				}
+				publishSized(t, ch, "q", 7, 9, 10)
+				r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+				must(t, err)
+				says(t, r.Failures, "would push its own out")
+				must(t, setPolicy(n, `{"max-length":5}`))
+				b.restore(backup.RestoreOptions{})
+				n.holdsNumbers("q", 7, 9, 0, 3)
+			})
+		})
+	}
+}
+
+func TestRestoredPolicyDropsNoLiveMessage(t *testing.T) {
+	for policy, want := range map[string]string{
+		`{"max-length":3}`: "its max-length would drop", `{"max-length-bytes":39}`: "its max-length-bytes would drop",
+		`{"expires":60000}`: "its expires would delete", `{"max-length":5}`: "would push its own 4 out",
+	} {
+		t.Run(policy, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				old := serving(t, 1, 1).Nodes[0]
+				declareQueue(t, old.channel(), "q", nil)
+				publishSized(t, old.channel(), "q", 0, 2, 10)
+				must(t, setPolicy(old, policy))
+				b := tool{node: old, dir: t.TempDir()}
+				b.create()
+
+				n := serving(t, 2, 1).Nodes[0]
+				declareQueue(t, n.channel(), "q", nil)
+				publishSized(t, n.channel(), "q", 10, 14, 10)
+				r, err := tool{node: n, dir: b.dir}.tryRestore(t.Context(), backup.RestoreOptions{IfNotEmpty: backup.Append})
+				must(t, err)
+				says(t, r.Losses, want)
+				time.Sleep(2 * time.Minute)
+				if strings.Contains(want, "push") {
+					n.holdsNumbers("q", 10, 14)
+				} else {
+					n.holdsNumbers("q", 10, 14, 0, 2)
+				}
+			})
+		})
+	}
+}
+
 func TestRestoreNamesALengthLimitFirst(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n, b := purgedAfterBackup(t)

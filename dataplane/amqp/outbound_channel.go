@@ -61,6 +61,7 @@ type OutboundChannel struct {
 	arriving   *arriving
 	deliveries []Received
 	window     *Window
+	awaits     bool // an answer, and is counted in conn.awaited
 	cancelled  bool
 	confirming bool
 	sent       []unconfirmed
@@ -184,7 +185,7 @@ func (ch *OutboundChannel) ask(m method) (answer, error) {
 	if err := ch.cast(m); err != nil {
 		return answer{}, err
 	}
-	defer ch.conn.expectAnswer()()
+	defer ch.expectAnswer()()
 	select {
 	case a := <-ch.answers:
 		return a, nil
@@ -245,6 +246,7 @@ func (ch *OutboundChannel) receive(p packet) error {
 func (ch *OutboundChannel) answer(a answer) {
 	select {
 	case ch.answers <- a:
+		ch.setAwaits(false)
 	default: // nobody has asked
 	}
 }

@@ -128,3 +128,28 @@ func (c *Outbound) expectAnswer() (answered func()) {
 	count(1)
 	return func() { count(-1) }
 }
+
+// expectAnswer is that of the connection, but also ends when the reader takes the answer. Deliveries that follow it at
+// once would otherwise overflow the window before the caller wakes.
+func (ch *OutboundChannel) expectAnswer() (answered func()) {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	ch.setAwaits(len(ch.answers) == 0)
+	return func() {
+		ch.conn.mu.Lock()
+		defer ch.conn.mu.Unlock()
+		ch.setAwaits(false)
+	}
+}
+
+// setAwaits is called with conn.mu held.
+func (ch *OutboundChannel) setAwaits(awaits bool) {
+	switch {
+	case awaits && !ch.awaits:
+		ch.conn.awaited++
+		ch.conn.drained.Broadcast()
+	case !awaits && ch.awaits:
+		ch.conn.awaited--
+	}
+	ch.awaits = awaits
+}

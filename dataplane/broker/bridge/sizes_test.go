@@ -1,8 +1,12 @@
 package bridge
 
 import (
+	"context"
 	"errors"
+	"io"
+	"net"
 	"slices"
+	"sync"
 	"testing"
 
 	"warren/dataplane/amqp"
@@ -14,7 +18,7 @@ import (
 func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *amqp.Budget)) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		budget := &amqp.Budget{Limit: func() int64 { return 4 << 20 }}
-		c, err := Dialer{Local: bt.Local(m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
+		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
 		bt.Check(t, err)
 		t.Cleanup(c.Close)
 		m.Source, err = c.Channel()
@@ -28,6 +32,42 @@ func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *am
 	})
 }
 
+// throughBuffer is bt.Local with room on the way for all that the broker sends, as a large socket buffer has. Without it,
+// a cancel may reach the broker before some deliveries have left.
+func throughBuffer(t *testing.T, b *bt.Broker) func(context.Context, string, string) (net.Conn, error) {
+	var relays sync.WaitGroup
+	t.Cleanup(relays.Wait)
+	return func(ctx context.Context, user, password string) (net.Conn, error) {
+		broker, err := bt.Local(b)(ctx, user, password)
+		if err != nil {
+			return nil, err
+		}
+		near, far := net.Pipe()
+		chunks := make(chan []byte, 1<<16)
+		relays.Go(func() {
+			defer broker.Close()
+			_, _ = io.Copy(broker, far)
+		})
+		relays.Go(func() {
+			defer close(chunks)
+			for buffer := make([]byte, 64<<10); ; {
+				n, err := broker.Read(buffer)
+				if err != nil {
+					return
+				}
+				chunks <- slices.Clone(buffer[:n])
+			}
+		})
+		relays.Go(func() {
+			defer far.Close()
+			for chunk := range chunks {
+				_, _ = far.Write(chunk) // the rest is dropped once the client has closed
+			}
+		})
+		return near, nil
+	}
+}
+
 func initials(b *bt.Broker) (letters string) {
 	for _, body := range b.Queues.Bodies(b.ID("q")) {
 		letters += body[:1]
@@ -35,18 +75,8 @@ func initials(b *bt.Broker) (letters string) {
 	return letters
 }
 
-// What does not fit is neither kept nor acknowledged. The source may answer the cancel before it has sent all that the
-// prefetch allows, and then nothing overflows, so the scene is repeated until something has.
+// The source's answer to a cancel comes behind what it has sent. What does not fit is neither kept nor acknowledged.
 func TestOverflowGoesBackToTheSource(t *testing.T) {
-	for range 100 {
-		if overflows(t) || t.Failed() {
-			return
-		}
-	}
-	t.Error("no run has overflowed")
-}
-
-func overflows(t *testing.T) (overflowed bool) {
 	withLargeMessages(t, func(t *testing.T, m *move, budget *amqp.Budget) {
 		pause := make(chan struct{})
 		m.Pause = pause
@@ -61,17 +91,14 @@ func overflows(t *testing.T) (overflowed bool) {
 			t.Errorf("%d bytes are held after the cancel", held)
 		}
 		m.to.Queues.Release(m.to.ID("q"))
-		err := <-m.ended
-		if overflowed = errors.Is(err, errOverflow); err != nil && !overflowed {
+		if err := <-m.ended; !errors.Is(err, errOverflow) {
 			t.Errorf("the run ended with %v", err)
 		}
 		bt.Settle()
-		moved, left := initials(m.to), initials(m.from)
-		if moved+left != "abcdefghijklmnopqrst" || len(moved) > 5 || overflowed && len(moved) < 5 || budget.Held() != 0 {
-			t.Errorf("moved %s, left %s; %d bytes are held", moved, left, budget.Held())
+		if got := initials(m.to) + "|" + initials(m.from); got != "abcde|fghijklmnopqrst" || budget.Held() != 0 {
+			t.Errorf("moved|left: %s; %d bytes are held", got, budget.Held())
 		}
 	})
-	return overflowed
 }
 
 // A job that knows its messages to be large asks for no more than fit, and for more when they have become small.

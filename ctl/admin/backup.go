@@ -114,6 +114,9 @@ type BackupQueue struct {
 	Behind  int          `msgpack:"behind"`
 }
 
+// StreamOverhead is what a stream's retention counts for each message beside its body.
+const StreamOverhead = 32
+
 // BackupCopy is a member of a queue's view.
 type BackupCopy struct {
 	Node      string `msgpack:"node"`

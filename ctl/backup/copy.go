@@ -47,7 +47,8 @@ type source struct {
 	blocks []archive.Block // ascending between passes; their spans do not overlap
 	gone   bool            // a wanted message was removed before it was read
 	fault  error
-	// damaged are the positions that could not be read from the queue's only synchronised copy.
+	// damaged are the positions that could not be read from some copy. Those that the queue no longer holds count as
+	// lost, although a consumer may have taken them.
 	damaged snapshot.Set
 }
 
@@ -90,9 +91,7 @@ func (q *source) meet(damaged snapshot.Set) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.fault = errDamaged
-	if len(q.Mirrors) == 0 {
-		q.damaged = snapshot.Union(q.damaged, damaged)
-	}
+	q.damaged = snapshot.Union(q.damaged, damaged)
 }
 
 func (q *source) failed() bool {

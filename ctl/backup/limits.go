@@ -59,7 +59,7 @@ func (r *restoration) checkRoom(ctx context.Context) error {
 			return err
 		}
 		if isStream(now.Type) {
-			bytes += streamOverhead * int64(q.occupied+q.readable())
+			bytes += admin.StreamOverhead * int64(q.occupied+q.readable())
 		}
 		if q.bytes+bytes > *now.MaxBytes {
 			r.refuse(q, "the backup's %d messages would push its own %d out, since its max-length-bytes is %d; %s",
@@ -84,7 +84,7 @@ func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) erro
 			return err
 		}
 		if isStream(now.Type) {
-			bytes += streamOverhead * (int64(p.Messages) + int64(rest))
+			bytes += admin.StreamOverhead * (int64(p.Messages) + int64(rest))
 		}
 		fits = p.Bytes+bytes <= *now.MaxBytes
 	}
@@ -93,9 +93,6 @@ func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) erro
 	}
 	return nil
 }
-
-// streamOverhead is what a stream's retention counts for each message beside its body.
-const streamOverhead = 32
 
 // bodyBytes reads a queue's messages in the backup, and returns the size of their bodies, except for the first skip.
 // It notes the damaged blocks.

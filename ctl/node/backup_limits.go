@@ -84,7 +84,7 @@ func settingsOf(q *state.Queue) queue.Settings {
 }
 
 // harmOf says how a change of settings would cost a queue messages; "" if it would not. A queue that does not answer
-// may have any number. A TTL holds only for what is published later.
+// may have any number, and what consumers hold may come back. A TTL holds only for what is published later.
 func harmOf(before, after queue.Settings, f info.Figures) string {
 	drops := after.Overflow == queue.DropHead
 	exceeds := func(was, now queue.Limit, amount uint64) bool {
@@ -92,14 +92,18 @@ func harmOf(before, after queue.Settings, f info.Figures) string {
 	}
 	holds := !f.Known || f.Messages > 0
 	switch {
-	case drops && exceeds(before.MaxLength, after.MaxLength, f.MessagesReady):
+	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
 		return "its max-length would drop messages"
-	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytesReady),
-		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes):
+	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),
+		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes+admin.StreamOverhead*f.Messages):
 		return "its max-length-bytes would drop messages"
+	case holds && drops && before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set):
+		return "its overflow, drop-head, would drop messages"
+	case f.MessagesUnacknowledged > 0 && after.DeliveryLimit.Set && after.DeliveryLimit != before.DeliveryLimit:
+		return "its delivery-limit may drop unacknowledged messages"
 	case holds && after.Retention.MaxAge.Set && after.Retention.MaxAge != before.Retention.MaxAge:
 		return "its max-age may drop messages"
-	case holds && f.Consumers == 0 && after.Expires.Set && after.Expires != before.Expires:
+	case holds && after.Expires.Set && after.Expires != before.Expires:
 		return "its expires would delete the messages"
 	}
 	return ""

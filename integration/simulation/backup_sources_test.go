@@ -63,6 +63,7 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 		"the only copy": {1, []int{3, 4, 8}, nil, []int{0, 3, 5, 8, 9, 10}},
 		"the mirror":    {2, nil, []int{3}, []int{0, 10}},
 		"both copies":   {2, []int{7}, []int{3}, []int{0, 10}},
+		"every copy":    {2, []int{3}, []int{3}, []int{0, 3, 4, 10}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -92,7 +93,7 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 				}
 				b := tool{node: n, dir: t.TempDir()}
 				created, err := b.tryCreate(t.Context(), backup.CreateOptions{})
-				if must(t, err); created.Complete() != (c.nodes > 1) {
+				if must(t, err); created.Complete() != slices.Equal(c.holds, []int{0, 10}) {
 					t.Errorf("the backup lacks %v", created.Missing)
 				}
 				n.seesInSync(c.nodes - 1)

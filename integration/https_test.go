@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,19 @@ connection_max = 1
 	api := fmt.Sprintf("https://guest:guest@127.0.0.1:%d/api/", port)
 	has(api+"health/checks/below-node-connection-limit", `200 {"status":"ok"}`)
 	has(api+"health/checks/certificate-expiration/100/years", `"protocol":"https"`)
+	key, err := os.ReadFile(files.Key)
+	if err == nil {
+		err = os.WriteFile(files.Key, []byte("no key"), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := c.Tool("warren", 1, "doctor"); r.Code == 0 || !strings.Contains(r.Stdout, "A certificate of") {
+		t.Errorf("a certificate without its key: %+v", r)
+	}
+	if err := os.WriteFile(files.Key, key, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	old := ca.clientConfig(nil)
 	old.MaxVersion = tls.VersionTLS12
 	if got := fetch(t, &http.Client{Transport: &http.Transport{TLSClientConfig: old}}, api+"whoami"); !strings.Contains(got, "protocol version") {

@@ -97,6 +97,8 @@ type Certificate struct {
 	NotAfter  time.Time `msgpack:"not_after"`
 	Authority bool      `msgpack:"authority"`
 	PEM       string    `msgpack:"pem"`
+	// Fault says why the file cannot be used with its key. The listener then goes on with the pair that it had before.
+	Fault string `msgpack:"fault,omitempty"`
 }
 
 // CPUTime is a thread's processor time in seconds.

@@ -62,6 +62,12 @@ func TestFindings(t *testing.T) {
 			q.Type, q.Voters, q.Members = state.Quorum, 2, q.Members[:2]
 			f.Outlook.Nodes[2].Witness = true
 		}, "note queues_without_spare"},
+		{reporting(func(r *Report) {
+			r.Certificates = []admin.Certificate{{NotAfter: now.AddDate(1, 0, 0), Fault: "private key does not match public key"}}
+		}), "warning certificate"},
+		{reporting(func(r *Report) {
+			r.Certificates = []admin.Certificate{{NotBefore: now.Add(time.Hour), NotAfter: now.AddDate(1, 0, 0)}}
+		}), "critical certificate"},
 		{validFor(31 * 24 * time.Hour), ""},
 		{validFor(29 * 24 * time.Hour), "warning certificate"},
 		{validFor(-time.Second), "critical certificate"},

@@ -28,6 +28,12 @@ func (e *examination) certificates() {
 				e.add(e.expiring(n.Name, c))
 			}
 		}
+		for _, c := range e.Reports[n.Name].Certificates {
+			if key := [2]string{c.File, c.Subject}; !seen[key] && !c.Authority && c.NotBefore.After(e.Now) {
+				seen[key] = true
+				e.add(e.expiring(n.Name, c))
+			}
+		}
 	}
 }
 
@@ -41,6 +47,12 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	switch {
 	case c.NotAfter.IsZero():
 		f.Summary, f.Cause = "A certificate of "+node+" cannot be read", c.File+" is missing, unreadable or damaged, so the next start fails."
+	case c.Fault != "" && c.NotAfter.After(e.Now):
+		f.Summary, f.Cure = "A certificate of "+node+" cannot be used with its key", "Install the certificate and its key together."
+		f.Cause = c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails."
+	case c.NotBefore.After(e.Now):
+		f.Severity, f.Summary = admin.SeverityCritical, "A certificate of "+node+" is not valid yet"
+		f.Cause = fmt.Sprintf("%s in %s (%s) is valid from %s.", c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339))
 	case !c.NotAfter.After(e.Now):
 		f.Summary = "A certificate of " + node + " has expired"
 		if !c.Authority { // a bundle of authorities often has an old one that nobody uses

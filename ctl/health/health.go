@@ -66,9 +66,10 @@ func Deadline(now time.Time, count int, unit string) (until time.Time, ok bool) 
 	return until, ok
 }
 
-// Expiring returns the certificates that are not valid beyond a time.
+// Expiring returns the certificates that are not valid beyond a time, and those that cannot be used: how long the one
+// that serves in their place is valid is unknown.
 func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
-	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) })
+	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) && c.Fault == "" })
 }
 
 // VHostsRun reports whether the virtual hosts of a node can be used. They have no state of their own: all run while the node does.

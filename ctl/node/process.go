@@ -18,6 +18,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/redact"
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
@@ -96,22 +97,34 @@ func resolver() []info.NodeText {
 func (p process) certificates() (out []admin.Certificate) {
 	c := p.cfg.Config
 	if in := c.Internode; in.TLS.On() {
-		out = append(out, certificatesIn("clustering", in.Listen.Port, in.TLS.CertFile, false)...)
+		out = append(out, ownCertificates("clustering", in.Listen.Port, in.TLS.CertFile, in.TLS.KeyFile, "")...)
 		out = append(out, certificatesIn("clustering", in.Listen.Port, in.TLS.CACertFile, true)...)
 	}
 	for _, l := range c.SSLListeners {
-		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CertFile, false)...)
+		out = append(out, ownCertificates("amqp/ssl", l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
 		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
 	}
 	overHTTP := func(protocol string, h config.HTTP) {
 		if h.SSL.Port != 0 {
-			out = append(out, certificatesIn(protocol, h.SSL.Port, h.TLS.CertFile, false)...)
+			out = append(out, ownCertificates(protocol, h.SSL.Port, h.TLS.CertFile, h.TLS.KeyFile, h.TLS.Password)...)
 			out = append(out, certificatesIn(protocol, h.SSL.Port, h.TLS.CACertFile, true)...)
 		}
 	}
 	overHTTP("https", c.Management.HTTP)
 	overHTTP("https/prometheus", c.Prometheus.HTTP)
 	return out
+}
+
+// ownCertificates is certificatesIn for the chain that a listener presents, which must fit its key.
+func ownCertificates(protocol string, port uint16, file, keyFile string, password config.Secret) []admin.Certificate {
+	chain := certificatesIn(protocol, port, file, false)
+	if _, err := clienttls.LoadKeyPair(file, keyFile, string(password)); err != nil && file != "" {
+		if len(chain) == 0 {
+			chain = []admin.Certificate{{Protocol: protocol, Port: port, File: file}}
+		}
+		chain[0].Fault = err.Error()
+	}
+	return chain
 }
 
 // certificatesIn reads a file. One that cannot be read or understood is a certificate without a subject, which is not valid.

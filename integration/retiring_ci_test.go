@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"slices"
 	"syscall"
 	"testing"
 
@@ -34,4 +35,19 @@ func TestRetiringNodeStaysInMaintenance(t *testing.T) {
 	c.StartNode(3)
 	logs(t, c, 3, `level=WARN msg="node stays in maintenance.*being retired`)
 	refusedWith(t, c.Tool("rabbitmqctl", 3, "status"), 0, "Is under maintenance?: true")
+}
+
+// A node that may not be reset may not be emptied by joining another cluster either.
+func TestJoinKeepsTheLastCopy(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	declareQueue(t, c, 3, "orders")
+	c.Ctl(1, "set_policy", "placed", "^orders", `{"ha-mode":"nodes","ha-params":["`+c.Name(3)+`","rabbit@gone"]}`)
+	c.Ctl(3, "stop_app")
+	cluster.Eventually(t, hang, "the queue is down", func() bool {
+		return slices.Equal(queueColumns(c, 1, "orders", "state"), []string{"down"})
+	})
+	refusedWith(t, c.Tool("rabbitmqctl", 3, "reset"), 69, "last complete copies")
+	refusedWith(t, c.Tool("rabbitmqctl", 3, "join_cluster", "stranger@localhost"), 69, "last complete copies")
+	c.Ctl(3, "join_cluster", c.Name(1))
 }

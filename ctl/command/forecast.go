@@ -3,10 +3,12 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 )
 
 // What commands that take nodes or copies away do with the forecast.
@@ -48,11 +50,14 @@ func drain(ctx context.Context, c *call, node Client) error {
 const peerPatience = 3 * time.Second
 
 // checkReset refuses to empty a stopped node that has the last complete copy of a replicated queue. The node does not follow
-// the metadata, so another member is asked.
-func checkReset(ctx context.Context, c *call, node Client) error {
+// the metadata, so another member is asked. joins is the node whose cluster it is to join, if any.
+func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == joins }) {
+		return nil // it stays in its cluster
 	}
 	for _, member := range cluster.Nodes {
 		if member.Name == cluster.Node {
@@ -70,7 +75,7 @@ func checkReset(ctx context.Context, c *call, node Client) error {
 			continue
 		case len(outcome.Replicated) > 0:
 			return errorf(exitUnavailable, "node %s has the last complete copies of queues: without it, %s. Run start_app and use "+
-				"retire_nodes, or use --force", cluster.Node, clauses(outcome.Replicated))
+				"retire_nodes, or use reset --force", cluster.Node, clauses(outcome.Replicated))
 		case len(outcome.Costs) > 0:
 			c.warn("without " + cluster.Node + ", " + clauses(outcome.Costs))
 		}

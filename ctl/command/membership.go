@@ -99,7 +99,7 @@ func resetCommand(force bool) command {
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Resetting node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			if !force && !c.set["force"] {
-				if err := checkReset(ctx, c, node); err != nil {
+				if err := checkReset(ctx, c, node, ""); err != nil {
 					return err
 				}
 			}
@@ -160,6 +160,9 @@ func joinCluster(ctx context.Context, c *call, node Client) error {
 	}
 	target, err := locate.NodeName(c.args[0], c.env.Hostname)
 	if err != nil {
+		return err
+	}
+	if err := checkReset(ctx, c, node, target); err != nil {
 		return err
 	}
 	err = admin.JoinCluster.Do(ctx, node, admin.Named{Name: target})

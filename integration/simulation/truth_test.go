@@ -401,3 +401,20 @@ func TestStagedEmptyMasterYields(t *testing.T) {
 		}
 	})
 }
+
+// The first removal leaves the policy one node, which does not make the queue one that may go with its node.
+func TestStagedForgetBothCopies(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, 1, 5)
+		stays, mirror, master := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+		master.declareForecastQueue("single")
+		must(t, setPolicy(stays, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q]}`, mirror.Name(), master.Name())))
+		must(t, mirror.Stop())
+		must(t, master.Stop())
+		insist(stays, admin.ForgetNode, admin.Removal{Name: mirror.Name()})
+		if err := order(stays, admin.ForgetNode, admin.Removal{Name: master.Name()}); admin.CodeOf(err) != admin.CodeUnsafe {
+			t.Errorf("forgetting the last copy: %v", err)
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -23,6 +24,9 @@ type plot struct {
 // recovery is how soon every publisher must be served again. It includes 15 s in which a client notices that its node is gone, and the
 // pauses of TCP after a cut.
 const recovery = time.Minute
+
+// longestHold is the longest pause that ends by itself, of a shovel or link whose nodes have died several times in a row.
+const longestHold = 16 * time.Minute
 
 // stage is a history while it is played.
 type stage struct {
@@ -146,7 +150,11 @@ func play(t *testing.T, p plot) figures {
 // drainAndJudge gives the consumers the time to get what is missing, ends them, and judges the history.
 func (s *stage) drainAndJudge(end func()) {
 	missing := s.t.Missing(s.h.Events())
-	for began := time.Now(); len(missing) > 0 && time.Since(began) < recovery; missing = s.t.Missing(s.h.Events()) {
+	patience := recovery
+	if strings.Contains(s.c.log.text(), "is held back") {
+		patience += longestHold
+	}
+	for began := time.Now(); len(missing) > 0 && time.Since(began) < patience; missing = s.t.Missing(s.h.Events()) {
 		time.Sleep(time.Second)
 	}
 	end()

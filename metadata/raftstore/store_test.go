@@ -97,7 +97,8 @@ func TestDirectoryInUse(t *testing.T) {
 // A proposal that is made while there is no leader, or whose leader dies, is executed once.
 func TestLeaderDies(t *testing.T) {
 	c := newCluster(t, "a", "b", "c").start("a", "b", "c")
-	leader, via := c.leader(), c.follower()
+	leader := c.leader()
+	via := map[string]string{"a": "b", "b": "c", "c": "a"}[leader] // whoever leads by now
 	var wg sync.WaitGroup
 	var created atomic.Int32
 	started := make(chan struct{})

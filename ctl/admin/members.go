@@ -109,8 +109,6 @@ type Resized struct {
 	Name  string `msgpack:"name"`
 	Size  int    `msgpack:"size"`
 	Error string `msgpack:"error"`
-	// Unsafe: the error is that of CodeUnsafe.
-	Unsafe bool `msgpack:"unsafe"`
 }
 
 // CheckMembership says what is wrong with the membership that an operator asks for a new member; "" is nothing. A new member always counts

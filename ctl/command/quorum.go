@@ -221,16 +221,12 @@ func shrinkCommand() command {
 				print(c.env.Stderr, fmt.Sprintf("Warning: node %s is not a member of the cluster\n", c.args[0]))
 				err = nil
 			}
-			unsafe := slices.ContainsFunc(queues, func(q admin.Resized) bool { return q.Unsafe })
-			if err := c.resized(queues, err); err != nil || !unsafe {
-				return err
-			}
-			return errorf(exitUnavailable, "node %s keeps the members that their queues cannot do without", c.args[0])
+			return c.resized(queues, err)
 		}),
 	}
 }
 
-// resized prints what grow or shrink did.
+// resized prints what grow or shrink did. It fails if a queue did not change: a script must not go on as if all had.
 func (c *call) resized(queues []admin.Resized, err error) error {
 	switch admin.CodeOf(err) {
 	case "", admin.CodeUnsupported: // a node of an earlier version has no quorum queues
@@ -239,9 +235,17 @@ func (c *call) resized(queues []admin.Resized, err error) error {
 	default:
 		return err
 	}
+	failed := slices.DeleteFunc(slices.Clone(queues), func(q admin.Resized) bool { return q.Error == "" })
 	if c.set["errors-only"] {
-		queues = slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
+		queues = failed
 	}
+	if err := c.printResized(queues); err != nil || len(failed) == 0 {
+		return err
+	}
+	return errorf(exitUnavailable, "the members on %s are unchanged for %d of the queues; their rows say why", c.args[0], len(failed))
+}
+
+func (c *call) printResized(queues []admin.Resized) error {
 	if len(queues) == 0 && c.format != format.FormatJSON {
 		return c.message("")
 	}

@@ -177,8 +177,7 @@ func (a *adapter) resize(ctx context.Context, t admin.Membership, by int, change
 		if err := change(ctx, q, t); ctx.Err() != nil {
 			return out, refusal(ctx.Err())
 		} else if err != nil {
-			err = memberRefusal(err)
-			one.Size, one.Error, one.Unsafe = len(q.Members), admin.TextOf(err), admin.CodeOf(err) == admin.CodeUnsafe
+			one.Size, one.Error = len(q.Members), admin.TextOf(memberRefusal(err))
 		}
 		out = append(out, one)
 	}

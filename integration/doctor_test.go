@@ -71,6 +71,8 @@ func TestBadNight(t *testing.T) {
 	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	httpAPI(t, c, 2, "PUT", "queues/%2F/orders", `{"durable":true}`)
 	publishBodies(t, c, 2, "orders", 1, 10, 0)
+	httpAPI(t, c, 2, "PUT", "queues/%2F/votes", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
+	httpAPI(t, c, 2, "PUT", "users/visitor", `{"password":"visitor","tags":"management"}`)
 	cluster.Eventually(t, hang, "the doctor finds nothing wrong", func() bool {
 		_, status := diagnose(t, c, 1)
 		return status == 0
@@ -98,6 +100,19 @@ func withOneNodeDown(t *testing.T, c *cluster.Cluster) {
 	if status, text := httpAPI(t, c, 2, "GET", "health/checks/node-is-quorum-critical", ""); status != 503 || !strings.Contains(text, majority) {
 		t.Errorf("the health check answers %d %s", status, text)
 	}
+	for user, sees := range map[string]bool{"guest": true, "visitor": false} {
+		address := strings.Replace(c.HTTPAddress(2), "//", "//"+user+":"+user+"@", 1) + "/api/health/checks/node-is-quorum-critical"
+		answer, err := http.Get(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(answer.Body)
+		answer.Body.Close()
+		if err != nil || answer.StatusCode != 503 || strings.Contains(string(text), `"name":"votes"`) != sees {
+			t.Errorf("the health check answers %s with %d %s: %v", user, answer.StatusCode, text, err)
+		}
+	}
+	refusedWith(t, c.Tool("rabbitmq-queues", 1, "shrink", c.Name(2)), 69, "unchanged for 1 of the queues")
 	if _, text := httpAPI(t, c, 1, "GET", "what-if/stop/"+c.Name(2), ""); !strings.Contains(text, `"no_majority":true`) {
 		t.Errorf("what-if answers %s", text)
 	}
@@ -137,7 +152,7 @@ func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 			t.Errorf("%s: %+v", line, r)
 		}
 	}
-	if got := c.Ctl(1, "-s", "list_queues", "name", "state", "messages"); got != "orders\tunknown\t\n" {
+	if got := c.Ctl(1, "-s", "list_queues", "name", "state", "messages"); got != "orders\tunknown\t\nvotes\tunknown\t\n" {
 		t.Errorf("the queue is listed as %q", got)
 	}
 	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "is unknown")
@@ -154,7 +169,7 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	for path, want := range map[string]string{
 		"nodes?columns=running": `[{"running":true},{"running":false},{"running":false}]`,
 		"queues/%2F/orders?columns=state,messages,message_bytes_ready": `{"state":"unknown"}`,
-		"overview?columns=warren_unknown_queues":                       `{"warren_unknown_queues":1}`,
+		"overview?columns=warren_unknown_queues":                       `{"warren_unknown_queues":2}`,
 		"freshness?columns=stale,unreachable_nodes":                    `{"stale":true,"unreachable_nodes":["` + c.Name(2) + `"]}`,
 		"vhosts/%2F?columns=cluster_state":                             `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown"}}`,
 		"findings?columns=healthy":                                     `{"healthy":false}`,
@@ -177,7 +192,7 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 		t.Errorf("no header says how old the answer is: %v", answer.Header)
 	}
 	metrics := fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics")
-	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1", "warren_queues_unmeasured 1"} {
+	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1", "warren_queues_unmeasured 2"} {
 		if !strings.Contains(metrics, "\n"+line+"\n") {
 			t.Errorf("the metrics lack %q", line)
 		}

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/health"
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 )
 
@@ -118,6 +119,15 @@ func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], rea
 	}
 	if len(verdict.Cluster) > 0 {
 		reason = "If this node is stopped now, " + strings.Join(verdict.Cluster, ", and ")
+	}
+	if !r.principal.Has(rights.Monitoring) { // the verdict is the node's, but the names belong to their virtual hosts
+		if err := r.readPermissions(); err != nil {
+			return nil, err
+		}
+		visible := r.vhosts()
+		verdict.Endangered = slices.DeleteFunc(verdict.Endangered, func(q health.Endangered) bool {
+			return !slices.Contains(visible, q.VirtualHost)
+		})
 	}
 	return unhealthy(reason, map[string]any{"queues": verdict.Endangered})
 }

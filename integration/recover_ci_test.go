@@ -5,6 +5,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,13 @@ func TestTwoOfThreeAreLost(t *testing.T) {
 	c.StartNode(3)
 	masterOf(t, c, 3, "orders")
 	declareQueue(t, c, 3, "made.after")
+	doubts := c.Ctl(3, "list_queues", "name", "messages_lost_unknown")
+	if !strings.Contains(doubts, "orders\ttrue") || !strings.Contains(doubts, "made.after\tfalse") {
+		t.Errorf("after the recovery the queues are\n%s", doubts)
+	}
+	if kinds, _ := diagnose(t, c, 3); !slices.Contains(kinds, "queues_recovered") {
+		t.Errorf("after the recovery the doctor finds %v", kinds)
+	}
 	// The lost nodes return after all: together they are a majority of the old cluster.
 	for _, i := range []int{1, 2} {
 		endsWith(t, c, i, "was recovered without "+c.Name(i))
@@ -96,6 +104,9 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 	waits(1, missing)
 	c.Spawn(3)
 	waits(3, "--lost "+c.Name(1)+" --lost "+c.Name(2))
+	if found := c.Tool("warren", 3, "doctor").Stdout; !strings.Contains(found, c.Name(1)+" runs with an empty disk") {
+		t.Errorf("the doctor says\n%s", found)
+	}
 	for i := 1; i <= 3; i++ {
 		if c.Up(i) {
 			t.Errorf("%s serves", c.Name(i))

@@ -1,11 +1,15 @@
 package admin
 
+import "time"
+
 // Requests of warren doctor.
 const (
 	// Examine lists what is wrong or risky in the cluster, worst first. It works without a majority.
 	Examine Query[Scope, Diagnosis] = "examine"
 	// Certificates lists the certificates of this node's listeners.
 	Certificates List[None, Certificate] = "certificates"
+	// RevocationLists lists the newest revocation list of each authority in this node's directories, and the files that are unusable.
+	RevocationLists List[None, RevocationList] = "revocation_lists"
 	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
 	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
 	BundleFiles List[Named, BundleFile] = "bundle_files"
@@ -51,6 +55,17 @@ type Subject struct {
 	VHost  string `msgpack:"vhost" json:"vhost"`
 	Name   string `msgpack:"name" json:"name"`
 	Detail string `msgpack:"detail" json:"detail,omitempty"`
+}
+
+// RevocationList is a list of revoked certificates, or, with a Fault, a place that should have one.
+type RevocationList struct {
+	File   string    `msgpack:"file"`
+	Issuer string    `msgpack:"issuer"`
+	From   time.Time `msgpack:"from"`
+	Until  time.Time `msgpack:"until"` // zero: for ever
+	Fault  string    `msgpack:"fault"`
+	// Needed: a listener refuses the authority's clients without a current list, and downloads none.
+	Needed bool `msgpack:"needed"`
 }
 
 // BundleFile is one file of a node for a bug report.

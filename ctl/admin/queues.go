@@ -150,6 +150,10 @@ type RingInfo struct {
 	OnShutdown Successor    `msgpack:"on_shutdown" json:"on_shutdown"`
 	// Recoverers are the nodes that may go on with a queue that is down.
 	Recoverers []string `msgpack:"recoverers" json:"recoverers"`
+	// Awaited are the nodes with copies that may be incomplete, for which a queue waits whose other copies are empty.
+	Awaited []string `msgpack:"awaited" json:"awaited,omitempty"`
+	// Recovered: the queue is older than a recovery of its cluster.
+	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
 	// LossEpoch is the term that began with the last promotion that cost messages, 0: none did. Lost, LostMore and LostPositions as in
 	// info.Queue, if LossKnown: the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`
@@ -192,6 +196,8 @@ type RingMember struct {
 	WindowLimit int64 `msgpack:"window_limit" json:"window_limit"`
 
 	Zone string `msgpack:"zone" json:"zone,omitempty"`
+	// Empty: the queue is down, and this member has returned without any message.
+	Empty bool `msgpack:"empty" json:"empty,omitempty"`
 }
 
 // Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few

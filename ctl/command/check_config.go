@@ -19,7 +19,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 		Name:  "check-config",
 		Usage: "read the configuration, certificates and definitions as a start would, without starting",
 		Description: "It takes the options of 'warren server', opens no port and writes nothing, so the node may be running. " +
-			"Run it as the node's user. The exit status is 78 if the node would not start.",
+			"Run it as the node's user. The exit status is 78 if the node would not start, or if its certificate is not valid now.",
 		Flags: nodeFlags(),
 		Action: func(cc *cli.Context) error {
 			if cc.Args().Present() {

@@ -64,7 +64,7 @@ func runRecover(cc *cli.Context, env Env, run launch.Run) error {
 func recoveryLosses(r *launch.Recovery, deleted string) string {
 	var b strings.Builder
 	for _, q := range r.Queues {
-		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: its only copy was on a lost node\n", q[1], q[0], deleted)
+		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: it has no copy on this node\n", q[1], q[0], deleted)
 	}
 	for _, q := range r.Incomplete {
 		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised. "+

@@ -23,6 +23,8 @@ type Facts struct {
 	Votes forecast.Votes
 	// Quiet is for how long each other node has not answered.
 	Quiet map[string]time.Duration
+	// Empty are the nodes that do not answer as members, but run with an empty disk.
+	Empty []string
 	// Reports are those of the nodes that have answered.
 	Reports map[string]Report
 	// Figures are those of the queues whose masters have answered, by ID.
@@ -41,6 +43,7 @@ type Facts struct {
 type Report struct {
 	Status       admin.NodeStatus
 	Certificates []admin.Certificate
+	Lists        []admin.RevocationList
 	Shovels      []info.Shovel
 	Links        []info.FederationLink
 }
@@ -50,7 +53,7 @@ var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "certificate",
-	"backup_old", "mixed_versions", "flags_disabled", "queues_without_spare", "queues_unmirrored", "no_backup",
+	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -67,6 +70,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.shovels()
 		e.links()
 		e.certificates()
+		e.revocationLists()
 		e.backups()
 		e.versions()
 	}

@@ -48,6 +48,12 @@ func validFor(d time.Duration) func(*Facts) {
 	return reporting(func(r *Report) { r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}} })
 }
 
+// listValidFor is a revocation list that was issued for a day.
+func listValidFor(d time.Duration) func(*Facts) {
+	list := admin.RevocationList{From: now.Add(d - 24*time.Hour), Until: now.Add(d), Needed: true}
+	return reporting(func(r *Report) { r.Lists = []admin.RevocationList{list} })
+}
+
 // The findings that faults of nodes bring about are tested on whole nodes, in integration/simulation.
 func TestFindings(t *testing.T) {
 	for _, tc := range []struct {
@@ -68,6 +74,9 @@ func TestFindings(t *testing.T) {
 		{reporting(func(r *Report) {
 			r.Certificates = []admin.Certificate{{NotBefore: now.Add(time.Hour), NotAfter: now.AddDate(1, 0, 0)}}
 		}), "critical certificate"},
+		{listValidFor(3 * time.Hour), ""},
+		{listValidFor(time.Hour), "warning certificate"},
+		{listValidFor(-time.Second), "critical certificate"},
 		{validFor(31 * 24 * time.Hour), ""},
 		{validFor(29 * 24 * time.Hour), "warning certificate"},
 		{validFor(-time.Second), "critical certificate"},

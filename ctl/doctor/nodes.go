@@ -69,7 +69,7 @@ func (e *examination) serves(n info.Node) bool {
 }
 
 func (e *examination) lostMajority() {
-	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) })
+	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) && !slices.Contains(e.Empty, n.Name) })
 	f := admin.Finding{
 		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: startCommand,
 		Summary: e.Cluster.Node + " has no majority, and serves no clients",
@@ -84,7 +84,7 @@ func (e *examination) lostMajority() {
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
 	default:
 		recover := e.RecoverCommand + " --dry-run"
-		for _, node := range missing {
+		for _, node := range slices.Concat(missing, e.Empty) {
 			recover += " --lost " + why.Quote(node)
 		}
 		f.Cure += " Only if their disks are lost for good, stop this node and see what a recovery would cost: " + recover
@@ -138,6 +138,12 @@ func (e *examination) nodes() {
 		status := report.Status
 		switch {
 		case !answers && e.Cluster.Knowledge.Cause != "": // the trouble is here, and says nothing about that node
+		case !answers && slices.Contains(e.Empty, n.Name):
+			e.add(admin.Finding{
+				Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs with an empty disk",
+				Cause: "It has no vote until a majority of the other voters admits it again.",
+				Cure:  "Bring the other nodes back; it then joins by itself.", Command: e.ctl("cluster_status"),
+			})
 		case !answers:
 			e.absent(n)
 		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all

@@ -12,7 +12,7 @@ import (
 )
 
 // queueTroubles are the queues by what is wrong with them.
-type queueTroubles struct{ down, refusing, lost, unknown, oneDisk, short, unmirrored, noSpare subjects }
+type queueTroubles struct{ down, refusing, lost, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects }
 
 func (e *examination) queues() {
 	var t queueTroubles
@@ -21,6 +21,9 @@ func (e *examination) queues() {
 		figures := e.Figures[q.ID]
 		if figures.Lost > 0 || figures.LostMore {
 			t.lost.add(q.Vhost, q.Name, lossOf(figures))
+		}
+		if q.Recovered {
+			t.recovered.add(q.Vhost, q.Name, "")
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
 		switch {
@@ -70,6 +73,9 @@ func awaited(q *state.Queue) string {
 		nodes = append(nodes, p.Node)
 	}
 	if len(nodes) == 0 {
+		nodes = q.Awaited()
+	}
+	if len(nodes) == 0 {
 		return "waits for an operator to promote a copy"
 	}
 	return "waits for " + strings.Join(nodes, " or ")
@@ -92,6 +98,11 @@ func (e *examination) reportOutages(t queueTroubles) {
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
 		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted.",
 		Cure:  "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
+	}, e.explain)
+	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
+		Kind: "queues_recovered", Severity: admin.SeverityNote,
+		Cause: "'warren recover' gave up a majority. What those nodes had confirmed without the survivor is missing, and cannot be counted.",
+		Cure:  "Have the publishers send again what they sent shortly before the loss. A queue keeps this note until it is deleted.",
 	}, e.explain)
 	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
 		Kind: "queues_unknown", Severity: admin.SeverityWarning,

@@ -62,6 +62,34 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	return f
 }
 
+// revocationLists warns of a list in the last tenth of its life: some are issued for a day, and some for a year.
+func (e *examination) revocationLists() {
+	for _, n := range e.Cluster.Nodes {
+		for _, l := range e.Reports[n.Name].Lists {
+			f := admin.Finding{
+				Kind: "certificate", Severity: admin.SeverityWarning, Node: n.Name,
+				Cause:   fmt.Sprintf("The list of %s in %s is valid until %s.", l.Issuer, l.File, l.Until.UTC().Format(time.RFC3339)),
+				Cure:    "Put the authority's current list there. New connections use it without a restart.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+			}
+			switch left := l.Until.Sub(e.Now); {
+			case l.Fault != "":
+				f.Summary, f.Cause = "A revocation list of "+n.Name+" cannot be used", l.File+": "+l.Fault+"."
+			case l.Until.IsZero() || left > l.Until.Sub(l.From)/10:
+				continue
+			case left > 0:
+				f.Summary = "A revocation list of " + n.Name + " expires in " + admin.Span(left)
+			default:
+				f.Summary = "A revocation list of " + n.Name + " has expired"
+				if l.Needed {
+					f.Severity, f.Cause = admin.SeverityCritical, f.Cause+" That authority's clients are refused."
+				}
+			}
+			e.add(f)
+		}
+	}
+}
+
 func (e *examination) backups() {
 	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
 	switch age := e.Now.Sub(e.LastBackup); {

@@ -8,6 +8,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/doctor"
+	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -42,6 +44,9 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	f.Reports = a.reports(ctx, cluster.Nodes)
+	if cluster.Knowledge.Stale {
+		f.Empty = a.n.EmptyMembers(ctx)
+	}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
 	_, err = a.n.Masters.Figures(measuring, f.Outlook.Queues, func(q *state.Queue, figures info.Figures) error {
@@ -115,6 +120,9 @@ func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error
 	if r.Links, err = admin.LinksOfNode.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 		return r, err
 	}
+	if r.Lists, err = admin.RevocationLists.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return r, err
+	}
 	r.Certificates, err = admin.Certificates.All(ctx, node, admin.None{})
 	if admin.CodeOf(err) == admin.CodeUnsupported { // an older version has them in a costlier answer
 		var process admin.ProcessInfo
@@ -122,6 +130,25 @@ func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error
 		r.Certificates = process.Certificates
 	}
 	return r, err
+}
+
+func (p process) revocationLists(context.Context, admin.None) (all []admin.RevocationList, _ error) {
+	c := p.cfg.Config
+	modes := []string{c.Management.HTTP.TLS.Revocation, c.Prometheus.HTTP.TLS.Revocation, c.ClientTLS.Revocation}
+	modes = slices.DeleteFunc(modes, func(mode string) bool { return mode == "" })
+	if len(modes) == 0 {
+		return nil, nil
+	}
+	demanded := slices.ContainsFunc(modes, func(mode string) bool { return mode != config.RevocationBestEffort })
+	for _, l := range clienttls.StoredLists(c.RevocationLists.Directories) {
+		list := admin.RevocationList{File: l.File, Issuer: l.Issuer, From: l.From, Until: l.Until}
+		list.Needed = demanded && c.RevocationLists.FetchTimeout == 0
+		if l.Err != nil {
+			list.Fault = l.Err.Error()
+		}
+		all = append(all, list)
+	}
+	return all, nil
 }
 
 func (p *stopped) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -48,6 +49,7 @@ func checkStart(settings broker.Config) error {
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)
 	}
+	faults = append(faults, checkValidity(process{launch.Config{Config: settings.Config}}.certificates(), time.Now()))
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
 		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
@@ -55,6 +57,17 @@ func checkStart(settings broker.Config) error {
 		faults = append(faults, err)
 	}
 	return errors.Join(faults...)
+}
+
+// checkValidity finds the node's own certificates with which it would start, and then be refused by clients or peers.
+func checkValidity(certificates []admin.Certificate, now time.Time) error {
+	for _, c := range certificates {
+		if !c.Authority && !c.NotAfter.IsZero() && (now.Before(c.NotBefore) || now.After(c.NotAfter)) {
+			return fmt.Errorf("the certificate of %s in %s (%s) is valid only from %s until %s, so handshakes would fail; replace it",
+				c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
 }
 
 // checkWritable is an error if this user can neither write to the data directory nor create it.

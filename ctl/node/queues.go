@@ -107,6 +107,7 @@ func (a *adapter) measure(ctx context.Context, queues []*state.Queue, row func(i
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
 	d := a.describer()
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
+		f.LostMore = f.LostMore || q.Recovered
 		about := d.queueInfo(q, f)
 		about.CopiesWanted = q.CopiesWanted(nodes)
 		return row(about)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -36,6 +37,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 	for _, p := range q.LastSynchronised {
 		ring.Recoverers = append(ring.Recoverers, p.Node)
 	}
+	ring.Awaited, ring.Recovered = q.Awaited(), q.Recovered
 	if ring.LossEpoch = q.LastLossEpoch; ring.LossEpoch > 0 || q.Status == state.QueueRunning {
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
@@ -56,6 +58,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 			if n, ok := s.Node(m.Node); ok {
 				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
 			}
+			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node)
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
 			out.Missing, out.More = mark.Missing, mark.More

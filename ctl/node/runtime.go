@@ -27,6 +27,7 @@ func (p process) handlers() []admin.Handler {
 		admin.SetLogLevel.By(p.setLogLevel), admin.RotateLogs.By(p.rotateLogs), admin.CollectGarbage.By(p.collectGarbage), admin.Log.By(p.log), admin.Resolve.From(p.resolve),
 		admin.Process.By(p.describe),
 		admin.Certificates.From(func(context.Context, admin.None) ([]admin.Certificate, error) { return p.certificates(), nil }),
+		admin.RevocationLists.From(p.revocationLists),
 	}
 }
 

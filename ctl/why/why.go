@@ -67,6 +67,9 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		}
 		all = append(all, Reason{Kind: kind, Text: lossPhrase(r)})
 	}
+	if r.Recovered {
+		all = append(all, Reason{Kind: Warn, Text: "The cluster was recovered: what only the lost nodes had confirmed is missing."})
+	}
 	if r.Status == admin.StateUnknown {
 		return all
 	}
@@ -122,6 +125,10 @@ func downPhrase(r admin.RingInfo) string {
 	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
 		down = "The queue is down. " // the record names an heir once the last master has been removed
 	}
+	if len(r.Recoverers) == 0 && len(r.Awaited) > 0 {
+		return down + "The copies that are up are empty, so it waits for " + strings.Join(r.Awaited, " or ") +
+			", or for an operator to promote an empty one."
+	}
 	if len(r.Recoverers) == 0 {
 		return down + "No copy is known to have all its messages, so it waits for an operator to promote one."
 	}
@@ -169,6 +176,8 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 			stands += "; after warren.mirror_replacement_delay a node without a copy takes its place, if there is one"
 		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands
+	case m.Empty:
+		return "has returned without any message of this queue" + stands
 	case m.State == "joining" && r.Status == "down" && m.Age > 0:
 		return "has a copy, and waits until the queue runs again" + stands
 	case m.State == "joining":

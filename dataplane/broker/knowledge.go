@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"warren/metadata/forecast"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -71,6 +74,34 @@ func (n *Node) Votes() forecast.Votes {
 		}
 	}
 	return votes
+}
+
+// EmptyMembers are the members that this node does not hear, but that run and say that they have no metadata.
+func (n *Node) EmptyMembers(ctx context.Context) (names []string) {
+	members, err := n.Members()
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	empty := make([]bool, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		if m.Name == n.cfg.Node || n.Hears(m.Name) {
+			continue
+		}
+		asking.Go(func() {
+			answer, err := n.members.Standing(ctx, m.Peer)
+			empty[i] = err == nil && (answer.Standing == raftstore.Empty || answer.Standing == raftstore.Orphaned)
+		})
+	}
+	asking.Wait()
+	for i, m := range members {
+		if empty[i] {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.

@@ -373,9 +373,14 @@ func TestStagedForgetLastCopy(t *testing.T) {
 	})
 }
 
-// An outdated mirror has more to offer than a last master that returns without its disk.
+// An outdated mirror has more to offer than a last master that returns without its disk, whichever returns first.
 func TestStagedEmptyMasterYields(t *testing.T) {
 	t.Parallel()
+	emptyMasterYields(t, false)
+	emptyMasterYields(t, true)
+}
+
+func emptyMasterYields(t *testing.T, masterFirst bool) {
 	synctest.Test(t, func(t *testing.T) {
 		c := started(t, 1, 5)
 		master := c.Nodes[0]
@@ -388,9 +393,13 @@ func TestStagedEmptyMasterYields(t *testing.T) {
 		c.Eventually(time.Minute, "the master is alone", func() bool { return len(master.complete("single")) == 1 })
 		master.wipe()
 		time.Sleep(missed)
-		mirror.Start()
+		returns := []func(){mirror.Start, master.PowerOn}
+		if masterFirst {
+			slices.Reverse(returns)
+		}
+		returns[0]()
 		time.Sleep(missed)
-		master.PowerOn()
+		returns[1]()
 		var messages int
 		c.Eventually(time.Minute, "the queue confirms", func() (ok bool) {
 			messages, ok = mirror.confirms("single")

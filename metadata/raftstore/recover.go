@@ -97,5 +97,9 @@ type recoveringFSM struct {
 func (f *recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return &fsmSnapshot{f.st.Image().WithClusterID(f.clusterID)}, nil
+	image := f.st.Image().WithClusterID(f.clusterID)
+	if f.st.FeatureEnabled(state.FeatureRelease3) {
+		image = image.Recovered()
+	}
+	return &fsmSnapshot{image}, nil
 }

@@ -159,6 +159,9 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 		}
 		q.Master = heir
 	}
+	if len(q.Empty) > 0 { // it may have waited for that node
+		s.reviveUnvouched(index, q)
+	}
 	s.assign(q)
 	s.publish(index, q)
 }

@@ -81,11 +81,8 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 			damaged = append(damaged, q.noteWritten()...)
 		}
 		q.forgetVoucher(c.Node)
-		var empty []string
-		if !c.Written && s.FeatureEnabled(FeatureUnwritten) && s.FeatureEnabled(FeatureRelease3) {
-			empty = []string{c.Node}
-		}
-		s.reviveUnvouched(index, q, empty...)
+		s.noteEmpty(q, c, damaged)
+		s.reviveUnvouched(index, q)
 		s.assign(q)
 	case c.Node == q.Master:
 		s.chooseAgain(q, m)

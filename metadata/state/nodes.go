@@ -165,14 +165,14 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 
 // reviveUnvouched applies the promotion table for "none synchronised" to a queue that is down and for which nobody vouches
 // any more: under always, the oldest member whose node is up goes on with what it has. It counts as a loss.
-// The members named empty are known to have nothing, and go on only if no other can.
-func (s *State) reviveUnvouched(index uint64, q *Queue, empty ...string) {
-	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) {
+// A member that is known to have nothing goes on only if no other has a copy, be it up or away.
+func (s *State) reviveUnvouched(index uint64, q *Queue) {
+	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
 		return
 	}
 	for _, takeEmpty := range []bool{false, true} {
 		for _, m := range q.byAge(MemberJoining) {
-			if m.JoinIndex == 0 || slices.Contains(empty, m.Node) != takeEmpty {
+			if m.JoinIndex == 0 || slices.Contains(q.Empty, m.Node) != takeEmpty {
 				continue
 			}
 			p := q.member(m.Node)

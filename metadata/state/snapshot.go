@@ -64,6 +64,17 @@ func (im *Image) WithClusterID(id string) *Image {
 	return im
 }
 
+// Recovered marks the image's queues as older than a recovery (raftstore.Recover).
+func (im *Image) Recovered() *Image {
+	queues := make([]*Queue, len(im.snap.Queues))
+	for i, q := range im.snap.Queues {
+		queues[i] = q.clone()
+		queues[i].Recovered = true
+	}
+	im.snap.Queues = queues
+	return im
+}
+
 // Encode is the snapshot's bytes.
 func (im *Image) Encode() ([]byte, error) {
 	b := bytes.NewBuffer([]byte{snapshotFormat})

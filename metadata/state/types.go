@@ -273,6 +273,10 @@ type Queue struct {
 	// messages. Both are about a queue that is down, and are forgotten when it runs.
 	Unwritten []Place `msgpack:"uw,omitempty"`
 	Written   bool    `msgpack:"wr,omitempty"`
+	// Empty (FeatureRelease3) are the members of a queue that is down which have returned without any message.
+	Empty []string `msgpack:"em,omitempty"`
+	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
+	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.

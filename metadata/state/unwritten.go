@@ -43,3 +43,30 @@ func (q *Queue) noteWritten() (withdrawn []string) {
 	q.Written, q.Unwritten = true, nil
 	return withdrawn
 }
+
+// noteEmpty remembers which of the copies that have stopped vouching hold nothing. The one that reports is the first.
+func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []string) {
+	if !s.FeatureEnabled(FeatureUnwritten) || !s.FeatureEnabled(FeatureRelease3) {
+		return
+	}
+	q.Empty = slices.DeleteFunc(slices.Clone(q.Empty), func(node string) bool { return slices.Contains(withdrawn, node) })
+	if report.Written {
+		withdrawn = withdrawn[1:]
+	}
+	q.Empty = append(q.Empty, withdrawn...)
+}
+
+// Awaited are the nodes that are away with a copy that may have messages, while all copies that are up have none.
+// A queue for which nobody vouches waits for them.
+func (q *Queue) Awaited() (nodes []string) {
+	for _, m := range q.Members {
+		switch {
+		case len(q.Empty) == 0 || m.JoinIndex == 0 || slices.Contains(q.Empty, m.Node):
+		case m.State != MemberAway:
+			return nil
+		default:
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}

@@ -45,3 +45,19 @@ func TestPromotingAnUnwrittenCopyCountsAsALoss(t *testing.T) {
 	m.ok(&PromoteMirror{Queue: id, Epoch: 1, Node: "b", Incarnation: 2})
 	m.expect(id, "running b e2: b+ a/ loss:2")
 }
+
+func TestEmptyCopyWaitsUntilTheOtherIsForgotten(t *testing.T) {
+	m := newMachine(t, "a", "b", "c")
+	flags := []string{FeatureUnwritten, FeatureRelease3}
+	m.s.addFeatures(flags)
+	m.policy("ha", "^", `{"ha-mode":"nodes","ha-params":["a","b"]}`)
+	id := m.declare("q", "a").ID
+	m.down(ReasonFailure, "b", "c")
+	m.down(ReasonFailure, "a")
+	m.ok(&NodeUp{Node: "a", Incarnation: 2, Versions: Versions{Features: flags}})
+	m.ok(&MirrorUnsynchronised{Queue: id, Node: "a", Incarnation: 2, JoinIndex: id})
+	m.ok(&NodeUp{Node: "c", Incarnation: 2, Versions: Versions{Features: flags}}) // which has no copy
+	m.expect(id, "down a e1: a. b/")
+	m.ok(&ForgetNode{Node: "b"})
+	m.expect(id, "running a e2: a+ loss:2")
+}

@@ -1,0 +1,60 @@
+package clienttls
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// StoredList is a revocation list in a directory, or, with an error, a file or directory that cannot be used.
+type StoredList struct {
+	File, Issuer string
+	From, Until  time.Time // Until is zero for a list without an end
+	Err          error
+}
+
+// StoredLists returns, for each authority, the list that is valid longest, and before them what cannot be read.
+func StoredLists(directories []string) (all []StoredList) {
+	newest := map[string]StoredList{}
+	for _, path := range directories {
+		entries, err := os.ReadDir(path)
+		if err != nil {
+			all = append(all, StoredList{File: path, Err: err})
+		}
+		for _, e := range entries {
+			file := filepath.Join(path, e.Name())
+			lists, err := readLists(file)
+			if err != nil {
+				all = append(all, StoredList{File: file, Err: err})
+			}
+			for _, l := range lists {
+				was, known := newest[l.issuer]
+				if !known || l.NextUpdate.IsZero() || !was.Until.IsZero() && l.NextUpdate.After(was.Until) {
+					newest[l.issuer] = StoredList{File: file, Issuer: l.issuer, From: l.ThisUpdate, Until: l.NextUpdate}
+				}
+			}
+		}
+	}
+	for _, issuer := range slices.Sorted(maps.Keys(newest)) {
+		all = append(all, newest[issuer])
+	}
+	if len(all) == 0 && len(directories) > 0 {
+		all = append(all, StoredList{File: directories[0], Err: errors.New("it holds no revocation list")})
+	}
+	return all
+}
+
+// readLists passes over what is not a file, as a listener does.
+func readLists(file string) ([]*revocationList, error) {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return nil, err
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return parseLists(content)
+}

@@ -1,0 +1,44 @@
+package integration
+
+import (
+	"crypto/x509"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/integration/cluster"
+)
+
+// What time alone breaks is found by the doctor while the node runs, and by check-config before it starts.
+func TestExpiredPapers(t *testing.T) {
+	t.Parallel()
+	ours, lists := newAuthority(t, "ours"), t.TempDir()
+	files := ours.issue("node")
+	ours.cert.NotAfter = time.Now().Add(-time.Minute)
+	ours.revoke(7)
+	if err := os.Rename(filepath.Join(ours.dir, "list.pem"), filepath.Join(lists, "list.pem")); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.StartConfigured(t, 1,
+		certificateLoginKeys(freeAddress(t), files)+"ssl_options.crl_check = true\nwarren.crl.directories.1 = "+lists)
+	if r := c.Tool("warren", 1, "doctor"); !strings.Contains(r.Stdout, "CRITICAL: A revocation list of "+c.Name(1)+" has expired") {
+		t.Errorf("the doctor says %+v", r)
+	}
+
+	key := ours.newKey()
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expired := ours.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: ours.cert.NotBefore, NotAfter: ours.cert.NotAfter}, key)
+	files.Cert, files.Key = ours.write("old.pem", "CERTIFICATE", expired), ours.write("old.key", "PRIVATE KEY", secret)
+	h := cluster.PrepareHosts(t, 1)
+	h.SetConfig(1, certificateLoginKeys(freeAddress(t), files))
+	check := h.Command(1, "warren check-config --data "+h.DataDir(1))
+	if said, _ := check.CombinedOutput(); check.ProcessState.ExitCode() != 78 || !strings.Contains(string(said), "is valid only from") {
+		t.Errorf("check-config exits with %d: %s", check.ProcessState.ExitCode(), said)
+	}
+}

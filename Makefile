@@ -17,7 +17,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
-	compare compare-generated compare-adopt compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
+	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
@@ -161,16 +161,20 @@ console-test: ## drive the web console in a headless browser, against a live clu
 clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren
 
-# The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7.
+# The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
+# ones come first.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,generated adopt ctl amqp frameworks amqp091 prometheus management)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated adopt adopt-large)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/conformance
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
-	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Large|Without)' ./integration
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration
+
+compare-adopt-large: build ## the same with QUEUES (3,000) queues and MESSAGES (a million) messages, and measure the pauses
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run TestAdoptLarge ./integration
 
 compare-ctl: build ## compare what the command line tools print (ten minutes)
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration

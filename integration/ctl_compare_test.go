@@ -82,9 +82,6 @@ func (p *peer) run(t *testing.T, line compared) cluster.Result {
 	return cluster.Result{Stdout: out, Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
 }
 
-// plain removes the bold type of headings, which Warren prints into a pipe, too.
-var plain = strings.NewReplacer("\x1b[1m", "", "\x1b[0m", "")
-
 func TestCompareWithRabbitMQ(t *testing.T) {
 	script := peerScript
 	lines := readCompared(t, "testdata/compare.txt")
@@ -101,7 +98,7 @@ func TestCompareWithRabbitMQ(t *testing.T) {
 	for _, line := range lines {
 		words := transcript.Words(line.text)
 		want, got := p.run(t, line), c.Session(words[0], 1, line.stdin, words[1:]...)
-		normal := func(text string) string { return normalFor(line)(plain.Replace(text)) }
+		normal := normalFor(line)
 		same := normal(want.Stdout) == normal(got.Stdout) && normal(want.Stderr) == normal(got.Stderr) && want.Code == got.Code
 		switch {
 		case same && line.known != "":

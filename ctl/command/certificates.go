@@ -30,7 +30,7 @@ func certificatesCommand() command {
 					kind = "authority"
 				}
 				lines := []string{
-					format.Bold(fmt.Sprintf("Listener %s on port %d: %s in %s", x.Protocol, x.Port, kind, x.File)), "",
+					c.tool.bold(fmt.Sprintf("Listener %s on port %d: %s in %s", x.Protocol, x.Port, kind, x.File)), "",
 					"Subject: " + x.Subject, "Issuer: " + x.Issuer,
 					fmt.Sprintf("Validity: %s to %s", x.NotBefore.UTC().Format(time.RFC3339), x.NotAfter.UTC().Format(time.RFC3339)), "", x.PEM,
 				}

@@ -35,7 +35,7 @@ func clusterStatusCommand() command {
 			if c.format == format.FormatJSON {
 				return c.document(clusterDocument(s))
 			}
-			print(c.env.Stdout, clusterText(s))
+			print(c.env.Stdout, c.clusterText(s))
 			return nil
 		}),
 	}
@@ -72,8 +72,8 @@ func maintenance(n info.Node) string {
 	return "not under maintenance"
 }
 
-func clusterText(cluster admin.Cluster) string {
-	s := &sections{}
+func (c *call) clusterText(cluster admin.Cluster) string {
+	s := &sections{bold: c.tool.bold}
 	s.title("Basics")
 	s.line("Cluster name: %s", cluster.ClusterName)
 	if !cluster.HasLeader {

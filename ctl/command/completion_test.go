@@ -1,6 +1,7 @@
 package command
 
 import (
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -40,6 +41,19 @@ func TestNoColour(t *testing.T) {
 	r := terminal(t, map[string]string{"NO_COLOR": "1"}, nil, "ctl", "help")
 	if r.status != exitOK || strings.Contains(r.stdout, "\x1b") || !strings.Contains(r.stdout, "Usage") {
 		t.Errorf("%q", r.stdout)
+	}
+}
+
+func TestHeadingsArePlainInAFile(t *testing.T) {
+	file, err := os.Create(t.TempDir() + "/out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	env := Env{Stdout: file, Getenv: func(string) string { return "" }, Hostname: func() (string, error) { return "box", nil }}
+	Main(t.Context(), []string{"rabbitmqctl", "help"}, env, nil)
+	if text := contentOf(t, file.Name()); strings.Contains(text, "\x1b") || !strings.Contains(text, "\nUsage\n") {
+		t.Errorf("%.200q", text)
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/xrash/smetrics"
-
-	"warren/ctl/format"
 )
 
 // generalOptions is the end of each command's help.
@@ -82,13 +80,13 @@ func (t *tool) groups() (all []group) {
 func (t *tool) help() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s\n\n%s [--node <node>] [--timeout <timeout>] [--longnames] [--quiet] <command> [<command options>]\n\nAvailable commands:\n\n",
-		format.Bold("Usage"), t.script)
+		t.bold("Usage"), t.script)
 	width := 29 // RabbitMQ's
 	for _, cmd := range t.commands {
 		width = max(width, len(cmd.name))
 	}
 	for _, group := range t.groups() {
-		fmt.Fprintf(&b, "%s:\n\n", format.Bold(group.heading))
+		fmt.Fprintf(&b, "%s:\n\n", t.bold(group.heading))
 		for _, cmd := range group.commands {
 			fmt.Fprintf(&b, "   %-*s %s\n", width, cmd.name, cmd.summary)
 		}
@@ -101,22 +99,22 @@ func (t *tool) help() string {
 // helpFor explains one command.
 func (t *tool) helpFor(cmd *command) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s\n\n%s\n\n%s.\n\n\n", format.Bold("Usage"), t.usageLine(cmd), cmd.summary)
+	fmt.Fprintf(&b, "\n%s\n\n%s\n\n%s.\n\n\n", t.bold("Usage"), t.usageLine(cmd), cmd.summary)
 	if len(cmd.details) > 0 {
-		fmt.Fprintf(&b, "%s\n\n", format.Bold("Arguments and Options"))
+		fmt.Fprintf(&b, "%s\n\n", t.bold("Arguments and Options"))
 		for i := 0; i+1 < len(cmd.details); i += 2 {
 			fmt.Fprintf(&b, "%s\n\t%s\n\n", cmd.details[i], cmd.details[i+1])
 		}
 		b.WriteByte('\n')
 	}
 	if len(cmd.guides) > 0 {
-		fmt.Fprintf(&b, "%s\n\n", format.Bold("Relevant Doc Guides"))
+		fmt.Fprintf(&b, "%s\n\n", t.bold("Relevant Doc Guides"))
 		for _, guide := range cmd.guides {
 			fmt.Fprintf(&b, " * https://rabbitmq.com/%s.html\n\n", guide)
 		}
 		b.WriteByte('\n')
 	}
-	fmt.Fprintf(&b, "%s\n\n%s", format.Bold("General Options"), generalOptions)
+	fmt.Fprintf(&b, "%s\n\n%s", t.bold("General Options"), generalOptions)
 	return b.String()
 }
 
@@ -135,7 +133,7 @@ func (c *call) usageText(e *usageError) string {
 		head = "Error: "
 	}
 	return fmt.Sprintf("%s%s\nArguments given:\n\t%s\n\n%s\n\n%s", head, e.text, strings.Join(c.argv, " "),
-		format.Bold("Usage"), c.tool.usageLine(c.command))
+		c.tool.bold("Usage"), c.tool.usageLine(c.command))
 }
 
 // unknown is what is said of a command that there is not.

@@ -1,48 +1,160 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
-
-	"github.com/DeRuina/timberjack"
+	"slices"
+	"strings"
 
 	"warren/ctl/launch"
+	"warren/ctl/logoutput"
 	"warren/ctl/logtail"
 	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
 )
 
-// openLog makes the node's log: to the console, of which the end is kept in memory, and to a file if the configuration or RabbitMQ's
-// variables ask for one.
-func openLog(s *launch.Config, format string, env Env) error {
-	settings := s.Config.Log
-	json, err := consoleIsJSON(format, settings.ConsoleJSON)
-	if err != nil {
+// nodeLog puts a node's log together.
+type nodeLog struct {
+	node     *launch.Config
+	settings config.Log
+	dir      string                     // of files whose names are relative
+	json     bool                       // on the console
+	files    map[string]*logoutput.File // by path; categories may share one
+	failures []error
+	file     *logoutput.File   // nil: there is none
+	syslog   *logoutput.Syslog // nil: there is none
+}
+
+// openLog makes the node's log. It goes to the console, of which the end is kept in memory, and to the files and the
+// syslog server that the configuration or RabbitMQ's variables ask for.
+func openLog(s *launch.Config, format string, env Env) (err error) {
+	l := &nodeLog{node: s, settings: s.Config.Log, files: map[string]*logoutput.File{}}
+	if l.json, err = consoleIsJSON(format, l.settings.ConsoleJSON); err != nil {
 		return err
 	}
-	file, err := logFile(settings, s, env)
+	l.openMainFile(env)
 	console := env.Stderr
 	switch {
 	case env.Getenv("RABBITMQ_LOGS") == "-":
 		console = env.Stdout
-	case !settings.Console && file != nil:
+	case !l.settings.Console && (l.file != nil || l.settings.Syslog.On):
 		console = io.Discard
 	}
 	s.LogTail = logtail.New(console)
-	handlers := []slog.Handler{newHandler(s.LogTail, json, s.LogLevel)}
-	if file != nil {
-		handlers = append(handlers, newHandler(file, settings.FileJSON, s.LogLevel))
-		s.LogFile, s.RotateLog, s.CloseLog = file.Filename, file.Rotate, file.Close
+	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
+	if l.settings.Syslog.On {
+		host, _ := env.Hostname() // "-" stands for an unknown one
+		report := slog.New(l.outputs(s.LogLevel, fileLevel, nil))
+		l.syslog = logoutput.OpenSyslog(l.settings.Syslog, cmp.Or(host, "-"), report)
 	}
-	s.Log = slog.New(slog.NewMultiHandler(handlers...))
-	if err != nil {
-		s.Log.Warn("cannot write a log file; the log goes to standard error only", "error", err)
+	router := &logoutput.Router{Usual: l.outputs(s.LogLevel, fileLevel, syslogLevel)}
+	for c, own := range l.settings.Categories {
+		level := l.level(own.Level)
+		if file := l.open(own.File); file != nil {
+			router.Categories[c] = newHandler(file, l.settings.FileJSON, level)
+		} else if own.Level != "" {
+			router.Categories[c] = l.outputs(level, level, level)
+		}
+	}
+	s.Log, s.CloseLog = slog.New(router), l.close
+	if len(l.files) > 0 {
+		s.RotateLog = l.rotate
+	}
+	for _, err := range l.failures {
+		s.Log.Warn("cannot write a log file; its lines go to the rest of the log", "error", err)
+	}
+	if l.file == nil && l.settings.FileLevel != "" {
+		s.Log.Warn("log.file.level has no effect: there is no log file; set log.dir, or use log.level")
 	}
 	return nil
+}
+
+// level returns the level that a name stands for, or the node's if the name is empty.
+func (l *nodeLog) level(name string) *slog.LevelVar {
+	level, err := config.ParseLogLevel(name)
+	if err != nil {
+		return l.node.LogLevel
+	}
+	own := new(slog.LevelVar)
+	own.Set(level)
+	l.node.OwnLogLevels = append(l.node.OwnLogLevels, own)
+	return own
+}
+
+// outputs writes to the console, the main file and the syslog server, to each from its level on.
+func (l *nodeLog) outputs(console, file, syslog slog.Leveler) slog.Handler {
+	handlers := []slog.Handler{newHandler(l.node.LogTail, l.json, console)}
+	if l.file != nil {
+		handlers = append(handlers, newHandler(l.file, l.settings.FileJSON, file))
+	}
+	if l.syslog != nil {
+		handlers = append(handlers, l.syslog.Handler(func(w io.Writer) slog.Handler {
+			return newHandler(w, l.settings.Syslog.JSON, syslog)
+		}))
+	}
+	return slog.NewMultiHandler(handlers...)
+}
+
+// openMainFile opens the log file, if there is to be one. RABBITMQ_LOGS names the file, RABBITMQ_LOG_BASE its
+// directory, for which systemd's LOGS_DIRECTORY is the default.
+func (l *nodeLog) openMainFile(env Env) {
+	name, dir := l.settings.File, cmp.Or(l.settings.Dir, env.Getenv("RABBITMQ_LOG_BASE"))
+	if logs := env.Getenv("RABBITMQ_LOGS"); logs != "" && logs != "-" {
+		name = logs
+	}
+	l.dir = cmp.Or(dir, env.Getenv("LOGS_DIRECTORY"), filepath.Join(l.node.DataDir, "log"))
+	if name != "" || dir != "" {
+		l.file = l.open(cmp.Or(name, l.node.Node+".log"))
+	}
+}
+
+// open returns nil if the name is empty, or the file cannot be written.
+func (l *nodeLog) open(name string) *logoutput.File {
+	if name == "" {
+		return nil
+	}
+	path := filepath.Clean(name)
+	if !filepath.IsAbs(name) {
+		path = filepath.Join(l.dir, name)
+	}
+	if file := l.files[path]; file != nil {
+		return file
+	}
+	file, err := logoutput.OpenFile(path, l.settings)
+	if err != nil {
+		l.failures = append(l.failures, err)
+		return nil
+	}
+	l.files[path] = file
+	l.node.LogFiles = append(l.node.LogFiles, path)
+	return file
+}
+
+func (l *nodeLog) rotate() (failed error) {
+	for _, path := range slices.Sorted(maps.Keys(l.files)) {
+		if err := l.files[path].Rotate(); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("begin a new log file %s: %w", path, err))
+		}
+	}
+	return failed
+}
+
+func (l *nodeLog) close() (failed error) {
+	if l.syslog != nil {
+		failed = l.syslog.Close()
+	}
+	for path, file := range l.files {
+		if err := file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
+			failed = errors.Join(failed, fmt.Errorf("close the log file %s: %w", path, err))
+		}
+	}
+	return failed
 }
 
 // consoleIsJSON reads --log-format.
@@ -64,53 +176,23 @@ func newHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {
 	return slog.NewTextHandler(w, options)
 }
 
-// logFile opens the log file; nil: there is to be none. RABBITMQ_LOGS names the file, RABBITMQ_LOG_BASE its directory, for which systemd's
-// LOGS_DIRECTORY is the default.
-func logFile(l config.Log, s *launch.Config, env Env) (*timberjack.Logger, error) {
-	name, dir := l.File, l.Dir
-	if logs := env.Getenv("RABBITMQ_LOGS"); logs != "" && logs != "-" {
-		name = logs
+// maxMessageOfTheDay is how much of motd_file is logged, in bytes.
+const maxMessageOfTheDay = 4 << 10
+
+// logMessageOfTheDay logs the text of motd_file, if that is set.
+func logMessageOfTheDay(log *slog.Logger, path string) {
+	if path == "" {
+		return
 	}
-	if dir == "" {
-		dir = env.Getenv("RABBITMQ_LOG_BASE")
-	}
-	if name == "" && dir == "" {
-		return nil, nil
-	}
-	if name == "" {
-		name = s.Node + ".log"
-	}
-	if dir == "" {
-		dir = env.Getenv("LOGS_DIRECTORY")
-	}
-	if dir == "" {
-		dir = filepath.Join(s.DataDir, "log")
-	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(dir, name)
-	}
-	// Found out now, since nobody is told when a line cannot be written.
-	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
-		return nil, err
-	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	file, err := os.Open(path)
+	var text []byte
 	if err == nil {
-		err = f.Close()
+		defer file.Close()
+		text, err = io.ReadAll(io.LimitReader(file, maxMessageOfTheDay))
 	}
 	if err != nil {
-		return nil, err
+		log.Warn("cannot read motd_file", "error", err)
+		return
 	}
-	const megabyte = 1 << 20
-	return &timberjack.Logger{Filename: name, MaxSize: int((l.MaxSize + megabyte - 1) / megabyte), MaxBackups: l.MaxFiles, FileMode: 0o640}, nil
-}
-
-// closeLog closes the log file, if there is one.
-func closeLog(s launch.Config) error {
-	if s.CloseLog == nil {
-		return nil
-	}
-	if err := s.CloseLog(); err != nil && !errors.Is(err, os.ErrClosed) {
-		return fmt.Errorf("close the log file: %w", err)
-	}
-	return nil
+	log.Info("message of the day", "text", strings.TrimSpace(string(text)))
 }

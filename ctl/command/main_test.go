@@ -137,7 +137,7 @@ func TestLogFile(t *testing.T) {
 		s.Log.Info("before")
 		err := s.RotateLog()
 		s.Log.Info("after")
-		file = s.LogFile
+		file = s.LogFiles[0]
 		return err
 	}
 	r := terminal(t, map[string]string{"XDG_RUNTIME_DIR": dir}, server, "server", "--node", "a@b", "--data", filepath.Join(dir, "data"), "--config", conf)

@@ -87,7 +87,7 @@ func networkInterfacesCommand() command {
 				return c.document(map[string]any{"interfaces": all, "node": c.node, "result": "ok"})
 			}
 			for _, i := range p.Interfaces {
-				lines := []string{format.Bold("Interface " + i.Name), ""}
+				lines := []string{c.tool.bold("Interface " + i.Name), ""}
 				if i.Hardware != "" {
 					lines = append(lines, "hwaddr: "+i.Hardware)
 				}
@@ -112,7 +112,7 @@ func resolverInfoCommand() command {
 				}
 				return c.document(map[string]any{"node": c.node, "resolver_settings": all, "result": "ok"})
 			}
-			lines := []string{format.Bold("Hostname Resolver Settings"), ""}
+			lines := []string{c.tool.bold("Hostname Resolver Settings"), ""}
 			for _, r := range p.Resolver {
 				lines = append(lines, r.Node+": "+r.Text)
 			}
@@ -179,13 +179,13 @@ func cookieSourcesCommand() command {
 		}
 		info, err := os.Stat(file)
 		lines := []string{
-			format.Bold("Cookie File"), "", "Effective user: " + c.env.Getenv("USER"), "Cookie file path: " + file,
+			c.tool.bold("Cookie File"), "", "Effective user: " + c.env.Getenv("USER"), "Cookie file path: " + file,
 			fmt.Sprintf("Cookie file exists? %t", err == nil),
 		}
 		if err == nil {
 			lines = append(lines, "Cookie file access: "+info.Mode().Perm().String(), fmt.Sprintf("Cookie file size: %d", info.Size()))
 		}
-		return c.lines(append(lines, "", format.Bold("Cookie CLI Switch"), "", fmt.Sprintf("--cookie-file value set? %t", switched)))
+		return c.lines(append(lines, "", c.tool.bold("Cookie CLI Switch"), "", fmt.Sprintf("--cookie-file value set? %t", switched)))
 	}
 	return cmd
 }

@@ -55,6 +55,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	}
 	s.Log.Info("node is starting", "node", s.Node, "version", versionText(), "pid", os.Getpid(), "data", s.DataDir,
 		"config", cmp.Or(strings.Join(s.ConfigFiles, ", "), "none"))
+	logMessageOfTheDay(s.Log, s.Config.MessageOfTheDay)
 	logWarnings(s, warnings, env)
 	_, err = os.Stat(s.CookieFile)
 	s.CookieKnown = err == nil || env.Getenv(cookieVariable) != ""
@@ -74,7 +75,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	} else {
 		s.Log.Info("node has stopped", "node", s.Node)
 	}
-	return errors.Join(err, removePIDFile(), unregister(), closeLog(s))
+	return errors.Join(err, removePIDFile(), unregister(), s.CloseLog())
 }
 
 // cookie returns the cookie in file. One that the environment gives is written there first, since tools read the file.

@@ -44,7 +44,7 @@ func statusCommand() command {
 			if u, ok := c.text["unit"]; ok {
 				unit = u
 			}
-			print(c.env.Stdout, statusText(s, unit))
+			print(c.env.Stdout, c.statusText(s, unit))
 			return nil
 		}),
 	}
@@ -84,13 +84,16 @@ func fixedText(f, scale float64) string {
 }
 
 // sections writes titles in bold and lines below them.
-type sections struct{ b strings.Builder }
+type sections struct {
+	b    strings.Builder
+	bold func(string) string
+}
 
 func (s *sections) title(text string) {
 	if s.b.Len() > 0 {
 		s.b.WriteByte('\n')
 	}
-	s.b.WriteString(format.Bold(text) + "\n\n")
+	s.b.WriteString(s.bold(text) + "\n\n")
 }
 
 func (s *sections) line(f string, args ...any) { fmt.Fprintf(&s.b, f+"\n", args...) }
@@ -114,8 +117,8 @@ func (s *sections) bullets(all []string) {
 	}
 }
 
-func statusText(n admin.NodeStatus, unit string) string {
-	s := &sections{}
+func (c *call) statusText(n admin.NodeStatus, unit string) string {
+	s := &sections{bold: c.tool.bold}
 	s.title("Runtime")
 	s.line("OS PID: %d", n.PID)
 	s.line("OS: %s", n.OS)

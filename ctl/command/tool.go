@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -91,10 +92,21 @@ type tool struct {
 	script   string // the name it was called by
 	name     string // rabbitmqctl, …
 	commands []command
+	piped    bool // standard output is a file or a pipe
+}
+
+// bold is a heading. Scripts look for headings at the start of a line, so they get none of a terminal's sequences.
+func (t *tool) bold(heading string) string {
+	if t.piped {
+		return heading
+	}
+	return format.Bold(heading)
 }
 
 // runTool runs one command line of a tool and returns the exit status.
 func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
+	_, isFile := env.Stdout.(*os.File)
+	t.piped = isFile && !isTerminal(env.Stdout)
 	if env.Getenv("NO_COLOR") != "" {
 		env.Stdout, env.Stderr = uncoloured{env.Stdout}, uncoloured{env.Stderr}
 	}

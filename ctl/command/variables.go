@@ -14,9 +14,7 @@ func warnOfVariables(log *slog.Logger, getenv func(string) string) {
 		{"BASE MNESIA_DIR QUORUM_DIR STREAM_DIR FEATURE_FLAGS_FILE", "all data are in the directory of --data, or below RABBITMQ_MNESIA_BASE"},
 		{"FEATURE_FLAGS", "a new cluster has all feature flags"},
 		{"LOG LOG_FF_REGISTRY", "log.level sets what is logged"},
-		{"PRODUCT_NAME PRODUCT_VERSION", "product.name and product.version set what clients are told"},
 		{"PLUGINS_DIR PLUGINS_EXPAND_DIR", "Warren has no plugins"},
-		{"MOTD_FILE", "Warren shows no message of the day"},
 		{"ALLOW_INPUT DBG CTL_ERL_ARGS DISTRIBUTION_BUFFER_SIZE MAX_NUMBER_OF_ATOMS MAX_NUMBER_OF_PROCESSES SCHEDULER_BIND_TYPE",
 			"Warren does not run on Erlang"},
 	} {

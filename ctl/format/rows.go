@@ -31,7 +31,7 @@ func Lookup(name string) (Format, bool) {
 // Machine says whether the form is for programs: then no banner comes before it.
 func (f Format) Machine() bool { return f == FormatJSON || f == FormatCSV }
 
-// Bold is a title on a terminal. It is RabbitMQ's form even into a pipe.
+// Bold is a title on a terminal.
 func Bold(s string) string { return "\x1b[1m" + s + "\x1b[0m" }
 
 // Rows writes a list of rows. It is used by one goroutine, and ended by Close.

@@ -29,8 +29,10 @@ type Config struct {
 	Log      *slog.Logger
 	LogLevel *slog.LevelVar // of Log
 	LogTail  *logtail.Tail  // the end of Log
-	// LogFile is where Log goes, too, and RotateLog begins a new file; empty and nil: there is none.
-	LogFile   string
+	// OwnLogLevels are those of the outputs and categories that do not follow LogLevel.
+	OwnLogLevels []*slog.LevelVar
+	// LogFiles are where Log goes, too, and RotateLog begins new ones; nil: there are none.
+	LogFiles  []string
 	RotateLog func() error
 	CloseLog  func() error
 	Version   string

@@ -49,6 +49,9 @@ func (p process) setLogLevel(_ context.Context, t admin.Named) error {
 		return admin.Errorf(admin.CodeValidation, "%v", err)
 	}
 	p.cfg.LogLevel.Set(l)
+	for _, own := range p.cfg.OwnLogLevels {
+		own.Set(l)
+	}
 	return nil
 }
 
@@ -56,10 +59,7 @@ func (p process) rotateLogs(context.Context, admin.None) error {
 	if p.cfg.RotateLog == nil {
 		return admin.Errorf(admin.CodeRefused, "the node logs to standard error, so there is no file to rotate; set log.dir or log.file to log to a file")
 	}
-	if err := p.cfg.RotateLog(); err != nil {
-		return fmt.Errorf("begin a new log file %s: %w", p.cfg.LogFile, err)
-	}
-	return nil
+	return p.cfg.RotateLog()
 }
 
 func (p process) collectGarbage(context.Context, admin.None) error {

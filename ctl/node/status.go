@@ -38,9 +38,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		Goroutines: uint64(runtime.NumGoroutine()), Connections: a.connections(), Listeners: a.listeners(),
 	}
 	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
-	if a.cfg.LogFile != "" {
-		s.LogFiles = []string{a.cfg.LogFile}
-	}
+	s.LogFiles = a.cfg.LogFiles
 	switch {
 	case a.n.Paused() != "":
 		s.State = "paused"

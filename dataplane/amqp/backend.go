@@ -96,11 +96,21 @@ type ConnectionInfo struct {
 	ChannelMax       uint16 // negotiated
 	HeartbeatSeconds uint16 // negotiated, 0: off
 	TLS              *tls.ConnectionState
+	// RemoteName and LocalName are shown instead of the IP addresses, unless they are empty.
+	RemoteName, LocalName string
 }
 
 // Name is the connection's name as operators see it: "peer:port -> host:port".
 func (c ConnectionInfo) Name() string {
-	return withoutBrackets.Replace(fmt.Sprintf("%v -> %v", c.Remote, c.Local))
+	return withoutBrackets.Replace(shownAddress(c.Remote, c.RemoteName) + " -> " + shownAddress(c.Local, c.LocalName))
+}
+
+func shownAddress(a net.Addr, name string) string {
+	if name == "" {
+		return fmt.Sprint(a)
+	}
+	_, port := hostPort(a)
+	return fmt.Sprintf("%s:%d", name, port)
 }
 
 var withoutBrackets = strings.NewReplacer("[", "", "]", "")

@@ -3,8 +3,11 @@ package amqp
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
+
+	"warren/dataplane/logcategory"
 )
 
 // errGone is the cause of a channel's context when its connection is gone.
@@ -121,13 +124,19 @@ func (ch *channel) exception(err error) {
 	}
 	e, internal := asError(err)
 	if internal {
-		ch.conn.log.Error("channel failed", "channel", ch.info.Number, "error", err)
+		ch.log(slog.LevelError, "channel failed", "error", err)
 	}
 	if e.Hard() {
 		ch.conn.fail(e)
 		return
 	}
+	ch.log(slog.LevelDebug, "channel closed by the server", "reason", e.Error())
 	ch.out.reply(&channelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: e.class, MethodId: e.method}, true)
+}
+
+func (ch *channel) log(level slog.Level, text string, args ...any) {
+	about := []any{logcategory.Channel.Attr(), "channel", ch.info.Number}
+	ch.conn.log.Log(ch.conn.ctx, level, text, append(about, args...)...)
 }
 
 // handle carries out one command. Once the connection is gone, only what needs no answer is still done: what the client

@@ -149,7 +149,7 @@ func (c *conn) serve() {
 		}
 		c.mu.Unlock()
 	}()
-	c.fr = frameReader{br: bufio.NewReaderSize(c, readSize), max: initialFrameMax}
+	c.fr = frameReader{br: bufio.NewReaderSize(c, readSize), max: c.srv.cfg.InitialFrameMax}
 	c.returnTicket = func() {}
 	if err := c.handshake(); err != nil {
 		c.returnTicket()
@@ -162,7 +162,11 @@ func (c *conn) serve() {
 		c.pass()
 		return
 	}
-	c.note("connection opened", "user", c.info.User.Name, "vhost", c.info.VHost)
+	about := []any{"user", c.info.User.Name, "vhost", c.info.VHost}
+	if c.info.RemoteName != "" {
+		about = append(about, "host", c.info.RemoteName)
+	}
+	c.note("connection opened", about...)
 	var writing sync.WaitGroup
 	writing.Go(func() { c.w.run(time.Duration(c.info.HeartbeatSeconds) * time.Second) })
 	err := c.read()
@@ -220,6 +224,16 @@ func (c *conn) teardown(err error) {
 	if errors.Is(err, errClosed) {
 		c.w.send(&connectionCloseOk{}, true)
 	}
+}
+
+// lookUpHosts finds the names of both ends, if the server shows names.
+func (c *conn) lookUpHosts() {
+	if c.srv.cfg.HostName == nil || c.local != nil {
+		return
+	}
+	peer, _ := hostPort(c.info.Remote)
+	own, _ := hostPort(c.info.Local)
+	c.info.RemoteName, c.info.LocalName = c.srv.cfg.HostName(c.ctx, peer), c.srv.cfg.HostName(c.ctx, own)
 }
 
 // note logs what is usual.

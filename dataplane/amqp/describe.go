@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -60,6 +61,7 @@ func (c *conn) describe() Description {
 	}}
 	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.info.Remote)
 	d.Info.Host, d.Info.Port = hostPort(c.info.Local)
+	d.Info.PeerHost, d.Info.Host = cmp.Or(c.info.RemoteName, d.Info.PeerHost), cmp.Or(c.info.LocalName, d.Info.Host)
 	c.mu.Lock()
 	switch {
 	case c.failure != nil:

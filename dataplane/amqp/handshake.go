@@ -248,6 +248,7 @@ func (c *conn) openVHost() error {
 		return err
 	}
 	c.info.VHost = open.VirtualHost
+	c.lookUpHosts()
 	err := c.takeTicket()
 	switch _, again := c.info.ClientProperties[ViaProperty]; {
 	case err != nil:
@@ -287,6 +288,9 @@ func (c *conn) refuse(err error) {
 	}
 	var e *Error
 	if !errors.As(err, &e) {
+		if c.refused { // a reset is all that RabbitMQ tells a client that cannot read a refusal
+			resetOnClose(c.nc.Conn)
+		}
 		return
 	}
 	c.timeout = 0

@@ -83,6 +83,13 @@ func descriptor(nc net.Conn) (number int) {
 	return number
 }
 
+// resetOnClose has the connection end with a reset instead of the end of its stream.
+func resetOnClose(nc net.Conn) {
+	control(nc, func(fd int) {
+		_ = syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // it ends either way
+	})
+}
+
 // control calls f with the connection's file descriptor, unless it has none or is closed.
 func control(nc net.Conn, f func(fd int)) {
 	if tc, ok := nc.(*tls.Conn); ok {

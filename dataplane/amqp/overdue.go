@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -52,7 +53,7 @@ func (ch *channel) checkOverdue(now time.Time) {
 	if timeout == 0 {
 		return
 	}
-	ch.conn.log.Warn("channel closed: its client did not acknowledge a delivery in time", "channel", ch.info.Number, "timeout", timeout)
+	ch.log(slog.LevelWarn, "channel closed: its client did not acknowledge a delivery in time", "timeout", timeout)
 	ch.Fail(Errorf(PreconditionFailed, "delivery acknowledgement on channel %d timed out. Timeout value used: %d ms. "+
 		"This timeout value can be configured, see consumers doc guide to learn more", ch.info.Number, timeout.Milliseconds()))
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,6 +134,35 @@ func TestOtherProtocols(t *testing.T) {
 		}
 		r.wantEnd()
 	}
+}
+
+func TestRefusalWithoutTheCapabilityIsAReset(t *testing.T) {
+	_, addr := serve(t, newFakeBroker(), Config{RefusalDelay: time.Millisecond})
+	r := rawDial(t, addr)
+	r.write([]byte(protocolHeader))
+	expect[*connectionStart](r)
+	r.send(0, &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
+	if _, err := r.fr.br.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the connection ended with %v", err)
+	}
+}
+
+func TestHeaderOfVersion09(t *testing.T) {
+	_, addr := serve(t, newFakeBroker(), Config{})
+	r := rawDial(t, addr)
+	r.write([]byte("AMQP\x01\x01\x00\x09"))
+	r.begun(usualTune, nil)
+	r.openChannel(1)
+}
+
+func TestConfiguredFrameBeforeTheLogin(t *testing.T) {
+	_, addr := serve(t, newFakeBroker(), Config{InitialFrameMax: 32 << 10})
+	r := rawDial(t, addr)
+	r.write([]byte(protocolHeader))
+	expect[*connectionStart](r)
+	padded := Table{"padding": make([]byte, 30<<10)}
+	r.send(0, &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00guest", ClientProperties: padded})
+	expect[*connectionTune](r)
 }
 
 func TestHandshakeErrors(t *testing.T) {

@@ -47,6 +47,10 @@ type Config struct {
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
 	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
 	Admit func(ctx context.Context, vhost string) (Ticket, error)
+	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
+	InitialFrameMax uint32
+	// HostName, if not nil, returns the name by which an IP address is shown, or "". It is asked after the login.
+	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
 }
@@ -70,6 +74,7 @@ func (c Config) withDefaults() Config {
 		c.FrameMax = defaultFrameMax
 	}
 	c.FrameMax = max(c.FrameMax, initialFrameMax)
+	c.InitialFrameMax = max(c.InitialFrameMax, initialFrameMax)
 	if c.ChannelMax == 0 {
 		c.ChannelMax = 2047
 	}

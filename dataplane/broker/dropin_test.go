@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"bytes"
-	"log/slog"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -86,31 +83,4 @@ func TestConfiguredMemoryTotal(t *testing.T) {
 			t.Errorf("three quarters of 2 GiB are %d bytes", got)
 		}
 	})
-}
-
-// countingLog counts the lines that have a text.
-type countingLog struct {
-	text  string
-	lines atomic.Int64
-}
-
-func (l *countingLog) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte(l.text)) {
-		l.lines.Add(1)
-	}
-	return len(line), nil
-}
-
-func TestLevelOfTheConnectionLog(t *testing.T) {
-	for level, want := range map[string]int64{"info": 1, "warning": 0} {
-		withComputers(t, 1, "log.connection.level = "+level, func(t *testing.T, n []*member) {
-			log := &countingLog{text: "connection opened"}
-			n[0].config.Log = slog.New(slog.NewTextHandler(log, nil))
-			startAll(n...)
-			n[0].client()
-			if got := log.lines.Load(); got != want {
-				t.Errorf("%s: %d connections are logged, want %d", level, got, want)
-			}
-		})
-	}
 }

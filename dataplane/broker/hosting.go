@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/exchange"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
@@ -26,7 +27,8 @@ var consumerWindow = protocol.Credit{Count: 1024, Bytes: 4 << 20}
 func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	n := inc.node
 	return queuehost.Config{
-		Self: inc.self, Log: inc.log, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
+		Log:  logcategory.Queue.Of(inc.log),
+		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		HeardAll: n.peers.HeardAll, Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		LowOnMemory:    func() bool { return n.Alarms.All()&alarms.Memory != 0 },
 		ReplaceLeader:  n.replaceLeader(),
@@ -185,7 +187,7 @@ func (s sessionNode) AwaitsReplies(ctx context.Context, node protocol.NodeID, na
 func (inc *incarnation) clientsConfig() clients.Config {
 	n := inc.node
 	server := clients.AMQPConfig(n.cfg.Config)
-	server.Logger = clients.ConnectionLog(inc.log, n.cfg.Config)
+	server.Logger = logcategory.Connection.Of(inc.log)
 	server.Version, server.UnfinishedBytes = n.cfg.Version, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.ClusterName = func() (name string) {

@@ -25,6 +25,7 @@ import (
 	"warren/dataplane/broker/tap"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/link"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
@@ -66,7 +67,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	inc := &incarnation{
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
-		log: n.log, queueLog: events.Summarised(n.log), ctx: ctx, cancel: cancel,
+		log: n.log, queueLog: events.Summarised(logcategory.Mirroring.Of(n.log)), ctx: ctx, cancel: cancel,
 	}
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	inc.routes = routing.New(inc.log)

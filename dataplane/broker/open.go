@@ -26,6 +26,7 @@ import (
 	"warren/dataplane/broker/storage"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/traffic"
 	"warren/dataplane/vfs"
 	"warren/metadata/detector"
@@ -69,7 +70,7 @@ func (n *Node) open() (err error) {
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
 		Flood: flood, Limited: present{n}.memoryLimited, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
 	})
-	n.host = driver.NewHost(n.links, driver.Config{Log: n.cfg.Log})
+	n.host = driver.NewHost(n.links, driver.Config{Log: logcategory.Mirroring.Of(n.cfg.Log)})
 	n.members = membership.New(membership.Config{
 		Self: n.cfg.Node, Address: n.cfg.internodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
 		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.listenForCall(), Renew: n.giveUpNumber,
@@ -123,7 +124,7 @@ func (n *Node) openMetadata() (err error) {
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
-		Prober: n.detector, Init: init, Logger: n.log,
+		Prober: n.detector, Init: init, Logger: logcategory.Raft.Of(n.log),
 		OpenDisk: func(dir string, log hclog.Logger) (raftstore.Disk, error) {
 			disk, err := n.machine.OpenMetadata(dir, log)
 			if err != nil {
@@ -158,7 +159,8 @@ func (n *Node) openParts() {
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Nodes: n.detector, Links: n.links, Up: here.context,
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
-	n.Masters = masters.New(n.cfg.Node, n.log, n.Proposer, queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n)
+	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
+		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n)
 	n.Salvage = salvage.New(salvage.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage,
 		Blocked: func() bool { return n.Alarms.All() != 0 },

@@ -6,8 +6,11 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"warren/dataplane/logcategory"
 )
 
 // Key names a job: a shovel, or a link of federation.
@@ -174,6 +177,9 @@ func (r *Runner) start(j Job) {
 	r.last[j.Key] = ended
 	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
 	now.progress.log = r.log.With("component", j.Key.Kind, "vhost", j.Key.VHost, "name", j.Key.Name)
+	if strings.HasPrefix(j.Key.Kind, "federated ") {
+		now.progress.log = logcategory.Federation.Of(now.progress.log)
+	}
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
 		defer cancel()

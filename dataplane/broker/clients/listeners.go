@@ -80,6 +80,9 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 	if l.tcp.KeepAlive {
 		settings.KeepAlive = 0 // the usual interval
 	}
+	if l.tcp.SendTimeout > 0 { // Multipath TCP, which Go prefers, has no such option
+		settings.SetMultipathTCP(false)
+	}
 	all := slices.Concat(l.plain, l.secure)
 	for i, at := range all {
 		ln, err := l.machine.Listen(context.Background(), settings, network(at, all), at.Address())
@@ -88,6 +91,9 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 				_ = before.Close() // nothing was accepted
 			}
 			return nil, fmt.Errorf("AMQP listener: %w", err)
+		}
+		if err := tuneListener(ln, l.tcp); err != nil {
+			l.log.Warn("option of a listener has no effect", "address", at.Address(), "error", err)
 		}
 		ln = tunedListener{ln, l.tcp}
 		if l.proxied > 0 {

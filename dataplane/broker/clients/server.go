@@ -287,9 +287,12 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 		ConsumerTimeout: cfg.ConsumerTimeout, HandshakeTimeout: cfg.HandshakeTimeout, MaxMessageSize: cfg.MaxMessageSize,
 		MaxConnections: cfg.ConnectionMax, MaxChannels: cfg.NodeChannelMax, MaxConsumers: cfg.ChannelConsumerMax, MaxDescriptor: int(Descriptors()),
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
-		Prefetch: cfg.Prefetch, GlobalPrefetch: cfg.GlobalPrefetch,
+		Prefetch: cfg.Prefetch, GlobalPrefetch: cfg.GlobalPrefetch, InitialFrameMax: cfg.InitialFrameMax,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
 		Capabilities: []string{"consumer_priorities", "direct_reply_to", amqp.Resends},
+	}
+	if cfg.ReverseDNS {
+		c.HostName = hostName
 	}
 	if c.Heartbeat == 0 {
 		c.Heartbeat = -1

@@ -175,6 +175,9 @@ func (c *termConverter) special(key string, t term) bool {
 	case key == "tcp_listen_options.linger" && isPair:
 		c.add(key+".on", t, first)
 		c.add(key+".timeout", t, second.text)
+	case key == "log.syslog.protocol" && t.kind == tupleTerm && len(t.list) >= 2: // options of TLS may follow
+		c.add(key, t, t.list[0].text)
+		c.add("log.syslog.transport", t, t.list[1].text)
 	case key == "default_consumer_prefetch" && isPair:
 		c.add("warren.default_prefetch.global", t, first)
 		c.add("warren.default_prefetch.count", t, second.text)
@@ -182,7 +185,7 @@ func (c *termConverter) special(key string, t term) bool {
 		c.fail(t.line, errors.New("default_consumer_prefetch: expected {GLOBAL, COUNT}, such as {false, 100}"))
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
 		c.add(key, t, formatters[first])
-	case strings.HasSuffix(key, ".ip") && hostOf(t) != "":
+	case (strings.HasSuffix(key, ".ip") || key == "log.syslog.host") && hostOf(t) != "":
 		c.add(key, t, hostOf(t))
 	case key == "management.cors.allow_origins" && empty:
 		c.replace(key)

@@ -40,7 +40,7 @@ func TestErlangTerms(t *testing.T) {
 	want.TCP.NoDelay, want.ClientTLS.VerifyPeer, want.ClientTLS.MaxVersion = false, true, want.ClientTLS.MinVersion
 	want.ClientTLS.CACertFile = "/ca.pem"
 	want.DefaultPermissions = Permissions{"a.*", "b", ""}
-	want.Management.TCP.Port = 15000
+	want.Management.TCP.Port, want.TCP.Backlog = 15000, 128
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got\n%+v\nwant\n%+v", c, want)
 	}
@@ -49,7 +49,7 @@ func TestErlangTerms(t *testing.T) {
 		name, _, _ := strings.Cut(w.Text, " ")
 		named = append(named, name)
 	}
-	if !reflect.DeepEqual(named, []string{"tcp_listen_options.backlog", "unheard_of", "kernel.inet_dist_listen_min"}) || warnings[1].Line != 13 {
+	if !reflect.DeepEqual(named, []string{"unheard_of", "kernel.inet_dist_listen_min"}) || warnings[0].Line != 13 {
 		t.Errorf("warnings: %+v", warnings)
 	}
 }

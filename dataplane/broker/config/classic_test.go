@@ -47,7 +47,7 @@ func TestHandWrittenTerms(t *testing.T) {
 		c.DefaultUser, c.DefaultPassword = "ops", "hunter2"
 		c.DefaultPermissions = Permissions{"^amq.gen", ".*", "^$"}
 		c.CertLogin.From = LoginAlternativeName
-		c.Log.File, c.Log.MaxFiles = "rabbit.log", 7
+		c.Log.File, c.Log.MaxFiles, c.Log.Date = "rabbit.log", 7, "$D0"
 		c.Auth.Backends = []AuthBackend{{BackendLDAP, BackendInternal}}
 		c.Auth.LDAP.Servers, c.Auth.LDAP.DNPattern = []string{"dc2", "dc1"}, "cn=${username},dc=example"
 		c.Auth.LDAP.OtherBind = LDAPBind{DN: "cn=reader", Password: "hunter2"}
@@ -55,7 +55,7 @@ func TestHandWrittenTerms(t *testing.T) {
 		c.Management.TCP, c.Management.MaxBody = Listener{"127.0.0.1", 8080}, 1000
 	}, handWritten)
 	want := []string{
-		"kernel.inet_default_connect_options.nodelay", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.date", "log.file.rotation.size",
+		"kernel.inet_default_connect_options.nodelay", "ssl", "tcp_listen_options.1", "tcp_listen_options.packet", "log.file.rotation.size",
 		"shovel",
 	}
 	if !slices.Equal(warned, want) {

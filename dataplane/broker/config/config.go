@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"warren/dataplane/logcategory"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -37,6 +38,10 @@ type Config struct {
 
 	Product          Product       // that clients are told
 	HandshakeTimeout time.Duration // from a client's connection to its connection.open
+	// InitialFrameMax bounds frames before FrameMax is agreed on, in bytes; 0: the AMQP server's default.
+	InitialFrameMax uint32
+	// ReverseDNS: connections are shown with the names of their hosts.
+	ReverseDNS bool
 	// ProxyProtocol: clients come through a load balancer that says in a PROXY header where they are.
 	ProxyProtocol   bool
 	ConnectionMax   int           // clients' connections to this node, 0: no limit
@@ -81,6 +86,8 @@ type Config struct {
 
 	LogLevel slog.Level
 	Log      Log
+	// MessageOfTheDay is a file whose text is logged at the start; empty: none.
+	MessageOfTheDay string
 
 	// MemoryTotal stands for the machine's memory in relative limits, in bytes; 0: what the system reports.
 	MemoryTotal uint64
@@ -142,6 +149,9 @@ type TCP struct {
 	ReceiveBuffer      int           // bytes, 0: the system's
 	Linger             bool          // at close, for LingerTime; false: the system goes on sending
 	LingerTime         time.Duration // whole seconds
+	Backlog            int           // connections that wait to be accepted, 0: the system's maximum
+	TypeOfService      int           // of IP packets
+	SendTimeout        time.Duration // for which a client may take nothing of what is sent, 0: no limit
 }
 
 // Peer is a node of the cluster to form. Address is its inter-node address, host:port; where the file gives none it is
@@ -377,11 +387,24 @@ type Log struct {
 	MaxSize   int64 // bytes of the file after which a new one is begun
 	MaxFiles  int   // older files that are kept
 
-	// ConnectionLevel names the lowest level that is logged about AMQP connections; "": that of the whole log.
-	ConnectionLevel string
+	// FileLevel names the lowest level that goes to the file; empty: Config.LogLevel.
+	FileLevel string
+	Date      RotationDate
+	Compress  bool // older files
+
+	Categories [logcategory.Count]LogCategory
+	Syslog     Syslog
 }
 
-func defaultLog() Log { return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10} }
+// LogCategory is what applies to one category of lines instead of the settings of the whole log.
+type LogCategory struct {
+	Level string // in all outputs; empty: that of each
+	File  string // as Log.File; the lines then go nowhere else
+}
+
+func defaultLog() Log {
+	return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10, Syslog: defaultSyslog()}
+}
 
 // ClientTLS is what ssl_options say of the TLS listeners.
 type ClientTLS struct {

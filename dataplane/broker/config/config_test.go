@@ -277,7 +277,7 @@ func TestParseTakesRabbitMQsFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(warnings) != 13 {
+	if len(warnings) != 10 {
 		t.Errorf("%d warnings: %v", len(warnings), warnings)
 	}
 	want := Warning{File: "rabbitmq.conf", Line: 2, Text: "management.rates_mode has no effect: Warren's HTTP API has no such setting"}

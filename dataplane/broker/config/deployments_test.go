@@ -46,14 +46,14 @@ var deployments = []struct {
 		c.MemoryLimit, c.DiskFree = Limit{Absolute: 1536 << 20}, Limit{Absolute: 2e9}
 		c.Prometheus.TCP.Port, c.Prometheus.Path, c.Prometheus.PerObject = 9419, "/stats", true
 	}},
-	{"tuned", []string{"num_acceptors.tcp", "tcp_listen_options.backlog"}, func(c *Config) {
+	{"tuned", []string{"num_acceptors.tcp"}, func(c *Config) {
 		c.ProxyProtocol = true
 		c.Heartbeat, c.FrameMax, c.ChannelMax = 20*time.Second, 65536, 16
 		c.ConnectionMax, c.MaxMessageSize = 50000, 1<<20
 		c.HandshakeTimeout, c.ConsumerTimeout = 20*time.Second, 2*time.Hour
 		c.Product = Product{"Bus", "v7"}
-		c.TCP = TCP{NoDelay: true, SendBuffer: 32768, ReceiveBuffer: 16384, Linger: true, LingerTime: 2 * time.Second}
-		c.Log = Log{Dir: ".", File: "bus.log", FileJSON: true, MaxSize: 10 << 20, MaxFiles: 5}
+		c.TCP = TCP{NoDelay: true, SendBuffer: 32768, ReceiveBuffer: 16384, Linger: true, LingerTime: 2 * time.Second, Backlog: 4096}
+		c.Log = Log{Dir: ".", File: "bus.log", FileJSON: true, MaxSize: 10 << 20, MaxFiles: 5, Syslog: defaultSyslog()}
 		c.LogLevel = slog.LevelError
 	}},
 	{"tls", nil, func(c *Config) {

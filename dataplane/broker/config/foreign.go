@@ -22,8 +22,10 @@ const (
 	noSignIn    = "the console logs users in with a name and a password"
 	noSuchAPI   = "Warren's HTTP API has no such setting"
 	noErlang    = "Warren does not run on Erlang"
-	oneLog      = "Warren has one log, with one level (log.level)"
-	noSyslog    = "Warren logs to standard error, which systemd's journal reads, or to log.file"
+	logForm     = "lines of the log have one form as text, and one as JSON"
+	oneRotation = "log.file.rotation applies to all log files"
+	noCategory  = "Warren's log has no such category"
+	noJournal   = "Warren logs to standard error, which systemd's journal reads"
 	otherStore  = "Warren's message store has no such setting"
 	otherMeta   = "Warren's metadata store has no such setting"
 	byList      = "nodes form a cluster by cluster_formation.classic_config"
@@ -119,11 +121,8 @@ func foreign() []foreignKey {
 		{"hipe_compile", noErlang, nil},
 		{"socket_writer.gc_threshold", noErlang, nil},
 		{"num_acceptors.*", "Warren has no acceptor pool", nil},
-		{"initial_frame_max", notThere, nil},
-		{"reverse_dns_lookups", "Warren shows clients by IP address", nil},
 		{"collect_statistics", notThere, nil},
 		{"collect_statistics_interval", notThere, nil},
-		{"motd_file", notThere, nil},
 		{"vhost_restart_strategy", notThere, nil},
 		{"deprecated_features.**", "Warren does not deprecate these features", nil},
 		{"node_tags.*", notThere, nil},
@@ -142,24 +141,23 @@ func foreign() []foreignKey {
 		{"raft.**", otherMeta, nil},
 		{"metadata_store.**", otherMeta, nil},
 
-		{"log.console.**", oneLog, nil},
-		{"log.file.rotation.date", "files are rotated by size, and by rotate_logs", nil},
-		{"log.file.**", oneLog, nil},
-		{"log.default.rotation.*", oneLog, nil},
+		{"log.console.**", logForm, nil},
+		{"log.file.**", logForm, nil},
+		{"log.default.rotation.*", oneRotation, nil},
 		{"log.exchange", "there is no exchange for the log", nil},
 		{"log.exchange.**", "there is no exchange for the log", nil},
-		{"log.syslog", noSyslog, nil},
-		{"log.syslog.**", noSyslog, nil},
-		{"log.journald", noSyslog, nil},
-		{"log.journald.**", noSyslog, nil},
-		{"log.channel.**", oneLog, nil},
-		{"log.connection.**", oneLog, nil},
-		{"log.federation.**", oneLog, nil},
-		{"log.mirroring.**", oneLog, nil},
-		{"log.queue.**", oneLog, nil},
-		{"log.ra.**", oneLog, nil},
-		{"log.upgrade.**", oneLog, nil},
-		{"log.prelaunch.**", oneLog, nil},
+		{"log.syslog.ssl_options.**", "lines go to the syslog server with udp or tcp", nil},
+		{"log.syslog.**", logForm, nil},
+		{"log.journald", noJournal, nil},
+		{"log.journald.**", noJournal, nil},
+		{"log.channel.**", oneRotation, nil},
+		{"log.connection.**", oneRotation, nil},
+		{"log.federation.**", oneRotation, nil},
+		{"log.mirroring.**", oneRotation, nil},
+		{"log.queue.**", oneRotation, nil},
+		{"log.ra.**", oneRotation, nil},
+		{"log.upgrade.**", noCategory, nil},
+		{"log.prelaunch.**", noCategory, nil},
 		{"log.summarize_process_state", noErlang, nil},
 		{"log.error_logger_format_depth", noErlang, nil},
 
@@ -180,7 +178,6 @@ func foreign() []foreignKey {
 		{"cluster_formation.aws.**", byList, nil},
 		{"cluster_partition_handling.pause_if_all_down.**", "pause_minority is used: a cluster never has two masters", nil},
 
-		{"tcp_listen_options.backlog", kernelsWork, nil},
 		{"tcp_listen_options.*", kernelsWork, nil},
 	}
 }

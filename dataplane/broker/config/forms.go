@@ -70,6 +70,19 @@ func bounded(k key, off, limit string) key {
 	}, k.show}
 }
 
+// lenient is for keys with which a node starts whatever their value is: a wrong one gets a warning.
+func lenient(keys ...key) []key {
+	for i, k := range keys {
+		keys[i].set = func(p *parser, wild, text string) error {
+			if err := k.set(p, wild, text); err != nil {
+				p.warn("%s has no effect: %v", k.name, err)
+			}
+			return nil
+		}
+	}
+	return keys
+}
+
 // none is RabbitMQ's way to set nothing of a group of keys. instead says how else they are set.
 func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	return key{name, func(p *parser, _, text string) error {

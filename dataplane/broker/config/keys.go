@@ -10,7 +10,7 @@ import (
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
-		clientKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
+		clientKeys(), socketKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
 }
 
 func clientKeys() []key {
@@ -61,6 +61,18 @@ func clientKeys() []key {
 		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) { p.c.LoopbackUsers = nil }, never),
 		set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {}),
 	}
+}
+
+func socketKeys() []key {
+	return lenient(
+		value("reverse_dns_lookups", func(c *Config) *bool { return &c.ReverseDNS }, flag()),
+		value("initial_frame_max", func(c *Config) *uint32 { return &c.InitialFrameMax },
+			optional(number[uint32](8<<10, 128<<10))),
+		value("tcp_listen_options.backlog", func(c *Config) *int { return &c.TCP.Backlog }, optional(number(1, 1<<30))),
+		value("tcp_listen_options.tos", func(c *Config) *int { return &c.TCP.TypeOfService }, optional(number(0, 255))),
+		value("tcp_listen_options.send_timeout", func(c *Config) *time.Duration { return &c.TCP.SendTimeout },
+			optional(whole(time.Millisecond, time.Millisecond, day))),
+	)
 }
 
 func clusterKeys() []key {

@@ -3,19 +3,18 @@ package config
 import (
 	"fmt"
 	"log/slog"
+	"slices"
+
+	"warren/dataplane/logcategory"
 )
 
 func logKeys() []key {
 	level := value("log.level", func(c *Config) *slog.Level { return &c.LogLevel }, form[slog.Level]{ParseLogLevel, levelName})
-	return []key{
+	return slices.Concat(fileKeys(), categoryKeys(), syslogKeys(), []key{
 		level,
 		again("log.default.level", level),
 		again("log.console.level", level),
-		value("log.connection.level", func(c *Config) *string { return &c.Log.ConnectionLevel },
-			form[string]{func(name string) (string, error) {
-				_, err := ParseLogLevel(name)
-				return name, err
-			}, given[string]}),
+		value("motd_file", func(c *Config) *string { return &c.MessageOfTheDay }, optional(text())),
 		value("log.console", func(c *Config) *bool { return &c.Log.Console }, flag()),
 		value("log.console.formatter", func(c *Config) *bool { return &c.Log.ConsoleJSON }, either("plaintext", "json")),
 		value("log.dir", func(c *Config) *string { return &c.Log.Dir }, optional(text())),
@@ -29,7 +28,44 @@ func logKeys() []key {
 			"0", fmt.Sprint(defaultLog().MaxSize)),
 		bounded(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
 			"0", "1"),
+	})
+}
+
+func fileKeys() []key {
+	return lenient(
+		value("log.file.level", func(c *Config) *string { return &c.Log.FileLevel }, ownLevel()),
+		value("log.file.rotation.date", func(c *Config) *RotationDate { return &c.Log.Date },
+			form[RotationDate]{parseRotationDate, given[RotationDate]}),
+		value("log.file.rotation.compress", func(c *Config) *bool { return &c.Log.Compress }, flag()),
+	)
+}
+
+func categoryKeys() (all []key) {
+	file := synonym(optional(text()), "false", "")
+	for category := range logcategory.Count {
+		of, group := func(c *Config) *LogCategory { return &c.Log.Categories[category] }, "log."+category.String()
+		all = append(all,
+			value(group+".level", func(c *Config) *string { return &of(c).Level }, ownLevel()),
+			value(group+".file", func(c *Config) *string { return &of(c).File }, file))
 	}
+	return lenient(all...)
+}
+
+// ownLevel is the name of a level that replaces log.level for a part of the log.
+func ownLevel() form[string] {
+	return form[string]{func(name string) (string, error) {
+		_, err := ParseLogLevel(name)
+		return name, err
+	}, given[string]}
+}
+
+// WithoutOwnLevels returns the settings as they are after set_log_level, which sets one level for everything.
+func (l Log) WithoutOwnLevels() Log {
+	l.FileLevel, l.Syslog.Level = "", ""
+	for i := range l.Categories {
+		l.Categories[i].Level = ""
+	}
+	return l
 }
 
 // setLogFile: a name, or false for no file even if log.dir is set.
@@ -43,10 +79,7 @@ func (p *parser) setLogFile(_, value string) error {
 }
 
 func (p *parser) finishLog() {
-	if level, err := ParseLogLevel(p.c.Log.ConnectionLevel); err == nil && level < p.c.LogLevel {
-		p.warn("log.connection.level has no effect below log.level; lower that, too")
-		p.c.Log.ConnectionLevel = ""
-	}
+	p.finishSyslog()
 	if p.noLogFile {
 		p.c.Log.Dir = ""
 	}

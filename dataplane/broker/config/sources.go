@@ -28,6 +28,9 @@ func variables() []Setting {
 		{"default_user", "RABBITMQ_DEFAULT_USER"},
 		{"default_pass", "RABBITMQ_DEFAULT_PASS"},
 		{"default_vhost", "RABBITMQ_DEFAULT_VHOST"},
+		{"product.name", "RABBITMQ_PRODUCT_NAME"},
+		{"product.version", "RABBITMQ_PRODUCT_VERSION"},
+		{"motd_file", "RABBITMQ_MOTD_FILE"},
 	}
 }
 

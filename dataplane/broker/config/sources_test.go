@@ -21,7 +21,7 @@ func environment(pairs ...string) func(string) string {
 func TestReadSeveralSources(t *testing.T) {
 	c, warnings, err := Read(Sources{
 		Files: []File{
-			{"rabbitmq.conf", []byte("heartbeat = 5\ndefault_user = a\ndefault_pass = b\nlisteners.tcp.default = 1\nmotd_file = x")},
+			{"rabbitmq.conf", []byte("heartbeat = 5\ndefault_user = a\ndefault_pass = b\nlisteners.tcp.default = 1\nhipe_compile = x")},
 			{"conf.d/10.conf", []byte("heartbeat = 7\nlisteners.tcp.default = 2")},
 		},
 		Getenv: environment("RABBITMQ_DEFAULT_USER", "ops", "RABBITMQ_DEFAULT_PASS", "s3cret$(x", "RABBITMQ_DEFAULT_VHOST", "prod"),

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/logcategory"
 	"warren/metadata/state"
 )
 
@@ -30,7 +31,8 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
 	for _, note := range declare.SettingsWithoutEffect(q) {
 		if !slices.Contains(before, note) {
-			log.Warn("queue setting has no effect", "queue", q.Name, "vhost", q.Vhost, "setting", note.Argument, "reason", note.Reason)
+			log.Warn("queue setting has no effect", "queue", q.Name, "vhost", q.Vhost, "setting", note.Argument, "reason", note.Reason,
+				logcategory.Queue.Attr())
 		}
 	}
 }

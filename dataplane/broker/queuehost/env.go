@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
@@ -150,7 +151,7 @@ func (e env) Resigned(r mirror.Resignation) {
 
 // Report implements mirror.Env.
 func (e env) Report(ev mirror.Event) {
-	log := e.c.log.With("epoch", ev.Epoch, "view", ev.View)
+	log := e.c.log.With("epoch", ev.Epoch, "view", ev.View, logcategory.Mirroring.Attr())
 	switch ev.Kind {
 	case mirror.Promoted:
 		log.Info("this node's copy is master", "messages", ev.Messages)

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/replacement"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/broker/throttle"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -70,7 +71,9 @@ func New(ctx context.Context, cfg Config) *Host {
 func (h *Host) Start() {
 	h.tasks.Go(h.watchRings)
 	h.tasks.Go(h.dropStaleCopies)
-	h.tasks.Go(func() { replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, h.cfg.Log) })
+	h.tasks.Go(func() {
+		replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, logcategory.Mirroring.Of(h.cfg.Log))
+	})
 	h.tasks.Go(func() { deadletter.NewSweeper(letterQueues{h}, h.cfg.Log).Run(h.ctx) })
 }
 

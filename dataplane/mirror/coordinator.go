@@ -67,6 +67,9 @@ func (r *Replica) vouch() error {
 	if len(r.joiners) == 0 {
 		return nil
 	}
+	if err := r.tellLoss(); err != nil {
+		return err
+	}
 	st := r.q.Stats()
 	var gone []gm.Member
 	for _, m := range r.a.View.Members {

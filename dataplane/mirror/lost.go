@@ -61,7 +61,13 @@ func (l *lostMessages) raise(of lostMessages) {
 
 // want adds positions.
 func (l *lostMessages) want(rs []backingqueue.Range) {
-	all := append(slices.Clone(l.wanted), rs...)
+	all := slices.Clone(l.wanted)
+	for _, r := range rs {
+		covers := func(w backingqueue.Range) bool { return w.First <= r.First && r.Last <= w.Last }
+		if !slices.ContainsFunc(l.wanted, covers) {
+			all = append(all, r)
+		}
+	}
 	slices.SortFunc(all, func(a, b backingqueue.Range) int {
 		if a.First < b.First {
 			return -1
@@ -184,12 +190,31 @@ func (r *Replica) giveUp() error {
 		return nil
 	}
 	r.meta.lost.messages += uint64(n)
+	r.term.lossUntold = true
 	if err := r.forsake(lost); err != nil {
 		return err
 	}
 	r.env.Report(r.event(Lost, r.self, n, fmt.Sprintf("positions %s", describe(lost))))
 	r.askAll(lost)
 	return r.saveMeta()
+}
+
+// tellLoss passes the queue's losses on to the mirrors that have begun before them, in a position that names nobody.
+// None of them counts as synchronised before it has that on disk, so the count survives this master.
+func (r *Replica) tellLoss() error {
+	if !r.term.lossUntold || r.role != Master || r.ring == nil {
+		return nil
+	}
+	r.term.lossUntold = false
+	p := &op{epoch: r.term.Epoch, seq: r.next, ref: r.meta.nextRef, epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
+	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
+		return err
+	}
+	for m, j := range r.joiners {
+		j.number = r.newest()
+		r.joiners[m] = j
+	}
+	return nil
 }
 
 // forsake forgets that messages should be here, and remembers that they are wanted.

@@ -26,6 +26,8 @@ type term struct {
 	outbox              []deferred
 
 	move move
+	// lossUntold: messages were given up since the mirrors last heard of the queue's losses.
+	lossUntold bool
 }
 
 // waiting is something that becomes stable. number is the ring's, once it is sent; 0 means that only the local disk counts.

@@ -185,6 +185,10 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	if r.anchored && p.seq != r.next {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
+	if r.anchored && len(p.members) == 0 { // see tellLoss
+		r.meta.lost.raise(p.lost)
+		return r.saveMeta()
+	}
 	return nil
 }
 

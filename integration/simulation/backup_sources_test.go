@@ -54,6 +54,17 @@ func (n *Node) rotMessage(text string) {
 	}
 }
 
+func (n *Node) countsAsLost(queue string, messages uint64, positions string) {
+	n.c.t.Helper()
+	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
+		all, err := admin.ListQueues.All(ctx, a, admin.QueueQuery{VHost: "/", Name: queue, Figures: true})
+		if err == nil && (all[0].Lost != messages || all[0].LostPositions != positions) {
+			err = fmt.Errorf("%s counts %d messages as lost, at %q", queue, all[0].Lost, all[0].LostPositions)
+		}
+		return err
+	}))
+}
+
 func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes          int
@@ -97,6 +108,14 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 					t.Errorf("the backup lacks %v", created.Missing)
 				}
 				n.seesInSync(c.nodes - 1)
+				if name == "every copy" { // the count must not go with the master that has made it
+					for _, node := range cluster.Nodes {
+						must(t, node.Stop())
+						node.Start()
+						n.seesInSync(c.nodes - 1)
+						n.countsAsLost("q", 1, "4")
+					}
+				}
 				n.purge("q")
 				_, err = b.tryRestore(t.Context(), backup.RestoreOptions{})
 				must(t, err)

@@ -167,3 +167,21 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 		t.Errorf("got %s", loaded.Queues[0].Name)
 	}
 }
+
+func TestPruneKeepsTheLastBackupWithSomeMessagesOfAQueue(t *testing.T) {
+	d := newDir(t)
+	var ids []string
+	for range 2 {
+		partial := write(t, d)
+		partial.Missing = []Missing{{Name: partial.Queues[0].Name, Reason: "one message is damaged"}}
+		must(t, d.Commit(partial))
+		ids = append(ids, partial.ID)
+	}
+	later := write(t, d)
+	later.Queues[0].ID++
+	must(t, d.Commit(later))
+	p, err := d.Prune(1)
+	if must(t, err); !slices.Equal(p.Removed, ids[:1]) || len(p.Spared) != 1 || p.Spared[0].ID != ids[1] {
+		t.Errorf("of the partial backups %v, prune has made %+v", ids, p)
+	}
+}

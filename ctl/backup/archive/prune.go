@@ -92,6 +92,8 @@ type series struct {
 	complete int
 	// whole are the IDs of the queues that one of them has in full. A queue that was declared anew has another ID.
 	whole map[uint64]bool
+	// partly are those of which one of them has only some messages.
+	partly map[uint64]bool
 }
 
 // choose decides which backups go, and returns the data files that stay.
@@ -127,7 +129,7 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 		}
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
-			all[key] = &series{whole: map[uint64]bool{}}
+			all[key] = &series{whole: map[uint64]bool{}, partly: map[uint64]bool{}}
 		}
 		if !d.stays(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)
@@ -156,11 +158,17 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	var last []Name
 	for i := range b.Queues {
 		q := &b.Queues[i]
-		if lacking[q.Name] || s.whole[q.ID] && !recent {
+		if s.whole[q.ID] && !recent {
 			continue
 		}
-		if err := d.checkQueue(q); err != nil {
+		err := d.checkQueue(q)
+		if err != nil {
 			damage = err
+		}
+		if err != nil || lacking[q.Name] {
+			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasSome(q) {
+				last, s.partly[q.ID] = append(last, q.Name), true
+			}
 			continue
 		}
 		if !s.whole[q.ID] && len(q.Blocks) > 0 {
@@ -180,6 +188,14 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 		p.Spared = append(p.Spared, Spared{b.ID, last})
 	}
 	return true
+}
+
+// hasSome reports whether a block of the queue can be read.
+func (d *Dir) hasSome(q *Queue) bool {
+	return slices.ContainsFunc(q.Blocks, func(b Block) bool {
+		_, err := d.Read(b, nil)
+		return err == nil
+	})
 }
 
 // checkQueue reads those of a queue's data files that have changed. Age alone is no reason: Prune leaves no stamps, and

@@ -207,9 +207,31 @@ func TestBackupPageAsWritten(t *testing.T) {
 	if !maps.Equal(disks, fileSums(t, filepath.Join(p.root, "host3"), false)) {
 		t.Error("--from-data has changed a data directory")
 	}
+	cutJournal(t, filepath.Join(p.root, "host3", "queues"))
+	p.says(p.shell(fresh, "warren backup create /backup/cut --from-data "+filepath.Join(p.root, "host3"), 69),
+		"no digest says how long", "is partial")
 	p.says(p.shell(fresh, "warren backup create /backup/live --from-data "+fresh.DataDir(1), 70), "its node is running")
 	if len(p.blocks) > 0 {
 		t.Errorf("these commands of docs/backup.md were not run: %v", p.blocks)
+	}
+}
+
+// cutJournal halves the newest journal file of a store, and removes the digests that would tell.
+func cutJournal(t *testing.T, store string) {
+	files, _ := filepath.Glob(filepath.Join(store, "journal", "*.journal"))
+	if len(files) == 0 {
+		t.Fatalf("%s has no journal", store)
+	}
+	newest := files[len(files)-1]
+	info, err := os.Stat(newest)
+	if err == nil {
+		err = os.Truncate(newest, info.Size()/2)
+	}
+	if err == nil {
+		err = os.RemoveAll(filepath.Join(store, "digests"))
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

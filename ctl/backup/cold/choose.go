@@ -17,6 +17,8 @@ type queueCopy struct {
 	// wanted and lossEpoch are the losses of the whole queue; see mirror.Replica.Recoverable.
 	wanted    snapshot.Set
 	lossEpoch uint64
+	// openEnded: the copy may have had messages from Next on.
+	openEnded bool
 }
 
 // piece is messages that are taken from one copy.
@@ -61,6 +63,13 @@ func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 		doubt = doubt.Without(snapshot.Union(shared.Without(c.gaps), shared.And(c.Held)))
 	}
 	return inOrder(runs), doubt
+}
+
+// endIsKnown reports whether a copy that knows where it ends reaches as far as the newest, which is the first.
+func endIsKnown(copies []*queueCopy) bool {
+	return slices.ContainsFunc(copies, func(c *queueCopy) bool {
+		return !c.openEnded && c.Next >= copies[0].Next && c.Epochs.Newest() >= copies[0].Epochs.Newest()
+	})
 }
 
 // epochsOf lists the epochs of a copy, with 0 for the positions before its table.

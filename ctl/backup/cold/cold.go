@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,6 +54,9 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		}
 		if nodes = append(nodes, n); n.identity.Cluster != nodes[0].identity.Cluster {
 			return nil, fmt.Errorf("%s and %s belong to different clusters; make a backup of each", nodes[0].path, path)
+		}
+		if n.doubt != "" {
+			out.Notes = append(out.Notes, fmt.Sprintf("%s may lack messages: %s", path, n.doubt))
 		}
 		if n.metadata == nil {
 			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", path, n.metadataFault))
@@ -127,7 +131,27 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 			progress(uint64(i+1), uint64(len(queues)))
 		}
 	}
+	out.Missing = append(out.Missing, nameless(nodes)...)
 	return nil
+}
+
+// nameless are the queues that were declared after the newest metadata that can be read. A queue's ID is its Raft index.
+func nameless(nodes []*dataDir) (missing []archive.Missing) {
+	where := map[backingqueue.ID]string{}
+	for _, n := range nodes {
+		for id := range n.queues {
+			if uint64(id) > nodes[0].index() {
+				where[id] = n.path
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(where)) {
+		missing = append(missing, archive.Missing{
+			Name:   archive.Name{Name: fmt.Sprintf("number %d", id)},
+			Reason: fmt.Sprintf("%s has a copy of it, but it is newer than all metadata that can be read", where[id]),
+		})
+	}
+	return missing
 }
 
 // copyQueue stores the messages of a queue from its best copies, and says why it may lack some.
@@ -153,6 +177,8 @@ func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *arch
 	pieces, doubt := choose(copies)
 	if q.Next = copies[0].Next; len(doubt) > 0 {
 		lacks = "no copy in the data directories is both synchronised and undamaged"
+	} else if !endIsKnown(copies) {
+		lacks = "its newest copy is from a damaged journal, so it is not known whether later messages are missing"
 	}
 	for _, p := range pieces {
 		for left := p.positions; len(left) > 0; {

@@ -28,6 +28,8 @@ type dataDir struct {
 	metadataFault error
 	store         *store.Store
 	queues        map[backingqueue.ID]bool
+	// doubt says why the directory may lack its newest messages; empty: it does not.
+	doubt string
 }
 
 // IsDataDir reports whether a path looks like the data directory of a node.
@@ -52,12 +54,18 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
 	}
+	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// No journal file is too old: nothing is gained by moving messages that are read once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {
 		return nil, err
 	}
 	for _, id := range d.store.IDs() {
 		d.queues[id] = true
+	}
+	if files := d.store.Unvouched(); len(files) > 0 {
+		d.doubt = fmt.Sprintf("the journal files %q may be cut short, and no digest says how long they were", files)
+	} else if len(journals) == 0 && len(d.queues) > 0 {
+		d.doubt = "its journal is missing"
 	}
 	return d, nil
 }
@@ -91,7 +99,7 @@ func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &queueCopy{store: q}
+	c := &queueCopy{store: q, openEnded: d.doubt != "" || recovery.More}
 	replica, err := mirror.New(mirror.Config{Queue: backingqueue.ID(id), Durable: true, Store: q, Recovery: recovery})
 	if err == nil {
 		c.Survey, err = snapshot.Look(replica)

@@ -160,9 +160,10 @@ type Journal struct {
 	spareNews []byte // memory for a digester
 
 	// Of Load and Replay.
-	damages []Damage
-	content []byte
-	whole   []place
+	damages   []Damage
+	unvouched []uint32 // see Unvouched
+	content   []byte
+	whole     []place
 
 	// Of the committer.
 	latest  []news // of the batch that it has

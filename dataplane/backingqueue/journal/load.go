@@ -63,6 +63,9 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 // Version is that of the format of new files: as Options say, or newer if there is a newer file. For use before Start.
 func (j *Journal) Version() int { return j.o.Version }
 
+// Unvouched are the files of which Load could not tell whether they are as long as they were.
+func (j *Journal) Unvouched() []uint32 { return j.unvouched }
+
 func (j *Journal) openFiles() error {
 	names, err := j.o.FS.ReadDir(j.o.Dir)
 	if err != nil {
@@ -259,6 +262,10 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		return err
 	}
 	file.size.Store(end)
+	// A torn write is followed by the zeroes that were allocated ahead; a file that was cut short has none.
+	if t == nil || t.holed || t.end == 0 || end < size && zeroes(content) == 0 {
+		j.unvouched = append(j.unvouched, file.ID)
+	}
 	if t != nil && end < t.end {
 		holes = append(holes, record.Hole{From: end, To: endless})
 	} else if n := len(holes); n > 0 && holes[n-1].To == end && zeroes(content[holes[n-1].From:end]) == int(end-holes[n-1].From) {

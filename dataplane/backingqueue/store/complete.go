@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"sync"
 	"sync/atomic"
 
@@ -120,4 +121,13 @@ func (s *Store) writeComplete(written bool) {
 		return
 	}
 	s.complete.written = written
+}
+
+// Unvouched names the journal files that may have been cut short before the store was opened, without a trace in
+// their digests. A node has its peers to compare with; who reads a disk alone cannot know what is missing.
+func (s *Store) Unvouched() (names []string) {
+	for _, id := range s.j.Unvouched() {
+		names = append(names, path.Base(s.j.Path(id)))
+	}
+	return names
 }

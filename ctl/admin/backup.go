@@ -105,6 +105,9 @@ type BackupQueue struct {
 	// Beyond MaxLength messages or MaxBytes of bodies, the queue drops its oldest messages. nil: it has no such limit.
 	MaxLength *int64 `msgpack:"max_length"`
 	MaxBytes  *int64 `msgpack:"max_bytes"`
+	// TTL is the queue's message-ttl, and MaxAge a stream's max-age, in milliseconds. nil: it has none.
+	TTL    *int64 `msgpack:"ttl"`
+	MaxAge *int64 `msgpack:"max_age"`
 	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`
@@ -113,9 +116,6 @@ type BackupQueue struct {
 	Mirrors []BackupCopy `msgpack:"mirrors"`
 	Behind  int          `msgpack:"behind"`
 }
-
-// StreamOverhead is what a stream's retention counts for each message beside its body.
-const StreamOverhead = 32
 
 // BackupCopy is a member of a queue's view.
 type BackupCopy struct {

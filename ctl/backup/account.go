@@ -9,6 +9,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/snapshot"
+	"warren/metadata/state"
 )
 
 // maxRewinds is how often one call begins a queue anew that has lost messages.
@@ -59,6 +60,10 @@ func (r *restoration) account() {
 		case q.behind:
 			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: not all mirrors are synchronised", q.Name))
 		}
+		if line.Dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
+			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
+				"publishes have pushed them over its limit; the backup still has them", q.Name, line.Dropped-q.excess)
+		}
 		if q.refusal == "" && line.Lacking() > 0 {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
 		}
@@ -69,10 +74,10 @@ func (r *restoration) account() {
 func (q *destination) line(dryRun bool) RestoredQueue {
 	line := RestoredQueue{Name: q.Name, InBackup: q.source.Messages()}
 	switch {
-	case q.skipped:
+	case q.skipped, dryRun && q.failure != nil:
 	case dryRun:
-		line.Dropped = q.excess
-		line.Messages = q.readable() - q.excess
+		line.Dropped = min(q.excess, q.readable())
+		line.Messages = q.readable() - line.Dropped
 	default:
 		held := min(q.account.Held, line.InBackup)
 		line.Consumed = min(q.account.Consumed, line.InBackup-held)

@@ -7,6 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/snapshot"
+	"warren/metadata/state"
 )
 
 const (
@@ -148,7 +149,7 @@ func (r *restoration) write(ctx context.Context, q *destination, b archive.Block
 	}
 	_, err := r.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Data: data,
+		Data: data, Spare: !r.rehearsal && !state.IsHistoryQueue(q.Name.Name),
 	})
 	if err != nil {
 		return err

@@ -5,25 +5,22 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
 	"warren/metadata/state"
 )
 
 // What a restore does about queues that drop their oldest messages beyond a limit.
 
-// foreseeLimits gives the records of the queues the limits that they will have under the policies of the backup.
+// foreseeLimits announces what the policies of the backup do to the queues that the cluster has, before they are
+// created. It gives the records of those queues the limits that they will have.
 func (r *restoration) foreseeLimits(ctx context.Context) error {
-	policies := slices.DeleteFunc(slices.Clone(r.early), func(o catalog.Object) bool {
-		return o.Kind != catalog.Policy && o.Kind != catalog.OperatorPolicy
-	})
-	if r.IfNotEmpty != Append || len(policies) == 0 {
+	if r.rehearsal || !slices.ContainsFunc(r.early, catalog.IsPolicy) {
 		return nil
 	}
-	defined, err := r.askToDefine(ctx, policies, true, true)
+	defined, err := r.askToDefine(ctx, r.early, true, true)
+	r.announceReport(defined.Report)
 	for _, l := range defined.Limited {
 		name := archive.Name{VHost: l.VHost, Name: l.Name}
 		if record, exists := r.records[name]; exists {
@@ -54,13 +51,10 @@ func (r *restoration) checkRoom(ctx context.Context) error {
 		if now.MaxBytes == nil {
 			continue
 		}
-		bytes, err := r.bodyBytes(ctx, q, 0)
-		if err != nil {
+		if err := r.readAhead(ctx, q); err != nil {
 			return err
 		}
-		if isStream(now.Type) {
-			bytes += admin.StreamOverhead * int64(q.occupied+q.readable())
-		}
+		bytes := q.contents.bytes + overheadOf(now.Type)*int64(q.occupied+q.readable())
 		if q.bytes+bytes > *now.MaxBytes {
 			r.refuse(q, "the backup's %d messages would push its own %d out, since its max-length-bytes is %d; %s",
 				q.readable(), q.occupied, *now.MaxBytes, cure)
@@ -79,12 +73,14 @@ func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) erro
 	rest := q.readable() - p.Number
 	fits := now.MaxLength == nil || int64(p.Messages)+int64(rest) <= *now.MaxLength
 	if fits && now.MaxBytes != nil {
-		bytes, err := r.bodyBytes(ctx, q, p.Number)
+		bytes, number := overheadOf(now.Type)*(int64(p.Messages)+int64(rest)), uint64(0)
+		err := r.scan(ctx, q, func(m *message.Message) {
+			if number++; number > p.Number {
+				bytes += int64(len(m.Body))
+			}
+		})
 		if err != nil {
 			return err
-		}
-		if isStream(now.Type) {
-			bytes += admin.StreamOverhead * (int64(p.Messages) + int64(rest))
 		}
 		fits = p.Bytes+bytes <= *now.MaxBytes
 	}
@@ -92,46 +88,4 @@ func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) erro
 		q.failure = fmt.Errorf("the remaining %d messages of the backup would push its own out; raise its length limit", rest)
 	}
 	return nil
-}
-
-// bodyBytes reads a queue's messages in the backup, and returns the size of their bodies, except for the first skip.
-// It notes the damaged blocks.
-func (r *restoration) bodyBytes(ctx context.Context, q *destination, skip uint64) (bytes int64, _ error) {
-	var buffer []byte
-	var number uint64
-	for i, b := range q.source.Blocks {
-		data, err := r.dir.Read(b, buffer)
-		if err == nil {
-			buffer = data
-			err = snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) {
-				if number++; number > skip {
-					bytes += int64(len(m.Body))
-				}
-			})
-		}
-		if err != nil {
-			q.damaged[i] = err
-		}
-		if ctx.Err() != nil {
-			return 0, ctx.Err()
-		}
-	}
-	return bytes, nil
-}
-
-// announceLimits names the queues that are too short for their messages in the backup.
-func (r *restoration) announceLimits(limited []admin.BackupQueue) {
-	lengths := make(map[archive.Name]uint64, len(limited))
-	for _, l := range limited {
-		if l.MaxLength != nil {
-			lengths[archive.Name{VHost: l.VHost, Name: l.Name}] = uint64(*l.MaxLength)
-		}
-	}
-	for _, q := range r.active() {
-		if most, ok := lengths[q.Name]; ok && q.readable() > most {
-			q.excess = q.readable() - most
-			r.announce(fmt.Sprintf("%s: its max-length is %d, so it drops the oldest %d of its %d messages unless consumers take "+
-				"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, most, q.excess, q.readable()))
-		}
-	}
 }

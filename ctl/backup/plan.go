@@ -63,6 +63,13 @@ func (r *restoration) note(format string, args ...any) {
 	r.out.Notes = append(r.out.Notes, fmt.Sprintf(format, args...))
 }
 
+// tell says at once what the restore is going to change.
+func (r *restoration) tell(format string, args ...any) {
+	if r.Change != nil {
+		r.Change(fmt.Sprintf(format, args...))
+	}
+}
+
 func (r *restoration) selectQueues(sh *shelf) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
@@ -159,10 +166,7 @@ func (r *restoration) purges(q *destination) bool {
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
 func (r *restoration) verify(ctx context.Context) error {
 	queues := filter(r.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
-	err := each(ctx, readers, queues, func(ctx context.Context, q *destination) error {
-		_, err := r.bodyBytes(ctx, q, 0)
-		return err
-	})
+	err := each(ctx, readers, queues, r.readAhead)
 	if err != nil {
 		return err
 	}
@@ -180,7 +184,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	b := r.out.Backup
 	if r.Queue != "" {
 		if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}]; exists && !r.out.Resumed {
-			return nil
+			return r.noteDifferences(nil, false)
 		}
 	}
 	all, lost, err := catalogOf(b)
@@ -201,12 +205,14 @@ func (r *restoration) planObjects(ctx context.Context) error {
 		return err
 	}
 	foreign := b.Cluster != r.cluster.info.ID
-	absent, differing := catalog.Compare(r.wanted, present, foreign)
-	for _, o := range differing {
-		r.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
+	absent, _ := catalog.Compare(r.wanted, present, foreign)
+	if err := r.noteDifferences(present, foreign); err != nil {
+		return err
 	}
+	r.checkTransient(present)
 	r.planRights(all, present, absent)
 	for _, o := range absent {
+		r.tellOfShovel(o)
 		if catalog.Publishes(o) {
 			r.late = append(r.late, o)
 		} else {
@@ -220,4 +226,47 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	r.early, err = catalog.AroundLimits(r.early, r.wanted, present)
 	r.out.Definitions -= len(r.early) - lacking // the limits exist, and do not count as created
 	return err
+}
+
+// noteDifferences names the wanted objects that the cluster has in another form, and what --map-node does not find.
+func (r *restoration) noteDifferences(present []catalog.Object, foreign bool) error {
+	mapped, unused, err := catalog.WithNodes(r.wanted, r.MapNodes)
+	if err != nil {
+		return err
+	}
+	for _, old := range unused {
+		r.tell("--map-node has no effect for %s: no policy that is restored names that node", old)
+	}
+	_, differing := catalog.Compare(mapped, present, foreign)
+	for _, o := range differing {
+		r.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
+	}
+	return nil
+}
+
+// checkTransient gives up the queues whose names belong to transient ones.
+func (r *restoration) checkTransient(present []catalog.Object) {
+	transient := map[archive.Name]bool{}
+	for _, o := range present {
+		if catalog.IsTransientQueue(o) {
+			transient[archive.Name{VHost: o.VHost, Name: o.Name}] = true
+		}
+	}
+	for _, q := range r.active() {
+		if transient[q.Name] {
+			q.failure = errNoQueue
+			r.announce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
+				"or use --queue with --to-queue)", q.Name))
+		}
+	}
+}
+
+// tellOfShovel names the queues of the cluster that a new shovel is going to use.
+func (r *restoration) tellOfShovel(o catalog.Object) {
+	for _, name := range catalog.QueuesOf(o) {
+		if _, exists := r.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
+			r.tell("%s is created, and moves messages from or to queue %q, which is in the cluster already",
+				catalog.Describe(o), name)
+		}
+	}
 }

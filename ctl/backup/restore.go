@@ -38,6 +38,8 @@ type RestoreOptions struct {
 	Waiting func(queue archive.Name, reason string)
 	// Obstacle, if not nil, is told what cannot work in the cluster, with the cure, before the first message moves.
 	Obstacle func(text string)
+	// Change, if not nil, is told what the restore changes for users and queues that the cluster has, before it does.
+	Change func(text string)
 }
 
 // Restored is the result of a restore, or the plan of a dry run.
@@ -96,6 +98,8 @@ type restoration struct {
 	wanted, early, late []catalog.Object
 	// revokes: guest is to lose the permission that a new cluster gives it.
 	revokes bool
+	// announced are the obstacles that were told. Definitions are checked more than once.
+	announced map[string]bool
 
 	listing sync.Mutex
 	listed  time.Time
@@ -127,7 +131,7 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	if err := checkVersion(r.cluster.info); err != nil {
 		return nil, err
 	}
-	r.meter = r.start()
+	r.meter, r.announced = r.start(), map[string]bool{}
 	if err := r.findRun(ctx, sh); err != nil {
 		return nil, err
 	}
@@ -274,12 +278,15 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	if err != nil {
 		return err
 	}
-	r.announceLimits(defined.Limited)
-	for _, line := range defined.Report.Lines {
-		text := fmt.Sprintf("%s: %s (%s)", line.Subject, line.Reason, line.Cure)
-		if mode.announce {
-			r.announce(text)
+	if mode.announce {
+		r.announceReport(defined.Report)
+	}
+	if survey {
+		if err := r.announceDrops(ctx, defined.Limited); err != nil {
+			return err
 		}
+	}
+	for _, line := range defined.Report.Lines {
 		if mode.count && line.Outcome == admin.ImportRefused {
 			r.out.Losses = append(r.out.Losses, line.String())
 		}
@@ -309,8 +316,22 @@ func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object,
 }
 
 func (r *restoration) announce(obstacle string) {
-	if r.Obstacle != nil {
+	if r.Obstacle != nil && !r.announced[obstacle] {
+		r.announced[obstacle] = true
 		r.Obstacle(obstacle)
+	}
+}
+
+func (r *restoration) announceReport(report admin.ImportReport) {
+	for _, line := range report.Lines {
+		subject := line.Subject
+		if line.Outcome == admin.ImportRefused {
+			subject += " is not restored"
+		}
+		r.announce(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Cure))
+	}
+	if report.More > 0 {
+		r.announce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
 	}
 }
 

@@ -50,7 +50,8 @@ type destination struct {
 	bytes    int64             // of their bodies
 	earlier  snapshot.Progress // of an earlier attempt, if that has begun here
 	turn     uint64            // its snapshot.Progress.Turn at that time
-	excess   uint64            // of the backup's messages, over its length limit
+	excess   uint64            // of the backup's messages, which its rules are known to drop
+	contents *contents         // nil until its messages in the backup are read ahead
 	unknown  bool              // it did not say whether it has any
 	skipped  bool              // it is left as it is
 	refusal  string            // why, unless the operator has asked for it
@@ -115,7 +116,7 @@ func (r *restoration) putOff(ctx context.Context, q *destination, limit time.Dur
 	var reason waitingError
 	if !errors.As(err, &reason) {
 		r.relist(ctx)
-	} else if reason != snapshot.WaitingForSync {
+	} else if reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
 		limit = waitPatience
 	}
 	if reason != "" && string(reason) != q.waiting && r.Waiting != nil {

@@ -304,6 +304,7 @@ func (c *backupCall) restore(ctx context.Context) error {
 		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
 		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
 		Obstacle: func(text string) { c.say("Warning: %s", text) },
+		Change:   func(text string) { c.say("Note: %s", text) },
 	}
 	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
 		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}

@@ -199,7 +199,7 @@ func (c *backupCall) sayPruned(p archive.Pruned) {
 
 // accountText is the account of one queue, or of all.
 func accountText(q backup.RestoredQueue, restored string) string {
-	text := fmt.Sprintf("%d messages in the backup, %d %s", q.InBackup, q.Messages, restored)
+	text := fmt.Sprintf("%d in the backup, %d %s", q.InBackup, q.Messages, restored)
 	if q.Consumed > 0 {
 		text += fmt.Sprintf(" (%d of them consumed since)", q.Consumed)
 	}
@@ -218,7 +218,8 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 		c.say("Note: this goes on with an unfinished restore")
 	}
 	for _, q := range r.Queues {
-		c.say("%s: %s", q.Name, accountText(q, restored))
+		c.say("%s: %d messages", q.Name, q.Messages) // scripts read this line
+		c.say("  account: %s", accountText(q, restored))
 		all.InBackup += q.InBackup
 		all.Messages += q.Messages
 		all.Consumed += q.Consumed

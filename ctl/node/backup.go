@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -132,6 +133,7 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 	}
 	settings := settingsOf(q)
 	b.Moves = settings.DeadLetter
+	b.TTL, b.MaxAge = limitValue(settings.TTL), limitValue(settings.Retention.MaxAge)
 	switch {
 	case q.Type == state.Stream:
 		b.MaxBytes = limitValue(settings.Retention.MaxBytes)
@@ -160,11 +162,14 @@ func limitValue(l queue.Limit) *int64 {
 	return &l.Value
 }
 
-// limitedQueues describes those of the queues that drop their oldest messages beyond a length.
+// limitedQueues describes those of the queues that drop their oldest messages beyond a length or an age.
 func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	for _, q := range queues {
-		if b := backupQueue(q); (b.MaxLength != nil || b.MaxBytes != nil) && len(limited) < admin.MaxImportLines {
-			limited = append(limited, admin.BackupQueue{VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes})
+		b := backupQueue(q)
+		if cmp.Or(b.MaxLength, b.MaxBytes, b.TTL, b.MaxAge) != nil && len(limited) < admin.MaxImportLines {
+			limited = append(limited, admin.BackupQueue{
+				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL, MaxAge: b.MaxAge,
+			})
 		}
 	}
 	return limited

@@ -3,108 +3,189 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
-	"warren/dataplane/queue"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
 // A policy of a backup also applies to the queues that the cluster has already, and no backup has their messages.
 
-// checkRestore is check.Restore, but refuses the policies that would drop messages which are in the cluster now.
+// checkRestore is check.Restore, but holds back the policies that would drop or endanger messages, and names what the
+// others change in the cluster.
 func (a *adapter) checkRestore(ctx context.Context, objects []catalog.Object, now *state.Image, o check.Options) (check.Result, error) {
 	var withheld []admin.ImportLine
+	t := policyTrial{before: now.State()}
 	for { // without one policy, another may apply
 		r := check.Restore(catalog.Named(objects), now, a.cfg.Config.Quotas, o)
-		harms, err := a.harmfulPolicies(ctx, r, objects, now)
-		if err != nil || len(harms) == 0 {
-			r.Report.Lines, r.Report.Refused = append(withheld, r.Report.Lines...), r.Report.Refused+len(withheld)
+		t.begin(objects)
+		if len(t.policies) == 0 && len(withheld) == 0 || t.isEmpty() {
+			return r, nil
+		}
+		if err := a.tryPolicies(ctx, &t, r, now); err != nil {
 			return r, err
+		}
+		if len(t.harms) == 0 {
+			changes := t.changes()
+			named := min(len(changes), admin.MaxImportLines)
+			r.Report.Lines = slices.Concat(withheld, r.Report.Lines, changes[:named])
+			r.Report.More += len(changes) - named
+			r.Report.Refused += len(withheld)
+			return r, nil
 		}
 		var kept []catalog.Object
 		for i, object := range objects {
-			if harms[i] == "" {
+			if t.harms[i] == "" {
 				kept = append(kept, object)
 				continue
 			}
 			withheld = append(withheld, admin.ImportLine{
-				Outcome: admin.ImportRefused, Subject: catalog.Describe(object), Reason: harms[i],
-				Cure: "consume or move those messages, and restore again with --if-not-empty skip",
+				Outcome: admin.ImportRefused, Subject: catalog.Describe(object), Reason: t.harms[i],
+				Cure: "consume or move those messages, and restore again with --if-not-empty skip; or set the policy yourself",
 			})
 		}
 		objects = kept
 	}
 }
 
-// harmfulPolicies says, by their places among the objects, what the new policies would do to messages in the cluster.
-func (a *adapter) harmfulPolicies(ctx context.Context, r check.Result, objects []catalog.Object, now *state.Image) (map[int]string, error) {
-	policies := map[[3]string]int{}
+// policyTrial is the metadata before and after a restore's objects.
+type policyTrial struct {
+	before, after *state.State
+	// intended is after with all policies of the backup.
+	intended *state.State
+	// policies are the places of the new policies among the objects, by kind, virtual host and name.
+	policies map[[3]string]int
+	// harms say, by those places, why a policy is held back.
+	harms map[int]string
+}
+
+func (t *policyTrial) begin(objects []catalog.Object) {
+	t.policies, t.harms = map[[3]string]int{}, map[int]string{}
 	for i, o := range objects {
-		if o.Kind == catalog.Policy || o.Kind == catalog.OperatorPolicy {
-			policies[[3]string{o.Kind, o.VHost, o.Name}] = i
+		if catalog.IsPolicy(o) {
+			t.policies[[3]string{o.Kind, o.VHost, o.Name}] = i
 		}
 	}
-	existing := now.State()
-	if len(policies) == 0 || len(existing.Queues()) == 0 {
-		return nil, nil
+}
+
+// isEmpty reports whether the cluster has neither a queue nor a policy that could be displaced.
+func (t *policyTrial) isEmpty() bool {
+	hasPolicy := func(v *state.Vhost) bool { return len(t.before.Policies(v.Name, false)) > 0 }
+	return len(t.before.Queues()) == 0 && !slices.ContainsFunc(t.before.Vhosts(), hasPolicy)
+}
+
+// tryPolicies finds the harms of the new policies.
+func (a *adapter) tryPolicies(ctx context.Context, t *policyTrial, r check.Result, now *state.Image) (err error) {
+	if t.after, err = check.StateAfter(r, now, ctx.Err); err != nil {
+		return err
 	}
-	queues, err := check.QueuesAfter(r, now, nil, "", ctx.Err)
-	if err != nil {
-		return nil, err
+	if t.intended == nil {
+		t.intended = t.after
 	}
-	before := map[uint64]queue.Settings{}
-	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
-		was, exists := existing.QueueByID(q.ID)
-		if exists {
-			before[q.ID] = settingsOf(was)
+	var changed []*state.Queue
+	for _, q := range t.after.Queues() {
+		if was, exists := t.before.QueueByID(q.ID); exists && !slices.Equal(was.Effective, q.Effective) {
+			changed = append(changed, was)
 		}
-		return !exists || before[q.ID] == settingsOf(q)
-	})
-	harms := map[int]string{}
-	_, err = a.n.Masters.Figures(ctx, queues, func(q *state.Queue, figures info.Figures) error {
-		harm := harmOf(before[q.ID], settingsOf(q), figures)
-		for kind, name := range map[string]string{catalog.Policy: q.Policy, catalog.OperatorPolicy: q.OperatorPolicy} {
-			if i, isNew := policies[[3]string{kind, q.Vhost, name}]; isNew && harm != "" {
-				harms[i] = fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name)
-			}
+	}
+	_, err = a.n.Masters.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
+		q, _ := t.after.QueueByID(was.ID)
+		if harm := harmOf(t.before, was, q, figures); harm != "" {
+			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name))
 		}
 		return nil
 	})
-	return harms, err
+	if len(t.harms) == 0 && t.intended != t.after {
+		t.findUncovered()
+	}
+	return err
 }
 
-func settingsOf(q *state.Queue) queue.Settings {
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args).Settings
+// findUncovered blames the policies that apply to a queue only because a milder one is held back.
+func (t *policyTrial) findUncovered() {
+	for _, q := range t.after.Queues() {
+		meant, exists := t.intended.Queue(q.Vhost, q.Name)
+		if !exists {
+			continue
+		}
+		if harm := dropsOf(meant, q, info.Figures{}); harm != "" {
+			t.blame(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", harm, q.Name))
+		}
+	}
 }
 
-// harmOf says how a change of settings would cost a queue messages; "" if it would not. A queue that does not answer
-// may have any number, and what consumers hold may come back. A TTL holds only for what is published later.
-func harmOf(before, after queue.Settings, f info.Figures) string {
-	drops := after.Overflow == queue.DropHead
-	exceeds := func(was, now queue.Limit, amount uint64) bool {
-		return now.Set && now != was && (!f.Known || amount > uint64(now.Value))
+// blame holds back the new policies that a queue has got.
+func (t *policyTrial) blame(was, q *state.Queue, harm string) {
+	for kind, names := range map[string][2]string{
+		catalog.Policy: {was.Policy, q.Policy}, catalog.OperatorPolicy: {was.OperatorPolicy, q.OperatorPolicy},
+	} {
+		if i, isNew := t.policies[[3]string{kind, q.Vhost, names[1]}]; isNew && names[0] != names[1] {
+			t.harms[i] = harm
+		}
 	}
-	holds := !f.Known || f.Messages > 0
-	switch {
-	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
-		return "its max-length would drop messages"
-	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),
-		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes+admin.StreamOverhead*f.Messages):
-		return "its max-length-bytes would drop messages"
-	case holds && drops && before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set):
-		return "its overflow, drop-head, would drop messages"
-	case f.MessagesUnacknowledged > 0 && after.DeliveryLimit.Set && after.DeliveryLimit != before.DeliveryLimit:
-		return "its delivery-limit may drop unacknowledged messages"
-	case holds && after.Retention.MaxAge.Set && after.Retention.MaxAge != before.Retention.MaxAge:
-		return "its max-age may drop messages"
-	case holds && after.Expires.Set && after.Expires != before.Expires:
-		return "its expires would delete the messages"
+}
+
+// changes has a line for each queue of the cluster that gets another policy, and for each exchange that loses its own.
+func (t *policyTrial) changes() (lines []admin.ImportLine) {
+	add := func(kind, name, vhost, policies string, was, now policy.Definition) {
+		lines = append(lines, admin.ImportLine{
+			Outcome: admin.ImportChanged, Subject: fmt.Sprintf("%s %q in vhost %q", kind, name, vhost),
+			Reason: fmt.Sprintf("it is in the cluster already, and gets %s: %s", policies, difference(was, now)),
+			Cure:   "clear_policy or clear_operator_policy takes that back",
+		})
 	}
-	return ""
+	for _, was := range t.before.Queues() {
+		q, exists := t.after.QueueByID(was.ID)
+		if !exists {
+			continue
+		}
+		got := slices.Concat(
+			succession(catalog.Policy, was.Policy, q.Policy), succession(catalog.OperatorPolicy, was.OperatorPolicy, q.OperatorPolicy))
+		if len(got) > 0 {
+			add("queue", q.Name, q.Vhost, strings.Join(got, " and "), was.Effective, q.Effective)
+		}
+	}
+	for _, v := range t.before.Vhosts() {
+		for _, was := range t.before.Exchanges(v.Name) {
+			if x, exists := t.after.Exchange(v.Name, was.Name); exists && was.Policy != "" && x.Policy != was.Policy {
+				add("exchange", x.Name, v.Name, succession(catalog.Policy, was.Policy, x.Policy)[0], was.Effective, x.Effective)
+			}
+		}
+	}
+	return lines
+}
+
+// succession says which policy follows which; nothing if it stays.
+func succession(kind, was, now string) []string {
+	switch was {
+	case now:
+		return nil
+	case "":
+		return []string{fmt.Sprintf("%s %q", kind, now)}
+	}
+	return []string{fmt.Sprintf("%s %q in place of %q", kind, now, was)}
+}
+
+// difference lists the keys that change.
+func difference(was, now policy.Definition) string {
+	changes := map[string]string{}
+	for _, e := range was {
+		changes[e.Key] = e.Key + " is removed"
+	}
+	for _, e := range now {
+		changes[e.Key] = e.Key + " becomes " + e.Value
+		if value, _ := was.Raw(e.Key); value == e.Value {
+			delete(changes, e.Key)
+		}
+	}
+	if len(changes) == 0 {
+		return "no key changes"
+	}
+	return strings.Join(slices.Sorted(maps.Values(changes)), ", ")
 }

@@ -28,13 +28,13 @@ type LogBacking interface {
 
 // Retention is how much of a stream is kept.
 type Retention struct {
-	// MaxAge is in milliseconds. MaxBytes counts the bodies, and retainedOverhead for each.
+	// MaxAge is in milliseconds. MaxBytes counts the bodies, and RetainedOverhead for each.
 	MaxAge, MaxBytes Limit
 }
 
 const (
-	// retainedOverhead makes MaxBytes a limit for empty bodies, too.
-	retainedOverhead = 32
+	// RetainedOverhead makes MaxBytes a limit for empty bodies, too.
+	RetainedOverhead = 32
 	// retentionPause is the time in milliseconds between two removals. A message stays at least that long after it became safe.
 	retentionPause = 1000
 	// retentionBudget is how many messages one Flush removes.
@@ -137,9 +137,9 @@ func (p *Process) retain() {
 // excessEnd is the position, up to limit, from which on the stream fits MaxBytes.
 func (p *Process) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
 	most, end := p.set.Retention.MaxBytes, stats.FirstSeq
-	excess := stats.Bytes + int64(stats.Messages)*retainedOverhead - most.Value
+	excess := stats.Bytes + int64(stats.Messages)*RetainedOverhead - most.Value
 	for most.Set && excess > 0 && end < limit {
-		excess -= p.log.BodySize(end) + retainedOverhead
+		excess -= p.log.BodySize(end) + RetainedOverhead
 		next, held := p.b.Next(end + 1)
 		if !held { // the disk has lost the newest
 			break

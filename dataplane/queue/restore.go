@@ -114,6 +114,41 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 	return taken, p.err
 }
 
+// RoomFor returns how many of the messages a restore can append before a limit drops a message of another source. The
+// backup has only the restore's own.
+func (p *Process) RoomFor(id backingqueue.OriginID, messages []Restoring) int {
+	stats, bytes := p.b.Stats(), int64(0)
+	for i := range messages {
+		bytes += int64(len(messages[i].Message.Body))
+		retained := stats.Bytes + bytes + int64(stats.Messages+i+1)*RetainedOverhead
+		most := p.set.Retention.MaxBytes
+		if p.set.Overflow == DropHead && p.exceeded(i+1, bytes) || most.Set && retained > most.Value {
+			if p.holdsOthers(id) {
+				return i
+			}
+			break
+		}
+	}
+	return len(messages)
+}
+
+// holdsOthers reports whether messages are ready that are not of a restore.
+func (p *Process) holdsOthers(id backingqueue.OriginID) bool {
+	r, _ := p.openRestore(id)
+	runs, own := p.restoredIn(r, allPositions)
+	for seq := range p.unacked {
+		if inRuns(runs, seq) {
+			own--
+		}
+	}
+	for seq := range p.deadLetters {
+		if inRuns(runs, seq) {
+			own--
+		}
+	}
+	return int64(p.readyCount()) > int64(own)
+}
+
 // EndRestore forgets the origin and its counts, after RestoreState has succeeded.
 func (p *Process) EndRestore(id backingqueue.OriginID) error {
 	for _, origin := range []backingqueue.OriginID{counterOf(id, consumedMark), counterOf(id, droppedMark), id} {

@@ -93,6 +93,8 @@ type RestoreRequest struct {
 	Positions   Set    `msgpack:"positions"`
 	Redelivered Set    `msgpack:"redelivered"`
 	Counts      Counts `msgpack:"counts"`
+	// With Spare, the queue takes no message that would push one of another source over its limit.
+	Spare bool `msgpack:"spare"`
 	// Data is the piece at Offset of a block of Size bytes.
 	Data   []byte `msgpack:"data"`
 	Offset int    `msgpack:"offset"`
@@ -137,3 +139,6 @@ type Account struct {
 
 // Total is how many messages are accounted for.
 func (a Account) Total() uint64 { return a.Held + a.Consumed + a.Dropped }
+
+// WaitingForRoom is the Progress.Waiting of a queue that takes nothing because of RestoreRequest.Spare.
+const WaitingForRoom = "it is full, and the rest of the backup would push other messages out; raise its length limit"

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/mirror"
+	"warren/dataplane/queue"
 )
 
 // Survey is what a copy of a queue holds at one moment.
@@ -109,3 +110,6 @@ func Look(r *mirror.Replica) (Survey, error) {
 	slices.SortFunc(s.Counts, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
 	return s, nil
 }
+
+// StreamOverhead is what a stream's retention counts for each message beside its body.
+const StreamOverhead = queue.RetainedOverhead

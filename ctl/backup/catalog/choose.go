@@ -2,9 +2,13 @@ package catalog
 
 import (
 	"bytes"
+	"encoding/json"
+	"maps"
 	"slices"
 
+	"warren/ctl/definitions/check"
 	"warren/metadata/parameter"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -172,7 +176,7 @@ func isDefault(o Object) bool {
 		return (v.Description == "" || v.Description == "Default virtual host") && len(v.Tags) == 0 && v.DefaultQueueType == ""
 	}
 	if u, ok := command[*state.PutUser](o); ok {
-		return u.User.Name == defaultUser && u.User.CheckPassword(defaultUser)
+		return u.User.Name == defaultUser && u.User.CheckPassword(defaultUser) && slices.Equal(u.User.Tags, []string{"administrator"})
 	}
 	if p, ok := command[*state.SetPermission](o); ok {
 		return p.Permission == state.Permission{User: defaultUser, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}
@@ -184,7 +188,11 @@ func isDefault(o Object) bool {
 func KeepsDefaultUser(wanted, present []Object) bool {
 	isGuest := func(o Object) bool { return o.Kind == User && o.Name == defaultUser }
 	i := slices.IndexFunc(present, isGuest)
-	return i >= 0 && isDefault(present[i]) && !slices.ContainsFunc(wanted, isGuest)
+	if i < 0 || slices.ContainsFunc(wanted, isGuest) {
+		return false
+	}
+	put, ok := command[*state.PutUser](present[i])
+	return ok && put.User.CheckPassword(defaultUser)
 }
 
 // SurplusPermission reports whether guest has the permission in "/" that every new cluster gives it, although the
@@ -195,6 +203,50 @@ func SurplusPermission(all, wanted, present []Object) (surplus, known bool) {
 		!slices.ContainsFunc(wanted, permits) &&
 		slices.ContainsFunc(present, func(o Object) bool { return permits(o) && isDefault(o) })
 	return surplus, slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && o.Name == defaultUser })
+}
+
+// IsPolicy reports whether an object is a policy or an operator policy.
+func IsPolicy(o Object) bool { return o.Kind == Policy || o.Kind == OperatorPolicy }
+
+// IsTransientQueue reports whether an object is a queue that is not durable.
+func IsTransientQueue(o Object) bool {
+	if o.Kind != Queue {
+		return false
+	}
+	declaration, ok := command[*state.DeclareQueue](o)
+	return ok && !declaration.Durable
+}
+
+// WithNodes returns objects as a cluster creates them under a mapping of node names, and those old names of the mapping
+// that no policy has.
+func WithNodes(objects []Object, mapping map[string]string) (mapped []Object, unused []string, _ error) {
+	mapped, unused = slices.Clone(objects), slices.Sorted(maps.Keys(mapping))
+	for i, o := range objects {
+		if !IsPolicy(o) {
+			continue
+		}
+		set, ok := command[*state.SetPolicy](o)
+		if !ok {
+			continue
+		}
+		d := set.Policy.Definition
+		_, _, nodes := d.Placement()
+		if !slices.ContainsFunc(nodes, func(node string) bool { return mapping[node] != "" }) {
+			continue
+		}
+		unused = slices.DeleteFunc(unused, func(old string) bool { return slices.Contains(nodes, old) })
+		names, err := json.Marshal(check.MapNodes(nodes, mapping))
+		if err != nil {
+			return nil, nil, err
+		}
+		d[slices.IndexFunc(d, func(e policy.Entry) bool { return e.Key == "ha-params" })].Value = string(names)
+		data, err := state.Encode(set, state.Request{})
+		if err != nil {
+			return nil, nil, err
+		}
+		mapped[i].Commands = [][]byte{data}
+	}
+	return mapped, unused, nil
 }
 
 // Transfers reports whether an object is a shovel or a federation upstream.

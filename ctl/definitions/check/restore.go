@@ -136,7 +136,12 @@ func (c *checker) mapNodes(subject string, d policy.Definition) {
 	for _, e := range d {
 		keys[e.Key] = json.RawMessage(e.Value)
 	}
-	if !c.nodes(subject, keys) {
+	noted := len(c.lines)
+	mapped := c.nodes(subject, keys)
+	if len(c.lines) > noted { // a restore leaves a policy that exists as it is
+		c.lines[noted].Cure += "; once the policy is restored, change it with rabbitmqctl set_policy"
+	}
+	if !mapped {
 		return
 	}
 	for i := range d {
@@ -159,9 +164,8 @@ func explainRestore(err error) (reason, cure string) {
 	return reason, "delete what is in its way"
 }
 
-// QueuesAfter returns the queues as they are once a result's commands are executed. Only queues of vhosts and of the
-// name queue count, unless these are empty.
-func QueuesAfter(r Result, now *state.Image, vhosts []string, queue string, interrupted func() error) ([]*state.Queue, error) {
+// StateAfter returns the metadata as they are once a result's commands are executed.
+func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.State, error) {
 	trial := state.NewTrial(now)
 	all, err := state.NewImport(r.Commands)
 	if err != nil {
@@ -171,10 +175,16 @@ func QueuesAfter(r Result, now *state.Image, vhosts []string, queue string, inte
 	if err == nil {
 		_, err = trial.Do(matched)
 	}
+	return trial.State(), err
+}
+
+// QueuesAfter returns the queues of StateAfter. Only those of vhosts and of the name queue count, unless these are empty.
+func QueuesAfter(r Result, now *state.Image, vhosts []string, queue string, interrupted func() error) ([]*state.Queue, error) {
+	s, err := StateAfter(r, now, interrupted)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(trial.State().Queues()), func(q *state.Queue) bool {
+	return slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
 		return len(vhosts) > 0 && !slices.Contains(vhosts, q.Vhost) || queue != "" && q.Name != queue
 	}), nil
 }

@@ -241,21 +241,38 @@ func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped
 	if string(keys["ha-mode"]) != `"nodes"` || json.Unmarshal(keys["ha-params"], &names) != nil {
 		return false
 	}
-	var missing []string
-	for i, name := range names {
-		if to, ok := c.o.MapNodes[name]; ok {
-			names[i], mapped = to, true
+	var missing, unplaced []string // by their names here, and in the policy
+	for _, name := range names {
+		to, ok := c.o.MapNodes[name]
+		mapped = mapped || ok
+		if _, exists := c.s.Node(cmp.Or(to, name)); !exists {
+			missing, unplaced = append(missing, cmp.Or(to, name)), append(unplaced, name)
 		}
-		if _, ok := c.s.Node(names[i]); !ok {
-			missing = append(missing, names[i])
-		}
+	}
+	listed := len(names)
+	if mapped {
+		names = MapNodes(names, c.o.MapNodes)
 	}
 	if text, err := json.Marshal(names); err == nil {
 		keys["ha-params"] = text
 	}
 	if len(missing) > 0 && !c.o.Single {
-		c.ignore(subject, fmt.Sprintf("it puts mirrors on %s, which this cluster does not have", strings.Join(missing, ", ")),
-			fmt.Sprintf("say which nodes take their place: --map-node %s=NAME", missing[0]))
+		c.ignore(subject, fmt.Sprintf("it puts mirrors on %s, which this cluster does not have", strings.Join(MapNodes(missing, nil), ", ")),
+			fmt.Sprintf("say which nodes take their place: --map-node %s=NAME", unplaced[0]))
+	}
+	if twice := listed - len(names); twice > 0 && !c.o.Single {
+		c.change(subject, fmt.Sprintf("--map-node leaves %d of its %d nodes, so its queues have fewer copies", len(names), listed),
+			"map each node to another one")
+	}
+	return mapped
+}
+
+// MapNodes returns the names that nodes have under a mapping, each once.
+func MapNodes(names []string, mapping map[string]string) (mapped []string) {
+	for _, name := range names {
+		if name = cmp.Or(mapping[name], name); !slices.Contains(mapped, name) {
+			mapped = append(mapped, name)
+		}
 	}
 	return mapped
 }

@@ -165,6 +165,7 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
 	}
 	end, blocked, short := r.First+uint64(len(messages)), false, false
+	full := false
 	done, err := poll(ctx, func() (_ bool, err error) {
 		held := re.Blocked()
 		blocked = held
@@ -174,7 +175,12 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 			if held || short || !s.Begun || s.Number < r.After || next >= end {
 				return nil
 			}
-			return re.take(next, messages[next-r.First:])
+			rest := messages[next-r.First:]
+			if r.Spare {
+				rest = rest[:re.c.process.RoomFor(re.origin, rest)]
+			}
+			full = len(rest) == 0
+			return re.take(next, rest)
 		})
 		if err != nil {
 			return false, err
@@ -186,6 +192,8 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	case short:
 		p.Waiting = snapshot.WaitingForSync
 	case done || p.Waiting != "":
+	case full:
+		p.Waiting = snapshot.WaitingForRoom
 	case blocked:
 		p.Waiting = waitingForAlarm
 	default:

@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"fmt"
+
+	"warren/metadata/state"
+)
+
+// Grants has a sentence for each right that the absent objects give or change in a cluster that has the user or the
+// virtual host already. New users are named unless the cluster has only the one that it began with. related: the
+// cluster once had the backup's users.
+func Grants(absent, present []Object, related bool) (sentences []string) {
+	users, vhosts := map[string]Object{}, map[string]bool{}
+	for _, o := range present {
+		switch o.Kind {
+		case User:
+			users[o.Name] = o
+		case VHost:
+			vhosts[o.VHost] = true
+		}
+	}
+	untouched := !related && len(users) == 1 && isDefault(users[defaultUser])
+	for _, o := range absent {
+		_, hasUser := users[o.Name]
+		sentence := ""
+		switch o.Kind {
+		case User:
+			sentence = userGrant(o, hasUser, related, untouched)
+		case Permission, TopicPermission:
+			if hasUser || vhosts[o.VHost] {
+				sentence = permissionGrant(o)
+			}
+		case UserLimits:
+			if hasUser {
+				sentence = fmt.Sprintf("user %q gets the limits that it has in the backup", o.Name)
+			}
+		case VHostLimits:
+			if vhosts[o.VHost] {
+				sentence = fmt.Sprintf("vhost %q gets the limits that it has in the backup", o.VHost)
+			}
+		}
+		if sentence != "" {
+			sentences = append(sentences, sentence)
+		}
+	}
+	return sentences
+}
+
+func userGrant(o Object, exists, related, untouched bool) string {
+	put, ok := command[*state.PutUser](o)
+	switch {
+	case !ok: // the cluster refuses it
+	case exists && isDefault(o): // only the salt is another
+	case exists:
+		return fmt.Sprintf("user %q gets its password of the backup, and the tags %q", o.Name, put.User.Tags)
+	case related:
+		return fmt.Sprintf("user %q was deleted since the backup, and comes back with its old password and the tags %q",
+			o.Name, put.User.Tags)
+	case !untouched:
+		return fmt.Sprintf("user %q is created with its password of the backup, and the tags %q", o.Name, put.User.Tags)
+	}
+	return ""
+}
+
+func permissionGrant(o Object) string {
+	if set, ok := command[*state.SetPermission](o); ok {
+		p := set.Permission
+		return fmt.Sprintf("user %q gets permissions in vhost %q: configure %q, write %q, read %q",
+			p.User, p.Vhost, p.Configure, p.Write, p.Read)
+	}
+	if set, ok := command[*state.SetTopicPermission](o); ok {
+		p := set.Permission
+		return fmt.Sprintf("user %q gets topic permissions for exchange %q in vhost %q: write %q, read %q",
+			p.User, p.Exchange, p.Vhost, p.Write, p.Read)
+	}
+	return ""
+}

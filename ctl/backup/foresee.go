@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/message"
+	"warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// Which messages of the backup their queues are going to drop. A restore reads ahead only where a rule can drop some.
+
+// contents is what a reading of a queue's messages in the backup has found.
+type contents struct {
+	bytes             int64  // of the bodies
+	expired, timeless uint64 // messages whose expiry has passed, and those that have none
+}
+
+// scan reads a queue's messages in the backup, and notes the damaged blocks.
+func (r *restoration) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
+	var buffer []byte
+	for i, b := range q.source.Blocks {
+		data, err := r.dir.Read(b, buffer)
+		if err == nil {
+			buffer = data
+			err = snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) { visit(&m) })
+		}
+		if err != nil {
+			q.damaged[i] = err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// readAhead fills in q.contents, once.
+func (r *restoration) readAhead(ctx context.Context, q *destination) error {
+	if q.contents != nil {
+		return nil
+	}
+	c, now := &contents{}, time.Now().UnixMilli()
+	q.contents = c
+	return r.scan(ctx, q, func(m *message.Message) {
+		c.bytes += int64(len(m.Body))
+		switch {
+		case m.Expiry == 0:
+			c.timeless++
+		case m.Expiry <= now:
+			c.expired++
+		}
+	})
+}
+
+// announceDrops names the queues whose rules drop messages of the backup. limited are those that have such rules.
+func (r *restoration) announceDrops(ctx context.Context, limited []admin.BackupQueue) error {
+	rules := make(map[archive.Name]admin.BackupQueue, len(limited))
+	for _, l := range limited {
+		rules[archive.Name{VHost: l.VHost, Name: l.Name}] = l
+	}
+	for _, q := range r.active() {
+		for _, foresee := range []func(context.Context, *destination, admin.BackupQueue) error{
+			r.foreseeLength, r.foreseeBytes, r.foreseeExpiry, r.foreseeAge,
+		} {
+			if err := foresee(ctx, q, rules[q.Name]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// announceExcess says that a limit drops the oldest n messages.
+func (r *restoration) announceExcess(q *destination, key string, limit int64, n uint64) {
+	if isStream(q.source.Type) && n > 0 && n == q.readable() {
+		n-- // a stream keeps its newest message
+	}
+	if n == 0 {
+		return
+	}
+	q.excess = max(q.excess, n)
+	r.announce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
+		"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, key, limit, n, q.readable()))
+}
+
+func (r *restoration) foreseeLength(_ context.Context, q *destination, rules admin.BackupQueue) error {
+	if most := rules.MaxLength; most != nil {
+		r.announceExcess(q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
+	}
+	return nil
+}
+
+func (r *restoration) foreseeBytes(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	overhead := overheadOf(q.source.Type)
+	atMost := overhead * int64(q.source.Messages())
+	for _, b := range q.source.Blocks {
+		atMost += int64(b.Size)
+	}
+	if rules.MaxBytes == nil || atMost <= *rules.MaxBytes {
+		return nil
+	}
+	if err := r.readAhead(ctx, q); err != nil {
+		return err
+	}
+	over := q.contents.bytes + overhead*int64(q.readable()) - *rules.MaxBytes
+	if over <= 0 {
+		return nil
+	}
+	var n uint64
+	err := r.scan(ctx, q, func(m *message.Message) {
+		if over > 0 {
+			over -= int64(len(m.Body)) + overhead
+			n++
+		}
+	})
+	r.announceExcess(q, "max-length-bytes", *rules.MaxBytes, n)
+	return err
+}
+
+func (r *restoration) foreseeAge(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	if rules.MaxAge == nil {
+		return nil
+	}
+	var n uint64
+	oldest := time.Now().UnixMilli() - *rules.MaxAge
+	err := r.scan(ctx, q, func(m *message.Message) {
+		if m.Expiry < oldest { // of a stream's message, that is its time
+			n++
+		}
+	})
+	r.announceExcess(q, "max-age in seconds", *rules.MaxAge/1000, n)
+	return err
+}
+
+// foreseeExpiry finds messages with an expiration of their own only in a queue that is read ahead for another reason.
+func (r *restoration) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil {
+		return nil
+	}
+	if err := r.readAhead(ctx, q); err != nil {
+		return err
+	}
+	if n := min(q.contents.expired, q.readable()); n > 0 {
+		q.excess = max(q.excess, n)
+		r.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (a dead letter "+
+			"exchange of the queue gets them)", q.Name, n, q.readable()))
+	}
+	if n := q.contents.timeless; n > 0 && rules.TTL != nil {
+		r.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one (remove the TTL first)",
+			q.Name, *rules.TTL, n))
+	}
+	return nil
+}
+
+// overheadOf is what the max-length-bytes of a type of queue counts for each message beside its body.
+func overheadOf(queueType string) int64 {
+	if isStream(queueType) {
+		return snapshot.StreamOverhead
+	}
+	return 0
+}

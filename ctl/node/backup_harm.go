@@ -1,0 +1,79 @@
+package node
+
+import (
+	"slices"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/info"
+	"warren/dataplane/queue"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// What another policy would do to the messages that a queue has. A queue that does not answer may have any number, and
+// what consumers hold may come back.
+
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+// harmOf says how the change from was to q would drop or endanger messages; "" if it would not.
+func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
+	if harm := dropsOf(was, q, f); harm != "" || f.Known && f.Messages == 0 && f.Consumers == 0 {
+		return harm
+	}
+	letters := settingsOf(was).DeadLetters
+	switch now := settingsOf(q).DeadLetters; {
+	case letters.On && (!now.On || letters.Exchange != now.Exchange || letters.Key != now.Key || letters.Keep && !now.Keep):
+		return "it would change the dead-lettering"
+	case q.Type.ByMajority() && q.WantedMembers(s) < was.WantedMembers(s):
+		return "it would remove members"
+	case !q.Type.ByMajority() && was.Mirrored() && !asSafe(was.Effective.HA(), q.Effective.HA(), len(s.Nodes())):
+		return "it would weaken the mirroring"
+	}
+	return ""
+}
+
+// asSafe reports whether the mirroring now is known to keep messages as safe as before, in a cluster of so many nodes.
+func asSafe(before, now policy.HA, nodes int) bool {
+	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes), "nodes": min(len(before.Nodes), nodes)}[before.Mode]
+	leftOut := func(node string) bool { return !slices.Contains(now.Nodes, node) }
+	keepsCopies := now.Mode == "all" || now.Mode == "exactly" && now.Count >= copies ||
+		now.Mode == "nodes" && before.Mode == "nodes" && !slices.ContainsFunc(before.Nodes, leftOut)
+	keeps := func(was, is, safe string) bool { return was != safe || is == safe }
+	return keepsCopies && now.MinInSync >= before.MinInSync && keeps(before.SyncMode, now.SyncMode, "automatic") &&
+		keeps(before.PromoteOnFailure, now.PromoteOnFailure, "when-synced") &&
+		keeps(before.PromoteOnShutdown, now.PromoteOnShutdown, "when-synced")
+}
+
+// dropsOf says by which rule q would drop messages that was keeps; "" if by none.
+func dropsOf(was, q *state.Queue, f info.Figures) string {
+	before, after := settingsOf(was), settingsOf(q)
+	drops := after.Overflow == queue.DropHead
+	exceeds := func(was, now queue.Limit, amount uint64) bool {
+		return tighter(was, now) && (!f.Known || amount > uint64(now.Value))
+	}
+	switch {
+	case f.Known && f.Messages == 0:
+	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
+		return "its max-length would drop messages"
+	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),
+		exceeds(before.Retention.MaxBytes, after.Retention.MaxBytes, f.MessageBytes+queue.RetainedOverhead*f.Messages):
+		return "its max-length-bytes would drop messages"
+	case drops && before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set) &&
+		(before.MaxLength.Set || before.MaxBytes.Set):
+		return "its overflow, drop-head, would drop messages"
+	case q.DeclaredType() == state.Quorum && tighter(before.DeliveryLimit, after.DeliveryLimit):
+		return "its delivery-limit may drop messages"
+	case !f.Known && tighter(before.TTL, after.TTL): // it holds only for what comes later, such as restored messages
+		return "its message-ttl may drop messages"
+	case tighter(before.Retention.MaxAge, after.Retention.MaxAge):
+		return "its max-age may drop messages"
+	case tighter(before.Expires, after.Expires):
+		return "its expires would delete the messages"
+	}
+	return ""
+}
+
+func tighter(was, now queue.Limit) bool { return now.Set && (!was.Set || now.Value < was.Value) }

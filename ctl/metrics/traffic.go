@@ -77,8 +77,13 @@ func (c *collector) global(f figures) {
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
 	for _, d := range f.Deaths {
 		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", "Messages dropped or dead-lettered for this reason"
-		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", "rabbit_classic_queue"))
-		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", "rabbit_classic_queue"))
+		kind := "rabbit_classic_queue"
+		if d.Quorum {
+			kind = "rabbit_quorum_queue"
+			c.send(name, help, float64(d.AtLeastOnce), label("dead_letter_strategy", "at_least_once", "queue_type", kind))
+		}
+		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", kind))
+		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", kind))
 	}
 }
 

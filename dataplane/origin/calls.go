@@ -65,7 +65,8 @@ func (a *Attachment) Cancel(key Channel, tag string) (call uint64, err error) {
 
 // Get asks for one message; Replied with OpGet follows.
 func (a *Attachment) Get(key Channel, noAck bool) (call uint64, err error) {
-	return a.request(key, protocol.Call{Op: protocol.OpGet, NoAck: noAck}, "")
+	marks := protocol.Consumer{Channel: key.Channel & protocol.ResendMark}
+	return a.request(key, protocol.Call{Op: protocol.OpGet, NoAck: noAck, Consumer: marks}, "")
 }
 
 // Purge drops all ready messages; Replied tells how many. After a failover it may be carried out again.

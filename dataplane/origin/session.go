@@ -233,12 +233,13 @@ func (a *Attachment) attachConsumers() {
 func (a *Attachment) attachOutstanding() {
 	type numbered struct {
 		id uint64
-		outstanding
+		protocol.Outstanding
 	}
 	var all []numbered
 	for _, ch := range a.channels {
+		carried := ch.key.Channel&protocol.ResendMark != 0
 		for id, d := range ch.outstanding {
-			all = append(all, numbered{id, d})
+			all = append(all, numbered{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}})
 		}
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id })
@@ -248,7 +249,7 @@ func (a *Attachment) attachOutstanding() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
-		at.Outstanding = append(at.Outstanding, protocol.Outstanding{Consumer: d.consumer, Named: d.Named})
+		at.Outstanding = append(at.Outstanding, d.Outstanding)
 	}
 }
 

@@ -28,6 +28,7 @@ type missing struct {
 	node     *node
 	outcome  protocol.Outcome // 0: outstanding
 	consumer *consumer        // outstanding
+	carried  bool             // see unacked
 	session  uint64
 	ack      uint64 // the Ack that waits for it, of session; 0: none
 }
@@ -83,7 +84,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome
 		p.activate(c)
 	}
 	if outcome == protocol.Requeued {
-		p.requeue(seq, asked)
+		p.requeue(seq, asked, u.carried)
 		return rs
 	}
 	if outcome == protocol.Acked {
@@ -180,14 +181,15 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 		case 0:
 			p.hold(seq, unacked{
 				node: m.node, consumer: m.consumer, session: m.session, pin: p.pin(k.origin), size: p.sizeOf(seq),
+				carried: m.carried,
 			})
 			if m.consumer != nil {
 				m.consumer.unacked++
 			}
-			p.mark(seq)
+			p.mark(seq, m.carried)
 		case protocol.Requeued:
 			p.ready.redelivered[seq] = struct{}{}
-			p.mark(seq)
+			p.mark(seq, m.carried)
 		default:
 			rs := []backingqueue.Range{{First: seq, Last: seq}}
 			if m.outcome == protocol.Rejected {
@@ -200,8 +202,13 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 	p.unnote(k, m)
 }
 
-func (p *Process) mark(seq uint64) {
-	p.fail("mark a message delivered", p.b.Delivered([]backingqueue.Range{{First: seq, Last: seq}}))
+func (p *Process) mark(seq uint64, carried bool) {
+	rs := []backingqueue.Range{{First: seq, Last: seq}}
+	if carried {
+		p.markCarried(rs)
+		return
+	}
+	p.fail("mark a message delivered", p.b.Delivered(rs))
 }
 
 // voidMissing forgets messages that cannot come any more.

@@ -87,7 +87,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	seq, ok := p.locate(&d.Named)
 	if !ok {
 		if p.mayCome(&d.Named) {
-			p.note(missing{node: n, consumer: c, session: n.session}, &d.Named)
+			p.note(missing{node: n, consumer: c, session: n.session, carried: d.Carried}, &d.Named)
 		}
 		return
 	}
@@ -104,7 +104,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	if c != nil {
 		c.unacked++
 	}
-	now := unacked{node: n, consumer: c, session: n.session, size: p.sizeOf(seq)}
+	now := unacked{node: n, consumer: c, session: n.session, size: p.sizeOf(seq), carried: d.Carried}
 	if d.Position != (protocol.Position{Epoch: p.b.EpochOf(seq), Seq: seq}) {
 		now.pin = p.pin(d.Origin)
 	}
@@ -113,7 +113,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		p.unpin(u.pin)
 		p.closeUnpinned()
 	} else {
-		p.mark(seq)
+		p.mark(seq, d.Carried)
 	}
 }
 

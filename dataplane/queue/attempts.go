@@ -12,6 +12,8 @@ import (
 // costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A mark that
 // was made in doubt stands for no attempt, and DoubtLine tells the two apart (mirroring.md, Delivery counts).
 //
+// A delivery to a shovel, a link or a mover is no attempt: it processes nothing, and gives back only what it could not pass on.
+//
 // Without Settings.CountDeliveries an attempt is counted when the message comes back, as older versions expect.
 
 // DoubtLine is a position that no message has. Its count is the position below which marks may have been made in doubt.
@@ -19,6 +21,9 @@ const DoubtLine = 0
 
 // mostUnderWay limits the messages whose marks are looked at when a doubt begins.
 const mostUnderWay = 100_000
+
+// doubtAhead is how far the DoubtLine is set beyond a carried message, because each move of it goes to every disk.
+const doubtAhead = 1024
 
 // Attempts marks messages.
 type Attempts interface {
@@ -51,6 +56,21 @@ func (p *Process) inDoubt(seq uint64) bool {
 func (p *Process) markInDoubt(rs []backingqueue.Range) {
 	if p.opt.Attempts != nil && p.set.CountDeliveries {
 		p.raiseDoubtLine(rs[len(rs)-1].Last + 1)
+	}
+	p.fail("mark messages delivered", p.b.Delivered(rs))
+}
+
+// markCarried marks messages as delivered so that the marks stand for no attempt.
+func (p *Process) markCarried(rs []backingqueue.Range) {
+	if len(rs) == 0 || !p.active() {
+		return
+	}
+	var last uint64
+	for _, r := range rs {
+		last = max(last, r.Last)
+	}
+	if p.opt.Attempts != nil && p.set.CountDeliveries && last >= uint64(p.b.Returns(DoubtLine)) {
+		p.raiseDoubtLine(last + doubtAhead)
 	}
 	p.fail("mark messages delivered", p.b.Delivered(rs))
 }
@@ -93,7 +113,8 @@ func (p *Process) attempt(e *backingqueue.Entry) {
 		if n > p.b.Returns(e.Seq) { // its consumer ended with the last master
 			p.tries = append(p.tries, try{e.Seq, n})
 		}
-	case n > 0, e.Delivered && p.set.DeliveryLimit.Set: // without a limit, a whole backlog in doubt is not worth the counts
+	case n > 0, p.inDoubt(e.Seq) && (p.set.DeliveryLimit.Set || !e.Delivered):
+		// Without a limit, a whole backlog that was marked in doubt is not worth the counts.
 		p.tries = append(p.tries, try{e.Seq, min(n+1, DeathMark)})
 	}
 }
@@ -114,7 +135,7 @@ func (p *Process) returns(seq uint64) int {
 	if n > DeathMark {
 		return 0
 	}
-	if _, out := p.unacked[seq]; out && p.set.CountDeliveries {
+	if u, out := p.unacked[seq]; out && !u.carried && p.set.CountDeliveries {
 		return max(n-1, 0)
 	}
 	return n
@@ -122,8 +143,10 @@ func (p *Process) returns(seq uint64) int {
 
 // requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that a poison message
 // does not block the queue; any other goes to its old position.
-func (p *Process) requeue(seq uint64, asked bool) {
+func (p *Process) requeue(seq uint64, asked, carried bool) {
 	switch {
+	case carried:
+		p.giveBack(seq)
 	case p.returned(seq):
 	case asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
 		p.giveBackBehind(seq)

@@ -54,3 +54,29 @@ func TestClosingCountsOnce(t *testing.T) {
 	}
 	r.want("c1 next m-1 again")
 }
+
+// What a shovel or a mover gives back has lost no attempt, also under the next master. A client's delivery still counts.
+func TestCarryingIsNoAttempt(t *testing.T) {
+	const carrier = 1 | queue.ResendMark
+	r := newRig(t, queue.Options{Attempts: inBody{}})
+	r.set(queue.Settings{DeliveryLimit: limit(0), CountDeliveries: true})
+	r.pub("b", 1, "m")
+	r.stable()
+	r.seen = nil
+	for _, failover := range []bool{false, true} {
+		r.get("c", carrier)
+		if failover {
+			counts := r.b.returns
+			r.failover("b", len(r.b.log), false)
+			r.b.returns = counts
+		}
+		r.atts["c"].CloseChannel(ch(carrier))
+		r.run()
+		r.wantHeld("m")
+	}
+	r.seen = nil
+	r.get("c", 1)
+	r.want("c1 m-0 again")
+	r.requeue("c", 1, "m-0")
+	r.wantHeld("")
+}

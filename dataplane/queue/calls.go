@@ -131,7 +131,7 @@ func (p *Process) get(n *node, m *protocol.Call) {
 		if m.NoAck {
 			p.drops.add(&e)
 		} else {
-			p.give(n, nil, &e)
+			p.give(n, nil, &e, carries(&m.Consumer))
 		}
 	}
 	if !ok {

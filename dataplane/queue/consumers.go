@@ -240,8 +240,9 @@ func (p *Process) delivered() {
 		p.fail("mark messages delivered", p.b.Delivered(p.marks))
 	}
 	p.countAttempts()
+	p.markCarried(p.carried)
 	p.remove(p.drops.ranges, ReasonAcked)
-	p.marks, p.drops = nil, drops{}
+	p.marks, p.carried, p.drops = nil, nil, drops{}
 }
 
 // unget puts c back at the head of its line: it was not its fault.
@@ -270,7 +271,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 		return
 	}
 	c.unacked++
-	p.give(n, c, e)
+	p.give(n, c, e, carries(&c.args))
 }
 
 // count notes a delivery, by whether it has to be acknowledged.
@@ -298,8 +299,14 @@ func (d *drops) add(e *backingqueue.Entry) {
 }
 
 // give notes that n has the message.
-func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry) {
-	p.hold(e.Seq, unacked{node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body))})
+func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
+	p.hold(e.Seq, unacked{node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried})
+	if carried && p.opt.Attempts != nil {
+		if !e.Delivered {
+			p.carried = addRange(p.carried, e.Seq)
+		}
+		return
+	}
 	if !e.Delivered {
 		p.marks = addRange(p.marks, e.Seq)
 	}

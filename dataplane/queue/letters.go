@@ -89,7 +89,9 @@ func (p *Process) addDeadLetter(seq uint64, d pendingLetter) {
 		return
 	}
 	p.holdRejection(&d)
-	p.died(d.reason, true, 1)
+	if p.b.Returns(seq) <= DeathMark { // else the master that parked its letter has counted it
+		p.died(d.reason, true, 1)
+	}
 	p.deadLetters[seq] = &d
 	p.deadLetterBytes += d.size
 	p.unsentLetters.Push(seq)

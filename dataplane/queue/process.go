@@ -167,6 +167,7 @@ type Process struct {
 	stableDue   Op // as the Backing reported, but a majority is missing
 	outs        []Output
 	marks       []backingqueue.Range // to be marked delivered
+	carried     []backingqueue.Range // to be marked delivered without an attempt
 	tries       []try                // attempts that leave with this Flush
 	drops       drops                // delivered without acknowledgement
 	defects     uint64
@@ -207,6 +208,7 @@ type unacked struct {
 	session  uint64                 // in which the node had it: delivered, or named when it attached
 	pin      *backingqueue.OriginID // keeps its origin open (origins.go)
 	size     int64                  // body
+	carried  bool                   // by a shovel, a link or a mover: it is no attempt
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
@@ -250,7 +252,7 @@ func (p *Process) reset() {
 	p.calls, p.delayed, p.frozenBy, p.ending = nil, 0, nil, false
 	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
-	p.marks, p.tries, p.drops = nil, nil, drops{}
+	p.marks, p.carried, p.tries, p.drops = nil, nil, nil, drops{}
 	p.toldHad, p.doubtful = false, false
 }
 
@@ -441,6 +443,10 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 	}
 	if p.delivers() {
 		more = p.work()
+		if !p.active() { // a read has ended the term: an answer that was made since would be on no record
+			p.outs = nil
+			return nil, false, p.err
+		}
 		p.endIfUnused()
 		p.unused()
 		if p.err == nil && len(p.outs) > 0 && !still() {

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/traffic"
 )
 
 // Counters are what lists of queues show.
@@ -99,7 +100,17 @@ func (p *Process) died(reason Reason, lettered bool, n uint64) {
 		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected, ReasonDeliveryLimit: info.OverDeliveryLimit,
 	}
 	if !p.holding() {
-		p.opt.Deaths.Count(causes[reason], lettered, n)
+		p.opt.Deaths.Count(causes[reason], p.opt.Attempts != nil, p.fate(lettered), n)
 		p.discards.Count(causes[reason], lettered, n)
 	}
+}
+
+func (p *Process) fate(lettered bool) traffic.Fate {
+	switch {
+	case !lettered:
+		return traffic.Dropped
+	case p.set.KeepLetters:
+		return traffic.Kept
+	}
+	return traffic.Lettered
 }

@@ -58,13 +58,30 @@ func TestDeathsAreCounted(t *testing.T) {
 		r.stable()
 		r.must(r.proc.LettersDone(positions(r.letters...)))
 		for cause, n := range map[info.Cause]uint64{info.OverDeliveryLimit: 1, info.Rejected: 2, info.Expired: 3, info.OverLength: 4} {
-			want := info.Deaths{Cause: cause.String(), Dropped: n}
+			want := info.Deaths{Cause: cause.String(), Quorum: true, Dropped: n}
 			if letters {
 				want.Dropped, want.DeadLettered = 0, n
 			}
-			if got := deaths.All()[cause]; got != want {
+			if got := deaths.All()[info.Causes+cause]; got != want {
 				t.Errorf("%+v, want %+v", got, want)
 			}
 		}
+	}
+}
+
+func TestWaitingDeadLetterIsCountedOnce(t *testing.T) {
+	var deaths traffic.Deaths
+	r := newRig(t, queue.Options{Attempts: inBody{}, Deaths: &deaths})
+	r.set(queue.Settings{DeadLetter: true, KeepLetters: true, Majority: true, DeliveryLimit: limit(0)})
+	r.pub("b", 1, "m")
+	r.get("c", 1)
+	r.requeue("c", 1, "m-0")
+	r.stable()
+	r.proc.LettersParked(positions(r.letters...))
+	r.epoch++
+	r.begin(false)
+	r.stable()
+	if got := deaths.All()[info.Causes+info.OverDeliveryLimit]; got.AtLeastOnce != 1 || len(r.letters) != 2 {
+		t.Errorf("%+v after %d letters, want one of two", got, len(r.letters))
 	}
 }

@@ -6,24 +6,42 @@ import (
 	"warren/dataplane/info"
 )
 
-// Deaths counts the messages that the queues of a node give up. Its methods may be called from any goroutine.
-type Deaths struct{ dropped, lettered [info.Causes]atomic.Uint64 }
+// Fate is what becomes of a message that a queue gives up.
+type Fate int
 
-// Count adds n messages, which became dead letters or not. It may be called on nil.
-func (d *Deaths) Count(cause info.Cause, lettered bool, n uint64) {
+// All fates.
+const (
+	Dropped  Fate = iota
+	Lettered      // it becomes a dead letter
+	Kept          // it becomes a dead letter of the strategy at-least-once
+	fates
+)
+
+// Deaths counts the messages that the queues of a node give up. Its methods may be called from any goroutine.
+type Deaths struct {
+	classic, quorum [info.Causes][fates]atomic.Uint64
+}
+
+// Count adds n messages of a classic or a quorum queue. It may be called on nil.
+func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {
 	switch {
 	case d == nil:
-	case lettered:
-		d.lettered[cause].Add(n)
+	case quorum:
+		d.quorum[cause][fate].Add(n)
 	default:
-		d.dropped[cause].Add(n)
+		d.classic[cause][fate].Add(n)
 	}
 }
 
-// All returns the counts of every cause.
+// All returns the counts of every cause: those of classic queues, and then those of quorum queues.
 func (d *Deaths) All() (all []info.Deaths) {
-	for c := range info.Causes {
-		all = append(all, info.Deaths{Cause: c.String(), Dropped: d.dropped[c].Load(), DeadLettered: d.lettered[c].Load()})
+	for _, of := range []*[info.Causes][fates]atomic.Uint64{&d.classic, &d.quorum} {
+		for c := range info.Causes {
+			all = append(all, info.Deaths{
+				Cause: c.String(), Quorum: of == &d.quorum,
+				Dropped: of[c][Dropped].Load(), DeadLettered: of[c][Lettered].Load(), AtLeastOnce: of[c][Kept].Load(),
+			})
+		}
 	}
 	return all
 }

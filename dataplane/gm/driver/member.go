@@ -118,6 +118,11 @@ func (m *Member) Leave() {
 	if m.left {
 		return
 	}
+	for _, l := range m.links {
+		if l.lazy && len(l.queue) > 0 { // removals that wait for company: the next master would deliver their messages again
+			m.submit(l)
+		}
+	}
 	m.left = true
 	m.host.unregister(m)
 	if m.actor.member == m {

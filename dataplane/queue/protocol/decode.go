@@ -227,7 +227,12 @@ func (d *decoder) attachOrigin() AttachOrigin {
 }
 
 func (d *decoder) outstanding() Outstanding {
-	return Outstanding{Consumer: d.Uint(), Named: d.named()}
+	o := Outstanding{Consumer: d.Uint(), Named: d.named()}
+	if d.more > 0 {
+		o.Carried = d.Bool()
+		d.more--
+	}
+	return o
 }
 
 func (d *decoder) named() Named {

@@ -187,12 +187,23 @@ func appendAttach(b []byte, m *Attach) []byte {
 	}
 	b = wire.AppendArray(b, len(m.Outstanding))
 	for i := range m.Outstanding {
-		o := &m.Outstanding[i]
-		b = wire.AppendArray(b, 1+namedFields)
-		b = wire.AppendUint(b, o.Consumer)
-		b = appendNamed(b, &o.Named)
+		b = appendOutstanding(b, &m.Outstanding[i])
 	}
 	return wire.AppendBool(b, m.Last)
+}
+
+func appendOutstanding(b []byte, o *Outstanding) []byte {
+	fields := 1 + namedFields
+	if o.Carried {
+		fields++
+	}
+	b = wire.AppendArray(b, fields)
+	b = wire.AppendUint(b, o.Consumer)
+	b = appendNamed(b, &o.Named)
+	if o.Carried {
+		b = wire.AppendBool(b, true)
+	}
+	return b
 }
 
 func appendGrant(b []byte, m *CreditGrant) []byte {

@@ -127,7 +127,12 @@ func (m Moment) Compare(other Moment) int {
 type Outstanding struct {
 	Consumer uint64
 	Named
+	// Carried: its channel has the ResendMark. An older node does not say so.
+	Carried bool
 }
+
+// ResendMark is set in the channel numbers of shovels, links and movers (amqp.Resends).
+const ResendMark = 1 << 62
 
 // Named identifies a message for a master that may not know its position: by the position, and by who published it.
 // Origin is zero where the deliverer did not know it any more (then every member has the message).

@@ -138,6 +138,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	for _, vhost := range slices.Sorted(maps.Keys(p.imported)) {
 		for key := range p.imported[vhost] {
 			if w := withdrawalOf(vhost, key); len(trial.Differing) > 0 && slices.Contains(trial.Differing, w.String()) {
+				w.differs = true
 				p.withdrawn = append(p.withdrawn, w)
 			}
 		}

@@ -38,12 +38,15 @@ func (t topology) keys() map[string]string {
 	return all
 }
 
-// withdrawal is a definition that the old cluster does not have any more.
-type withdrawal struct{ vhost, kind, name, exchange string }
+// withdrawal is a definition that the old cluster does not have any more, or has with other properties.
+type withdrawal struct {
+	vhost, kind, name, exchange string
+	differs                     bool
+}
 
 func withdrawalOf(vhost, key string) withdrawal {
 	parts := append(strings.SplitN(key, "\x00", 3), "", "")
-	return withdrawal{vhost, parts[0], parts[1], parts[2]}
+	return withdrawal{vhost: vhost, kind: parts[0], name: parts[1], exchange: parts[2]}
 }
 
 func (w withdrawal) String() string {
@@ -67,9 +70,13 @@ func (w withdrawal) String() string {
 // withdraw deletes definitions in Warren, or with dryRun only says so, and adds a line for each to the report.
 func (s *Service) withdraw(ctx context.Context, all []withdrawal, dryRun bool, report *admin.ImportReport) error {
 	for _, w := range all {
-		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: "it was deleted in the old cluster, and so is here"}
+		cause, effect := "it was deleted in the old cluster", "so is here"
+		if w.differs {
+			cause, effect = "it has other properties in the old cluster", "is declared anew here with those"
+		}
+		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: cause + ", and " + effect}
 		if why := s.stays(ctx, w); why != "" {
-			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, "it was deleted in the old cluster, but "+why, "delete it in Warren if it should go"
+			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, cause+", but "+why, "delete it in Warren if it should go"
 			report.Ignored++
 		} else {
 			if !dryRun {

@@ -43,7 +43,7 @@ func (inc *incarnation) assignJobs() {
 func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
-		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress,
+		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions,
 	}
 	for _, static := range inc.node.cfg.Shovels {
 		all = append(all, cfg.StaticJob(static))

@@ -23,6 +23,7 @@ import (
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/relay"
 	"warren/dataplane/broker/salvage"
+	"warren/dataplane/broker/shovel"
 	"warren/dataplane/broker/storage"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
@@ -90,6 +91,7 @@ type Node struct {
 	admitted   atomic.Bool // AdmitClients was called
 	abandoned  atomic.Bool // the node stops in order to return to its old cluster
 	next       atomic.Uint32
+	positions  shovel.Memory
 	stopAsked  chan struct{} // closed by Stop
 	stopOnce   sync.Once
 

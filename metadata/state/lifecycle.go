@@ -54,6 +54,9 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 		}
 		s.adoptTypes(index, c.Vhosts)
 	}
+	if slices.Contains(c.Names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
+		s.markUnknownPositions()
+	}
 	s.addFeatures(c.Names)
 	for _, v := range s.vhosts.all() {
 		s.addTraceExchange(v.Name)

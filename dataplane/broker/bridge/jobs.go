@@ -3,6 +3,7 @@ package bridge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -67,6 +68,12 @@ type Progress struct {
 	status Status
 	logged string // the last refusal
 }
+
+// Unwatched is the progress of work that has no status and no log.
+func Unwatched() *Progress { return &Progress{log: slog.New(slog.DiscardHandler)} }
+
+// HasMoved reports whether any message was counted.
+func (p *Progress) HasMoved() bool { return p.read().Moved > 0 }
 
 // Set changes the state.
 func (p *Progress) Set(state string) { p.change(func(s *Status) { s.State = state }) }
@@ -202,17 +209,36 @@ func (r *Runner) start(j Job) {
 const (
 	cleanTimeout  = 5 * time.Second
 	cleanAttempts = 13
+	// longestEmptyingPause is up to which the waits after ErrNotEmpty double.
+	longestEmptyingPause = 30 * time.Second
+)
+
+// These are from a Clean that has messages left to move. It is repeated for as long as the node runs.
+var (
+	ErrEmptying = errors.New("its messages are being moved")
+	ErrNotEmpty = errors.New("its messages cannot be moved now")
 )
 
 // clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
 func (r *Runner) clean(now *running, ended func()) {
 	defer ended()
-	for attempt := 0; r.life.Err() == nil; attempt++ {
+	for attempt, wait := 0, time.Second; r.life.Err() == nil; {
 		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
 		err := now.Clean(ctx)
 		cancel()
 		if ended(); err == nil || r.life.Err() != nil {
 			return
+		}
+		if errors.Is(err, ErrEmptying) {
+			continue
+		}
+		if errors.Is(err, ErrNotEmpty) {
+			if wait == time.Second {
+				now.progress.log.Warn("messages wait in the queue at a shovel's earlier source", "error", err)
+			}
+			pause(r.life, wait, nil)
+			wait = min(2*wait, longestEmptyingPause)
+			continue
 		}
 		if attempt == cleanAttempts {
 			now.progress.log.Error("queue of a removed link stays at the other broker; delete it there", "error", err)
@@ -220,6 +246,7 @@ func (r *Runner) clean(now *running, ended func()) {
 		}
 		now.progress.log.Warn("could not delete the queue of a removed link; trying again", "error", err)
 		pause(r.life, time.Second<<attempt, nil)
+		attempt++
 	}
 }
 

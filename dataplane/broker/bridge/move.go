@@ -61,6 +61,8 @@ type Flow struct {
 	Count int64 // messages to move; negative: no limit
 	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come from an empty queue for so long.
 	Idle time.Duration
+	// Drained, if not nil, says for Idle whether the queue is empty.
+	Drained func() (bool, error)
 	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
 	Pause <-chan struct{}
 
@@ -272,7 +274,7 @@ func (r *run) await(ctx context.Context) error {
 	case r.consumer == "":
 		pause = nil
 	case r.transfer.Unanswered() > 0:
-	case r.Idle > 0:
+	case r.Idle > 0 && (r.Drained == nil || !r.transfer.Acknowledgeable()):
 		quiet, then = time.After(r.Idle), r.endIfEmpty
 	case r.transfer.Acknowledgeable():
 		quiet, then = time.After(ackDelay), r.subscribe
@@ -291,6 +293,12 @@ func (r *run) await(ctx context.Context) error {
 
 // endIfEmpty tells a source that has run dry from one that is slow. That one would take back what it is about to deliver, and count it.
 func (r *run) endIfEmpty() error {
+	if r.Drained != nil {
+		if drained, err := r.Drained(); !drained {
+			return err
+		}
+		return r.unsubscribe()
+	}
 	q, err := r.Source.QueueDeclare(amqp.QueueDeclare{Name: r.Queue, Passive: true})
 	if err != nil || q.Messages > 0 && q.Consumers == 1 {
 		return closed("source", err)

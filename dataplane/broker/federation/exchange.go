@@ -94,6 +94,10 @@ func (l *link) ensureExchange() error {
 }
 
 func (l *link) followBindings(ctx context.Context, b *buffer) error {
+	again := bridge.Rebinder{Source: l.up, Progress: l.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
+		return l.Dialer.Dial(ctx, l.up.URI, l.VHost, l.name())
+	}}
+	defer again.Close()
 	for {
 		select {
 		case <-time.After(bindingsEvery):
@@ -105,6 +109,9 @@ func (l *link) followBindings(ctx context.Context, b *buffer) error {
 		}
 		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err
+		}
+		if again.Due(len(b.bound)) {
+			again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 		}
 	}
 }

@@ -281,3 +281,16 @@ func TestRenamedClusterTakesOverItsPredecessor(t *testing.T) {
 		}
 	})
 }
+
+func TestExchangeThatWasDeclaredAnewIsBoundAgain(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Bind("q", "x", "#")
+		here.federate("x", "")
+		up.Do(func(ch *amqp.Channel) error { return ch.ExchangeDelete("x", false, false) })
+		bt.Pass(2 * retry)
+		up.Do(func(ch *amqp.Channel) error { return ch.ExchangeDeclare("x", "topic", true, false, false, false, nil) })
+		bt.Pass(2 * retry)
+		up.Publish("x", "k", "a")
+		here.Holds("q", "a")
+	})
+}

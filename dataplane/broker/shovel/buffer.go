@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -109,8 +108,13 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next 
 }
 
 // awaitSuccessor binds the next buffer as soon as the terms change, also while the destination holds messages up.
+// Until then it keeps the present one bound.
 func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*buffer, error) {
-	for !chosen.bridges || !chosen.release3 {
+	again := bridge.Rebinder{Source: s.from, Progress: s.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
+		return s.dial(ctx, []parameter.URI{s.from.URI})
+	}}
+	defer again.Close()
+	for {
 		select {
 		case <-time.After(termsEvery):
 		case <-ctx.Done():
@@ -122,8 +126,23 @@ func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*
 				return &next, err
 			}
 		}
+		if want := bindingOf(s.Source, b.name); s.mayLack(want, &again) {
+			again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return ch.QueueBind(want, false) })
+		}
 	}
-	return nil, nil
+}
+
+// mayLack looks a binding up in this cluster. Another broker cannot be asked.
+func (s *shovel) mayLack(want amqp.Binding, again *bridge.Rebinder) (lacks bool) {
+	if !s.from.URI.Local {
+		return again.Due(1)
+	}
+	s.View(func(st *state.State) {
+		lacks = !slices.ContainsFunc(st.BindingsTo(s.from.VHost, state.KindQueue, want.Destination), func(b *state.Binding) bool {
+			return b.Source == want.Source && b.RoutingKey == want.RoutingKey
+		})
+	})
+	return lacks
 }
 
 // bindBuffer binds the best buffer that the shovel can have to the source exchange, and unbinds those before it. present
@@ -203,6 +222,9 @@ func (s *shovel) predecessors(name string) (found []string) {
 	} else if renamed := s.bufferName(s.Cluster); renamed != name {
 		found = []string{renamed}
 	}
+	if !s.from.URI.Local && s.hasLocalBuffer(s.from) {
+		found = append(found, s.bufferName(localSite))
+	}
 	// A queue of the name that this cluster has here was the shovel's for sure. Any other that is in use is not.
 	return slices.DeleteFunc(found, func(other string) bool {
 		if s.from.URI.Local && other == s.bufferName(s.site.Name()) {
@@ -211,6 +233,16 @@ func (s *shovel) predecessors(name string) (found []string) {
 		q, err := s.from.Inspect(other)
 		return err != nil || q.Consumers > 0
 	})
+}
+
+// hasLocalBuffer reports whether c leads to a virtual host of this cluster in which the shovel has a buffer from the time
+// when its src-uri named no host.
+func (s *shovel) hasLocalBuffer(c *bridge.Connection) (has bool) {
+	s.View(func(st *state.State) {
+		_, has = st.Queue(c.VHost, s.bufferName(localSite))
+		has = has && c.Cluster() == st.ClusterName()
+	})
+	return has
 }
 
 // localBuffers finds the shovel's other queues in this cluster. Nothing records the names that the cluster had under
@@ -239,7 +271,7 @@ func (s *shovel) retire(ctx context.Context, earlier []string) error {
 	for _, name := range earlier {
 		err := s.from.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
 			flow := s.flow(ctx, in, name)
-			flow.Count, flow.Idle = ready, time.Second
+			flow.Count, flow.Idle, flow.Drained = ready, time.Second, nil
 			if s.count.known && s.count.left >= 0 {
 				flow.Count = min(ready, s.count.left)
 			}
@@ -247,50 +279,6 @@ func (s *shovel) retire(ctx context.Context, earlier []string) error {
 			return !s.count.reached(), err
 		})
 		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// clean deletes the buffer of a shovel that is gone or has another source, and removes the binding of one that has another key.
-func (s *shovel) clean(ctx context.Context) error {
-	var now parameter.End
-	if p := s.Find(s.key.VHost, s.key.Name); p != nil {
-		next, err := parameter.ParseShovel(p.Value)
-		if now = next.Source; err != nil || reflect.DeepEqual(now, s.Source) {
-			return nil
-		}
-	}
-	if !s.enabled(state.FeatureBridges) {
-		return nil
-	}
-	c, err := s.dial(ctx, s.Source.URIs)
-	if amqp.Refused(err, amqp.NotAllowed) {
-		return nil // the virtual host is gone
-	}
-	if err != nil {
-		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
-	}
-	defer c.Close()
-	used := now.Exchange != nil
-	if used {
-		if used, err = s.Dialer.LeadsTo(ctx, now.URIs, "/", c); err != nil {
-			return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
-		}
-	}
-	names := []string{s.bufferName(s.site.Name())}
-	if c.URI.Local {
-		names = append(names, s.bufferName(localSite))
-	}
-	for _, name := range names {
-		switch was := bindingOf(s.Source, name); {
-		case !used:
-			err = c.DeleteQueue(name)
-		case !reflect.DeepEqual(was, bindingOf(now, name)):
-			err = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
-		}
-		if err != nil && !amqp.Refused(err, amqp.AccessRefused) && !amqp.Refused(err, amqp.NotFound) { // then it was never declared
 			return err
 		}
 	}

@@ -28,6 +28,9 @@ const (
 type position struct {
 	// note replicates it; nil for a static shovel.
 	note func(context.Context, state.Position) error
+	// tenure names it in the node's Memory. first: the parameter was set in this tenure, and has not been edited.
+	tenure tenure
+	first  bool
 	// loaded: the position of the nodes before has been read.
 	loaded bool
 	// noStream: the source was found to be another kind of queue, and has not been consumed since.
@@ -92,10 +95,30 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 }
 
 func (s *shovel) replicate(ctx context.Context) error {
-	if !s.enabled(state.FeatureRelease3) {
-		return nil
+	if s.enabled(state.FeatureRelease3) {
+		return s.position.replicate(ctx)
 	}
-	return s.position.replicate(ctx)
+	if s.Type == Dynamic {
+		s.Memory.keep(s.position.tenure, s.position.read(), s.Find)
+	}
+	return nil
+}
+
+// recallPosition begins a job with what this node knows. Without the feature flag that is all, and a shovel that has
+// been on another node may have come to any offset.
+func (s *shovel) recallPosition() {
+	p := s.position
+	if s.Type == Static || s.Source.Queue == nil {
+		return
+	}
+	at, known := s.Memory.recall(p.tenure)
+	if !known && !s.enabled(state.FeatureRelease3) {
+		if !p.first {
+			at = state.UnknownPosition(*s.Source.Queue)
+		}
+		s.Memory.keep(p.tenure, at, s.Find)
+	}
+	p.change(func(p *state.Position) { *p = at })
 }
 
 // loadPosition begins where the nodes before have stopped. It is called when the source is open: by then this node has
@@ -107,6 +130,10 @@ func (s *shovel) loadPosition() {
 	s.position.loaded = true
 	p := s.Find(s.key.VHost, s.key.Name)
 	if p == nil || p.Position == nil {
+		return
+	}
+	_, known := s.Memory.recall(s.position.tenure)
+	if known && s.Source.Queue != nil && *p.Position == state.UnknownPosition(*s.Source.Queue) {
 		return
 	}
 	s.position.mu.Lock()
@@ -161,6 +188,7 @@ func sameStream(a, b string) bool {
 // streamCursor follows the offsets of an attempt that reads a stream.
 type streamCursor struct {
 	name     string
+	due      int64 // the offset that should come next; 0: any
 	underWay []streamMark
 }
 
@@ -208,16 +236,20 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
 	s.cursor = &streamCursor{name: s.streamName(queue)}
-	if s.Type == Dynamic && s.position.read().Source == "" && !s.enabled(state.FeatureRelease3) {
-		s.progress.Warn("shovel skips or repeats messages of its stream whenever it changes node",
-			fmt.Errorf("the cluster cannot remember its offset: enable the feature flag %s", state.FeatureRelease3))
-	}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
 	if err != nil {
 		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
 	}
 	at, start := s.position.read(), args[stream.OffsetHeader]
+	unknown := at.Source == state.UnknownPosition(queue).Source
+	if unknown {
+		s.progress.Warn("shovel copies messages of its stream again, so that it skips none",
+			fmt.Errorf("it has changed node without the feature flag %s, and its offset is unknown", state.FeatureRelease3))
+	}
+	_, named := start.(string)
 	switch {
+	case unknown && (start == nil || named): // these starts move on with the stream or with the time
+		at.Next, at.Last = 0, 0
 	case !sameStream(at.Source, s.cursor.name) && (start == nil || start == "next" || start == "last" && end == 0):
 		at.Next, at.Last = end, 0
 	case !sameStream(at.Source, s.cursor.name):
@@ -230,8 +262,15 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 		s.count.left = min(s.count.left, end-at.Next)
 	}
 	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
-	args[stream.OffsetHeader] = at.Next
+	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
 	return args, s.replicate(ctx)
+}
+
+// streamDrained reports whether the shovel has moved the last message that its stream has.
+func (s *shovel) streamDrained(ctx context.Context, queue string) (bool, error) {
+	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
+	at := s.position.read()
+	return err == nil && (end == 0 || at.Source == s.cursor.name && at.Next >= end), err
 }
 
 // delivered notes the offset of a message from a stream.
@@ -240,11 +279,24 @@ func (s *shovel) delivered(ctx context.Context, d *amqp.Received) {
 		return
 	}
 	offset, _ := bridge.Offset(d)
+	s.noteGap(offset)
 	s.cursor.underWay = append(s.cursor.underWay, streamMark{offset, fingerprint(d)})
 	if s.position.read().Source != s.cursor.name {
 		s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, offset, 0 })
 		_ = s.replicate(ctx) // keepReplicated repeats it
 	}
+}
+
+// noteGap logs the offsets that the stream has passed over. RabbitMQ uses single offsets for records of its own.
+func (s *shovel) noteGap(offset int64) {
+	due := s.cursor.due
+	s.cursor.due = offset + 1
+	_, filtered := s.ConsumerArgs["x-stream-filter"]
+	if due == 0 || offset <= due || filtered || offset == due+1 && !amqp.TakesResends(s.from.Server) {
+		return
+	}
+	s.progress.Warn("shovel has missed messages of its stream",
+		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention", due, offset-1))
 }
 
 // moved advances the position by messages that have arrived.

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -29,6 +30,8 @@ type Config struct {
 	View func(func(*state.State))
 	// Note replicates a shovel's progress.
 	Note bridge.Note
+	// Memory stands in for Note until the feature flag is enabled.
+	Memory *Memory
 }
 
 func (c Config) enabled(flag string) (on bool) {
@@ -40,6 +43,13 @@ func (c Config) enabled(flag string) (on bool) {
 const (
 	Dynamic = "dynamic"
 	Static  = "static"
+)
+
+// A shovel that is to move a queue's length ends early when it has had nothing to do for drainedAfter, and the queue is
+// empty. After a failure the source may take until drainedAfterFailure to take back what the last connection held.
+const (
+	drainedAfter        = 2 * time.Second
+	drainedAfterFailure = 2 * time.Minute
 )
 
 // Definition is what the status of a shovel's job is about.
@@ -71,6 +81,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		n.Position = &at
 		return c.Note(ctx, n)
 	}}
+	s.position.tenure, s.position.first = tenure{j.Key, p.Term}, p.Term == p.Version
 	return complete(j, s, p.Term > p.Version)
 }
 
@@ -92,6 +103,9 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
 		s := first
 		s.progress, s.attempt = progress, attempts
+		if attempts == 0 {
+			s.recallPosition()
+		}
 		attempts++
 		err := s.run(ctx)
 		if err == nil && settings.WholeQueue && counted.short {
@@ -147,11 +161,7 @@ func (s *shovel) run(ctx context.Context) (err error) {
 		return fmt.Errorf("source: %w", err)
 	}
 	defer s.from.Close()
-	defer func() {
-		if s.to != nil {
-			s.to.Close()
-		}
-	}()
+	defer s.closeDestination()
 	s.loadPosition()
 	if s.Source.Queue == nil {
 		if s.countsMessages() {
@@ -160,6 +170,12 @@ func (s *shovel) run(ctx context.Context) (err error) {
 		return s.followExchange(ctx)
 	}
 	return s.followQueue(ctx)
+}
+
+func (s *shovel) closeDestination() {
+	if s.to != nil {
+		s.to.Close()
+	}
 }
 
 // atSource says where an error comes from.
@@ -195,6 +211,9 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	}
 	flow := s.flow(ctx, in, q.Name)
 	flow.Arguments = args
+	if start := s.ConsumerArgs[stream.OffsetHeader]; isStream && s.WholeQueue && start != nil && start != "next" {
+		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
+	}
 	return flow.Run(ctx)
 }
 
@@ -214,6 +233,16 @@ func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue strin
 			return s.address(d)
 		},
 	}
+	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
+		flow.Idle = drainedAfter
+		if s.count.short {
+			flow.Idle = drainedAfterFailure
+		}
+		flow.Drained = func() (bool, error) {
+			q, err := s.from.Inspect(queue)
+			return err == nil && q.Messages == 0, err
+		}
+	}
 	if name := s.Destination.Queue; name != nil {
 		flow.Depth = func() (int, error) { q, err := s.to.Inspect(*name); return int(q.Messages), err }
 	}
@@ -232,9 +261,7 @@ func (s *shovel) openDestination(ctx context.Context) (*amqp.OutboundChannel, er
 		if err != nil {
 			return nil, fmt.Errorf("destination: %w", err)
 		}
-		if s.to != nil {
-			s.to.Close()
-		}
+		s.closeDestination()
 		s.to = to
 	}
 	ch, _, err := declared(s.to, s.Destination.Declarations)

@@ -1,0 +1,70 @@
+package bridge
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+// Bindings are made again after rebindEvery, or after rebindEach for each of them if that is longer.
+const (
+	rebindEvery = 5 * time.Second
+	rebindEach  = 100 * time.Millisecond
+)
+
+// Rebinder makes a job's bindings at its source again from time to time. An exchange that is deleted takes them along,
+// and AMQP tells nobody. One goroutine uses it, and closes it.
+type Rebinder struct {
+	Source   *Connection
+	Dial     func(context.Context) (*Connection, error) // opens a second connection to the source
+	Progress *Progress
+
+	aside  *Connection
+	last   time.Time
+	logged string
+}
+
+// Due reports whether it is time to make so many bindings again.
+func (r *Rebinder) Due(bindings int) bool {
+	if r.last.IsZero() {
+		r.last = time.Now()
+	}
+	return bindings > 0 && time.Since(r.last) >= max(rebindEvery, time.Duration(bindings)*rebindEach)
+}
+
+// Rebind calls bind. A failure is only logged: the job still has to move the messages that wait.
+func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) error) {
+	c, err := r.connection(ctx)
+	if err == nil {
+		err = c.Do(bind)
+	}
+	r.last = time.Now()
+	if err != nil && ctx.Err() == nil && err.Error() != r.logged {
+		r.Progress.Warn("could not renew the binding to the source exchange; trying again", err)
+	}
+	r.logged = fmt.Sprint(err)
+}
+
+// connection is the second one while messages are held: waiting for an answer behind them could overflow the window.
+func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
+	if r.aside != nil && r.aside.Err() != nil {
+		r.Close()
+	}
+	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Held() == 0) {
+		return r.Source, nil
+	}
+	if r.aside == nil {
+		r.aside, err = r.Dial(ctx)
+	}
+	return r.aside, err
+}
+
+// Close closes the second connection.
+func (r *Rebinder) Close() {
+	if r.aside != nil {
+		r.aside.Close()
+		r.aside = nil
+	}
+}

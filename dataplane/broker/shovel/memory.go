@@ -1,0 +1,52 @@
+package shovel
+
+import (
+	"maps"
+	"sync"
+
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/state"
+)
+
+// Memory keeps the positions of a node's shovels while the cluster lacks the feature flag to replicate them. They outlast
+// an edit, and a time without a majority. Its methods may be called from any goroutine, and on nil.
+type Memory struct {
+	mu        sync.Mutex
+	positions map[tenure]state.Position
+}
+
+// tenure is the time for which a shovel is this node's.
+type tenure struct {
+	key  bridge.Key
+	term uint64
+}
+
+func (m *Memory) recall(t tenure) (at state.Position, ok bool) {
+	if m == nil {
+		return at, false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	at, ok = m.positions[t]
+	return at, ok
+}
+
+// keep notes a position. With each new tenure it forgets those that are over.
+func (m *Memory) keep(t tenure, at state.Position, find func(vhost, name string) *state.Parameter) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.positions == nil {
+		m.positions = map[tenure]state.Position{}
+	}
+	if _, known := m.positions[t]; !known {
+		maps.DeleteFunc(m.positions, func(t tenure, _ state.Position) bool {
+			p := find(t.key.VHost, t.key.Name)
+			return p == nil || p.Term != t.term
+		})
+	}
+	at.Moved = 0 // an edit starts the count again
+	m.positions[t] = at
+}

@@ -1,0 +1,162 @@
+package broker
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+func awaitBlockedShovel(n []*member) (runner *member) {
+	n[0].t.Helper()
+	until(n[0].t, "the shovel is blocked", func() bool {
+		runner = awaitShovel(n)
+		return runner.shovelStatus().State == bridge.Blocked
+	})
+	return runner
+}
+
+func TestBlockedShovelUsesUpNoAttempts(t *testing.T) {
+	for _, missing := range [][]string{nil, {state.FeatureRelease3}} {
+		withComputers(t, 3, "", func(t *testing.T, n []*member) {
+			startWithout(n, missing...)
+			c := n[0].client().declare("ha", quorumArgs(rabbit.Table{"x-delivery-limit": 0}))
+			c.declare("ha.to", quorumArgs(maps.Clone(roomForOne)))
+			c.publish("ha.to", "in the way")
+			c.publish("ha", numbered(5)...)
+			setShovel(n, sourceHere+`,"src-queue":"ha"`)
+			for _, event := range []func(runner *member){
+				func(m *member) { m.Jobs().Restart(bridge.Key{Kind: parameter.ComponentShovel, VHost: "/", Name: "s"}) },
+				func(m *member) { m.moveMaster("ha", byRole(n, "ha")[1]) },
+				func(m *member) { stopAll(m); startAll(m) },
+				func(m *member) { heal := m.cutOff(); time.Sleep(20 * time.Second); heal() },
+				func(*member) { stopAll(n...); startAll(n...) },
+			} {
+				event(awaitBlockedShovel(n))
+				time.Sleep(20 * time.Second)
+			}
+			n[0].do(&state.ClearParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s"})
+			time.Sleep(10 * time.Second)
+			c = n[0].client()
+			for _, want := range numbered(5) {
+				d := c.take("ha")
+				if count := d.Headers["x-delivery-count"]; string(d.Body) != want || missing == nil && count != nil && count != int64(0) {
+					t.Fatalf("got %q with the delivery count %v, want %q", d.Body, count, want)
+				}
+			}
+		})
+	}
+}
+
+// Without the flag the next node cannot know the offset, also if the flag comes before it reaches the stream.
+func TestShovelFromAStreamsEndSkipsNothingWithoutTheFlag(t *testing.T) {
+	for _, flagFirst := range []bool{false, true} {
+		withComputers(t, 1, "", func(t *testing.T, n []*member) {
+			startWithout(n, state.FeatureRelease3)
+			c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", roomForOne)
+			c.publish("events", "0")
+			source := sourceElsewhere + `,"src-queue":"events","src-prefetch-count":1,"reconnect-delay":1`
+			setShovel(n, source)
+			c.publish("events", "1", "2", "3")
+			awaitBlockedShovel(n)
+			setShovel(n, source+`,"ack-mode":"on-confirm"`) // an edit keeps the offset
+			time.Sleep(10 * time.Second)
+			for _, want := range []string{"1", "2"} {
+				d := c.take("ha.to")
+				if check(t, d.Ack(false)); string(d.Body) != want {
+					t.Fatalf("got %q, want %q", d.Body, want)
+				}
+			}
+			c.empties("ha.to", "3")
+			n[0].do(&state.SetParameter{
+				Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+				Value: `{"src-uri":"amqp://nobody:x@a","src-queue":"events","dest-uri":"amqp://"}`,
+			})
+			c.publish("events", "4")
+			upgradeAll(n)
+			if flagFirst {
+				n[0].do(&state.EnableFeature{Names: []string{state.FeatureRelease3}})
+				upgradeAll(n)
+			}
+			setShovel(n, source)
+			n[0].client().empties("ha.to", "0", "1", "2", "3", "4")
+		})
+	}
+}
+
+func TestShovelTakesItsMessagesAlongToAnotherSource(t *testing.T) {
+	for name, tc := range map[string]struct {
+		source string
+		queues int
+	}{
+		"another address of the cluster": {sourceElsewhere + fromFanout, 1},
+		"a queue":                        {sourceHere + `,"src-queue":"other"`, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, "", func(t *testing.T, n []*member) {
+				c := n[0].client().declare("ha.to", roomForOne)
+				setShovel(n, sourceHere+fromFanout)
+				c.broadcast("1", "2", "3")
+				setShovel(n, tc.source)
+				time.Sleep(time.Minute)
+				c.empties("ha.to", "1", "2", "3")
+				until(t, "the old queue is gone", func() bool {
+					now := n[0].queuesNamed("shovel: ")
+					return len(now) == tc.queues && !slices.Contains(now, "shovel: s -> (local):/")
+				})
+			})
+		})
+	}
+}
+
+func TestShovelOfAQueuesLengthEndsAfterALoss(t *testing.T) {
+	for kind, start := range map[string]string{"classic": "", "stream": `,"src-consumer-args":{"x-stream-offset":"first"}`} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("from", rabbit.Table{"x-queue-type": kind}).declare("ha.to", nil)
+			storeOnDisk(n, c, "from", 3)
+			n[0].rot(1)
+			setShovel(n, sourceHere+`,"src-queue":"from","src-delete-after":"queue-length"`+start)
+			until(t, "the shovel has ended", func() bool { return n[0].shovelRecord() == nil })
+			n[0].client().empties("ha.to", traceable(0), traceable(2))
+		})
+	}
+}
+
+func TestShovelBindsAnExchangeThatWasDeclaredAnew(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("ha.to", roomForOne)
+			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			setShovel(n, source+`,"src-exchange":"x","src-prefetch-count":1`)
+			for i := range 3 { // from the third on the shovel is blocked
+				check(t, c.ExchangeDelete("x", false, false))
+				time.Sleep(time.Duration(i) * 10 * time.Second)
+				check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+				time.Sleep(7 * time.Second)
+				check(t, c.Publish("x", "", false, false, rabbit.Publishing{Body: fmt.Append(nil, i)}))
+			}
+			c.empties("ha.to", numbered(3)...)
+		})
+	}
+}
+
+func TestGetWithoutAcknowledgementRepeatsNothingAfterDamage(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("ha", quorumArgs(nil)), "ha", 8)
+		n = byRole(n, "ha")
+		n[0].rot(4)
+		c := n[0].client()
+		for i := range 8 {
+			if d, _, err := c.Get("ha", true); err != nil || string(d.Body) != traceable(i) {
+				t.Fatalf("get %d: %q, %v", i, d.Body, err)
+			}
+		}
+	})
+}

@@ -114,7 +114,11 @@ func (c *queueCopy) deleted() error {
 	if err := c.open(); err != nil {
 		return err
 	}
-	return c.end(c.replica.Assign(mirror.Assignment{Status: mirror.Deleted}))
+	if err := c.end(c.replica.Assign(mirror.Assignment{Status: mirror.Deleted})); err != nil {
+		return err
+	}
+	c.host.cfg.Rings.Forget(c.q.ID)
+	return nil
 }
 
 // end closes the actor after the copy was deleted.

@@ -95,6 +95,7 @@ type Host struct {
 	leftUnknown bool
 	nodes       map[string]*nodeLink
 	aside       asideFrames
+	ended       endedGroups
 }
 
 // nodeLink is the link to one node.
@@ -181,7 +182,7 @@ func (h *Host) noteLeft(group uint64) {
 func (h *Host) rejoins(group uint64) bool {
 	_, was := h.left[group]
 	delete(h.left, group)
-	return was || h.leftUnknown
+	return was || h.leftUnknown || h.ended.has(group)
 }
 
 // at returns the entry of a node. h.mu is held for writing.
@@ -270,6 +271,9 @@ func (h *Host) ringFrame(from link.PeerID, body []byte) {
 	defer h.mu.Unlock()
 	if m = h.members[group]; m != nil {
 		m.actor.postFrame(m, from, frame)
+		return
+	}
+	if h.ended.has(group) {
 		return
 	}
 	for _, id := range h.aside.keep(group, from, frame, h.cfg) {

@@ -1,0 +1,33 @@
+package driver
+
+import "slices"
+
+// endedKept is how many groups are remembered after their end. Their last frames come within moments.
+const endedKept = 512
+
+// endedGroups are the groups that have ended most recently.
+type endedGroups struct {
+	groups []uint64
+	oldest int
+}
+
+func (e *endedGroups) has(group uint64) bool { return slices.Contains(e.groups, group) }
+
+func (e *endedGroups) add(group uint64) {
+	if len(e.groups) < endedKept {
+		e.groups = append(e.groups, group)
+		return
+	}
+	e.groups[e.oldest] = group
+	e.oldest = (e.oldest + 1) % endedKept
+}
+
+// Forget says that a group has ended for good, after its member has left. The host keeps nothing for a next member,
+// and drops the frames that are still on their way.
+func (h *Host) Forget(group uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.left, group)
+	h.aside.take(group)
+	h.ended.add(group)
+}

@@ -87,7 +87,7 @@ func (r *request) take(from *places.Shares, amount int64) error {
 			reason: "the request did not get its turn in time; send fewer or smaller requests at once"}
 	}
 	*r.held = append(*r.held, release)
-	return nil
+	return r.reauthorise()
 }
 
 func checkQuery(q url.Values) error {

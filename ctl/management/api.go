@@ -131,7 +131,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held}
+	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held, right: m.right}
 	if m.right.tag() != nobody {
 		if err := req.logIn(w); err != nil {
 			return err
@@ -156,8 +156,6 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 		return err
 	}
 	if stream, ok := result.(endless); ok {
-		req.watch = req.principal.Watch()
-		req.right = m.right
 		return watched{req, stream}
 	}
 	if list, ok := result.(answerable); ok {

@@ -92,7 +92,7 @@ func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string) 
 		return false, nil
 	}
 	p.DeleteHeader("CC") // it was routed to these queues when it was published
-	if p.Text(amqp.PropUserID) != r.user.Name && !r.principal.User().Impersonator {
+	if p.Text(amqp.PropUserID) != r.user.Name && !r.principal.User().MayImpersonate() {
 		p.Delete(amqp.PropUserID) // a node refuses those of others
 	}
 	properties, err := p.Bytes()

@@ -28,8 +28,7 @@ type request struct {
 	visible map[string]bool
 	// home is the node that queues count as declared at; "": this one.
 	home string
-	// Of a request that goes on until its client leaves: who asks, and what that user has to keep.
-	watch *rights.Watch
+	// What the user has to keep while the request waits, or goes on until its client leaves.
 	right right
 	needs []amqp.Question
 }
@@ -67,8 +66,29 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	} else if err != nil {
 		return err
 	}
+	r.Request = r.WithContext(admin.WithActor(r.Context(), "user "+principal.User().Name+" at "+host))
+	r.actAs(principal)
+	return nil
+}
+
+func (r *request) actAs(principal *rights.Principal) {
 	r.principal, r.user = principal, info.User{Name: principal.User().Name, Tags: principal.Tags()}
-	r.Request = r.WithContext(rights.NewContext(admin.WithActor(r.Context(), "user "+r.user.Name+" at "+host), principal))
+	r.Request = r.WithContext(rights.NewContext(r.Context(), principal))
+}
+
+// reauthorise gives a request that has waited, for its body or its turn, the rights that its user has now.
+func (r *request) reauthorise() error {
+	if r.principal == nil { // the route needs no login
+		return nil
+	}
+	now, err := r.principal.Now()
+	if err != nil {
+		return unauthorised(err.Error())
+	}
+	r.actAs(now)
+	if vhost, inVHost := r.path["vhost"]; !has(now.Tags(), r.right.tag()) || inVHost && r.right.vhost() && !r.manages(vhost) {
+		return unauthorised("Access refused.")
+	}
 	return nil
 }
 

@@ -52,7 +52,7 @@ func (e watched) serve(a *API, w http.ResponseWriter, r *http.Request) {
 
 // stillAllowed checks the login, the tag and the permissions of an endless request anew.
 func (r *request) stillAllowed() error {
-	now, err := r.watch.Now()
+	now, err := r.principal.Now()
 	if err != nil {
 		return err
 	}

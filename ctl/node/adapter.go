@@ -7,6 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/proposer"
 	"warren/dataplane/link"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -73,7 +74,7 @@ func refusal(err error) error {
 			return admin.Errorf(admin.CodeNotFound, "%s", exception.Text)
 		}
 		return admin.Errorf(admin.CodeRefused, "%s", exception.Text)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, broker.ErrNotUp):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, broker.ErrNotUp), errors.As(err, new(*proposer.LaggingError)):
 		return admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	return err

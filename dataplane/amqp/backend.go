@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,30 @@ type User struct {
 	Address string
 	// Home is the node that the user's new queues count as declared at; "": this one. Only the HTTP API names another.
 	Home string
+	// Standing follows what becomes of the login; nil: nothing does.
+	Standing Standing
+}
+
+// TagImpersonator is the tag of a user who may publish under other users' names.
+const TagImpersonator = "impersonator"
+
+// Standing is what has become of a login since the password was checked. Its methods may be called from any goroutine.
+type Standing interface {
+	// Ended says whether the user was deleted since, or an operator has closed the user's connections.
+	Ended() bool
+	// Tags are those that the user has now.
+	Tags() []string
+}
+
+// Ended says whether the user has to log in again; see [Standing].
+func (u User) Ended() bool { return u.Standing != nil && u.Standing.Ended() }
+
+// MayImpersonate says whether the user may publish with another user's user-id now.
+func (u User) MayImpersonate() bool {
+	if u.Standing != nil {
+		return slices.Contains(u.Standing.Tags(), TagImpersonator)
+	}
+	return u.Impersonator
 }
 
 // Rights are the permissions of a user whom another service than the cluster's metadata knows.

@@ -37,7 +37,7 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 // checkProperties refuses another user's name and a malformed expiration, and returns the time to live.
 func (ch *channel) checkProperties(scan *Scan) (ttl int64, err error) {
 	user := &ch.conn.info.User
-	if scan.Present&PropUserID != 0 && string(scan.UserID) != user.Name && !user.Impersonator {
+	if scan.Present&PropUserID != 0 && string(scan.UserID) != user.Name && !user.MayImpersonate() {
 		return 0, Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", scan.UserID, user.Name)
 	}
 	if scan.Present&PropExpiration == 0 {

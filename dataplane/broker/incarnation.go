@@ -307,6 +307,10 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 				inc.clients.UserDeleted(c.User)
 			}
 			inc.clients.PermissionsChanged()
+		case state.BindingAdded:
+			if c.Binding.Kind == state.KindQueue && state.IsBuffer(c.Binding.Destination) {
+				inc.clients.BufferBound(c.Vhost, c.Binding.Destination)
+			}
 		case state.ExchangeDeleted:
 			inc.node.Traffic.Forget(c.Exchange.Vhost, c.Exchange.Name)
 		case state.VhostDeleted:

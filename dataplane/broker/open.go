@@ -157,6 +157,12 @@ func (n *Node) openParts() {
 	n.relay = relay.New(n.log, n.links, here.relay)
 	n.Proposer = proposer.New(proposer.Config{
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Nodes: n.detector, Links: n.links, Up: here.context,
+		Settle: func(ctx context.Context) error {
+			if s := n.Clients.Server(); s != nil {
+				return s.Settle(ctx)
+			}
+			return nil
+		},
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
 	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,

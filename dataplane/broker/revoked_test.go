@@ -6,7 +6,6 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/federation"
-	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/shovel"
 	"warren/metadata/state"
 )
@@ -41,14 +40,21 @@ func TestConsumerEndsWithItsPermission(t *testing.T) {
 		if d := next(t, kept); string(d.Body) != "m" {
 			t.Fatalf("the consumer that keeps its permission got %q", d.Body)
 		}
+		asker, looker := n[1].app(), n[1].app()
+		askerEnds := asker.NotifyClose(make(chan *rabbit.Error, 1))
+		_, err := asker.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)
+		check(t, err)
 		n[0].do(&state.ClearPermission{User: "app", Vhost: "/"})
 		fails(t, next(t, keeperEnds), "ACCESS_REFUSED")
+		fails(t, next(t, askerEnds), "access to vhost '/' refused")
+		_, err = looker.QueueDeclarePassive("kept", true, false, false, false, nil)
+		fails(t, err, "access to vhost '/' refused")
 	})
 }
 
 func TestOwnQueuesAreGuardedByTheirExchange(t *testing.T) {
-	if rights.ShovelBuffer != shovel.BufferPrefix || rights.FederationBuffer != federation.BufferPrefix {
-		t.Fatal("package rights does not know the names of the buffers")
+	if state.ShovelBuffer != shovel.BufferPrefix || state.FederationBuffer != federation.BufferPrefix {
+		t.Fatal("package state does not know the names of the buffers")
 	}
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		guest := n[0].client()
@@ -69,6 +75,51 @@ func TestOwnQueuesAreGuardedByTheirExchange(t *testing.T) {
 			n[0].permit(`^(amq\.|shovel|federation|billing)`)
 			_, err = n[0].app().QueuePurge(queue, false)
 			check(t, err)
+		}
+	})
+}
+
+func TestBufferIsGuardedByFormerAndLaterSources(t *testing.T) {
+	inCluster(t, 2, "", func(t *testing.T, n []*member) {
+		const buffer = shovel.BufferPrefix + "s -> (local):/"
+		n[0].permit(`^(amq\.|shovel)`)
+		early := n[1].app().declare(buffer, nil)
+		early.consume(buffer)
+		ends := early.NotifyClose(make(chan *rabbit.Error, 1))
+		guest := n[0].client()
+		check(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
+		check(t, guest.QueueBind(buffer, "", "billing", false, nil))
+		fails(t, next(t, ends), "read access to exchange 'billing'")
+		check(t, guest.ExchangeDelete("billing", false, false))
+		_, _, err := n[1].app().Get(buffer, true)
+		fails(t, err, "read access to exchange 'billing'")
+	})
+}
+
+func TestImpersonatorEndsWithItsTag(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].permit(".*")
+		n[0].do(&state.SetUserTags{Name: "app", Tags: []string{"impersonator"}})
+		app := n[0].app().declare("q", nil)
+		ends := app.NotifyClose(make(chan *rabbit.Error, 1))
+		asGuest := rabbit.Publishing{UserId: "guest", Body: []byte("m")}
+		check(t, app.Publish("", "q", false, false, asGuest))
+		next(t, n[0].client().consume("q"))
+		n[0].do(&state.SetUserTags{Name: "app"})
+		check(t, app.Publish("", "q", false, false, asGuest))
+		fails(t, next(t, ends), "user_id property set to 'guest'")
+	})
+}
+
+// A node that is silent for a moment must not go on delivering to a user whose deletion was answered.
+func TestRevocationWaitsForASilentNode(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].permit(".*")
+		heal := n[2].cutOff()
+		defer heal()
+		n[0].do(&state.DeleteUser{Name: "app"})
+		if status := n[0].sees(n[2]).Status; status.Up() {
+			t.Errorf("the deletion was answered while the silent node is %v", status)
 		}
 	})
 }

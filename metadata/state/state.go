@@ -157,6 +157,7 @@ func (s *State) dropBinding(b *Binding) {
 	if _, ok := s.bindings.get(bindingKey(b)); !ok {
 		return // gone already by the deletion of its source
 	}
+	s.noteSource(b)
 	s.bindings.del(bindingKey(b))
 	s.replays.del(bindingKey(b))
 	s.bindingsTo.del(bindingToKey(b))

@@ -281,6 +281,8 @@ type Queue struct {
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.
 	Protected bool `msgpack:"pr,omitempty"`
+	// Sources (FeatureRelease3) are the exchanges to which a shovel's or link's queue was bound. Their rights guard it.
+	Sources []string `msgpack:"so,omitempty"`
 
 	// Type is set from FeatureQueueTypes on; see DeclaredType. The fields below it are those of types that confirm by majority.
 	Type QueueType `msgpack:"ty,omitempty"`

@@ -23,11 +23,16 @@ type Account struct {
 	Rights amqp.Rights
 	// Pass is what the user logged in with if it expires.
 	Pass amqp.Pass
+
+	sources []tagSource // of Tags
+	login   amqp.Standing
 }
 
 // User is the account as the AMQP server knows it.
 func (a *Account) User() amqp.User {
-	return amqp.User{Name: a.Name, Impersonator: slices.Contains(a.Tags, "impersonator"), Rights: a.Rights, Pass: a.Pass}
+	return amqp.User{
+		Name: a.Name, Impersonator: slices.Contains(a.Tags, amqp.TagImpersonator), Rights: a.Rights, Pass: a.Pass, Standing: a.login,
+	}
 }
 
 // service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error

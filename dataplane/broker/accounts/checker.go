@@ -17,6 +17,7 @@ type Checker struct {
 	find     func(name string) *state.User
 	backends []config.AuthBackend
 	services map[string]*asked
+	endings  endings
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
@@ -70,8 +71,10 @@ func (c *Checker) Certified(ctx context.Context, name string) *Account {
 func (c *Checker) firstAccepting(ctx context.Context, name, password string) *Account {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
+	mark := c.endings.mark()
 	for _, b := range c.backends {
 		if a := c.try(ctx, b, name, password); a != nil {
+			a.login = &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
 			return a
 		}
 	}
@@ -97,8 +100,9 @@ func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password 
 		return nil
 	}
 	both := &Account{Name: who.Name, Tags: slices.Concat(who.Tags, granted.Tags), Rights: granted.Rights, Pass: cmp.Or(who.Pass, granted.Pass)}
+	both.sources = slices.Concat(who.sources, granted.sources)
 	if w, ok := c.serviceOf(b.Authz).(*web); ok {
-		both.Tags, both.Rights = who.Tags, w.rights(who.Name, who.Tags)
+		both.Tags, both.sources, both.Rights = who.Tags, who.sources, w.rights(who.Name, who.Tags)
 	}
 	return both
 }
@@ -106,13 +110,19 @@ func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password 
 // ask asks one back end.
 func (c *Checker) ask(ctx context.Context, backend, name, password string) *Account {
 	if backend != config.BackendInternal {
-		return c.services[backend].logIn(ctx, name, password)
+		shared := c.services[backend].logIn(ctx, name, password) // with other logins, through the cache
+		if shared == nil {
+			return nil
+		}
+		own := *shared
+		own.sources = []tagSource{foreignTags(shared)}
+		return &own
 	}
 	user := c.find(name)
 	if user == nil || password != "" && !user.CheckPassword(password) {
 		return nil
 	}
-	return &Account{Name: user.Name, Tags: user.Tags}
+	return &Account{Name: user.Name, Tags: user.Tags, sources: []tagSource{c.storedTags(user.Name)}}
 }
 
 // serviceOf is nil for the cluster itself.

@@ -65,6 +65,11 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 		s.Close(ctx)
 		return nil, err
 	}
+	if info.User.Ended() { // from here on it is among those that endLogins closes
+		b.s.open.remove(c)
+		s.Close(ctx)
+		return nil, amqp.Errorf(amqp.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
+	}
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
 	if pass := info.User.Pass; pass != nil {
 		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire uses the field

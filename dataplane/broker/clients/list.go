@@ -70,6 +70,9 @@ func (s *Server) client(d amqp.Description, detail Detail) Client {
 
 // CloseSelected closes connections of this node with 320 and the reason, and returns how many. The error is ctx's.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
+	if which.User != "" && which.Number == 0 && which.Limit == 0 {
+		defer s.endLogins(which.User, which.Reason)
+	}
 	for _, d := range s.describe() {
 		if !which.selects(s.pid(d.Session.(*connection)), d.User.Name, d.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
@@ -100,38 +103,4 @@ func (which Selection) selects(pid info.PID, user, vhost string) bool {
 		return user == which.User
 	}
 	return !which.ByVhost || vhost == which.Vhost
-}
-
-// UserDeleted closes the connections of a user who is gone; it does not wait.
-func (s *Server) UserDeleted(user string) {
-	s.closeAside(Selection{User: user, Reason: "user '" + user + "' is deleted"})
-}
-
-// PermissionsChanged ends the consumers whose users may no longer read their queues; it does not wait.
-func (s *Server) PermissionsChanged() {
-	if s.checkDue.Swap(true) { // an import changes thousands of permissions at once
-		return
-	}
-	s.cfg.Go(func() {
-		s.checkDue.Store(false)
-		for _, c := range s.open.list() {
-			if user := c.Info().User; user.Rights == nil && !user.System {
-				c.CheckConsumers()
-			}
-		}
-	})
-}
-
-// VhostDeleted closes the connections of a virtual host that is gone; it does not wait.
-func (s *Server) VhostDeleted(vhost string) {
-	s.closeAside(Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"})
-}
-
-func (s *Server) closeAside(which Selection) {
-	s.cfg.Cluster.Requests.close(which)
-	s.cfg.Go(func() {
-		if n, err := s.CloseSelected(s.ctx, which); err != nil || n > 0 {
-			s.cfg.Log.Info("client connections closed", "connections", n, "reason", which.Reason, "error", err)
-		}
-	})
 }

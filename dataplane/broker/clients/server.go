@@ -61,7 +61,8 @@ type Server struct {
 	cfg  Config
 	open connections
 	// checkDue: a look at all consumers' permissions is about to begin.
-	checkDue atomic.Bool
+	checkDue    atomic.Bool
+	revocations revocations
 
 	// changing is held by who starts, stops or suspends, which may take until clients have closed. Who only looks takes mu.
 	changing chan struct{}

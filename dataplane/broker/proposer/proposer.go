@@ -58,6 +58,8 @@ type Config struct {
 	Links    Links
 	// Up returns the context of the present incarnation, nil while the node takes no part in its cluster.
 	Up func() context.Context
+	// Settle returns when this node's clients have lost the rights that its metadata have taken away so far.
+	Settle func(context.Context) error
 }
 
 // Proposer changes the metadata. Its methods may be called from any goroutine.
@@ -67,7 +69,10 @@ type Proposer struct{ cfg Config }
 func New(cfg Config) *Proposer {
 	cfg.Links.HandleCall(callApplied, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		index, _ := binary.Uvarint(body)
-		return nil, cfg.Metadata.WaitApplied(ctx, index)
+		if err := cfg.Metadata.WaitApplied(ctx, index); err != nil {
+			return nil, err
+		}
+		return nil, cfg.Settle(ctx)
 	})
 	return &Proposer{cfg}
 }
@@ -101,10 +106,16 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 }
 
 // Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
-// ErrNotUp.
+// ErrNotUp; a *LaggingError.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	var revokes bool
+	p.View(func(s *state.State) { revokes = s.MayRevoke(cmd) })
 	r, err := p.propose(ctx, cmd)
-	if err == nil {
+	switch {
+	case err != nil:
+	case revokes:
+		err = p.awaitRevocation(ctx, r.Index)
+	default:
 		p.await(ctx, r.Index)
 	}
 	return r, err
@@ -169,16 +180,8 @@ func (p *Proposer) AwaitEverywhere(ctx context.Context) { p.await(ctx, p.cfg.Met
 func (p *Proposer) await(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
-	var up []string
-	p.View(func(s *state.State) {
-		for _, n := range s.Nodes() {
-			if n.Status.Up() && n.Name != p.cfg.Self {
-				up = append(up, n.Name)
-			}
-		}
-	})
 	var wg sync.WaitGroup
-	for _, node := range up {
+	for _, node := range p.othersUp() {
 		if p.cfg.Nodes.PeerApplied(node) >= index || !p.cfg.Nodes.Reachable(node) {
 			continue
 		}

@@ -7,12 +7,6 @@ import (
 	"warren/metadata/state"
 )
 
-// How the names of the queues begin in which the messages of an exchange wait for a shovel or a federation link.
-const (
-	ShovelBuffer     = "shovel: "
-	FederationBuffer = "federation: "
-)
-
 // checkOwners guards the queues that the broker keeps for an exchange, a shovel or a link. Their names are not the
 // operator's choice, so a pattern such as ^amq\. may include them by accident.
 func (p *Principal) checkOwners(q amqp.Question) error {
@@ -27,16 +21,27 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 			return p.Check(q)
 		}
 	}
-	if !strings.HasPrefix(queue, ShovelBuffer) && !strings.HasPrefix(queue, FederationBuffer) {
+	if !state.IsBuffer(queue) {
 		return nil
 	}
-	var bindings []*state.Binding
-	p.meta.View(func(s *state.State) { bindings = s.BindingsTo(q.VHost, state.KindQueue, queue) })
-	for _, b := range bindings { // the user of the shovel or link has made them, and so may read these exchanges
-		q.Permission, q.Name = Read, b.Source
+	for _, source := range p.sourcesOf(q.VHost, queue) { // the user of the shovel or link has bound them, and so may read them
+		q.Permission, q.Name = Read, source
 		if err := p.Check(q); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sourcesOf are the exchanges that a queue is or was bound to.
+func (p *Principal) sourcesOf(vhost, queue string) (sources []string) {
+	p.meta.View(func(s *state.State) {
+		if q, ok := s.Queue(vhost, queue); ok {
+			sources = append(sources, q.Sources...)
+		}
+		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
+			sources = append(sources, b.Source)
+		}
+	})
+	return sources
 }

@@ -18,6 +18,15 @@ type access struct {
 	vhost     string
 }
 
+// enter is for what needs no permission but one of any kind in the virtual host: passive declarations and direct
+// replies. Other services are asked that at the login only.
+func (a *access) enter() error {
+	if !a.principal.Internal() || a.principal.MayEnter(a.vhost) {
+		return nil
+	}
+	return amqp.Errorf(amqp.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)
+}
+
 // configure and read are about queues; see exchange.
 func (a *access) configure(name string) error {
 	return a.check(rights.Configure, state.KindQueue, name)
@@ -88,14 +97,36 @@ func (a *access) routingKey(act, name, key string) error {
 // CheckConsumers closes the channels that consume from a queue which the user may no longer read. Other operations ask
 // for their permission each time.
 func (s *Session) CheckConsumers() {
+	s.checkConsumers(func(string) bool { return true })
+	if err := s.access.enter(); err != nil {
+		for _, c := range s.openChannels() {
+			if c.replies.end("") {
+				c.sink.Fail(err)
+			}
+		}
+	}
+}
+
+func (s *Session) openChannels() []*channel {
 	s.mu.Lock()
-	channels := slices.Collect(maps.Values(s.channels))
-	s.mu.Unlock()
-	for _, c := range channels {
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.channels))
+}
+
+// CheckConsumersOf is CheckConsumers for one queue.
+func (s *Session) CheckConsumersOf(queue string) {
+	s.checkConsumers(func(name string) bool { return name == queue })
+}
+
+func (s *Session) checkConsumers(of func(queue string) bool) {
+	for _, c := range s.openChannels() {
 		c.mu.Lock()
 		consumers := slices.Collect(maps.Values(c.consumers))
 		c.mu.Unlock()
 		for _, k := range consumers {
+			if !of(k.Queue) {
+				continue
+			}
 			if err := s.access.read(k.Queue); err != nil {
 				s.service.cfg.Log.Warn("channel closed: its user has lost a permission", "vhost", s.info.VHost, "error", err)
 				c.sink.Fail(err)

@@ -14,6 +14,9 @@ import (
 // Consume implements amqp.ChannelBackend.
 func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	if r.Queue == replyTo {
+		if err := c.access.enter(); err != nil {
+			return err
+		}
 		return c.replies.consume(r)
 	}
 	q, from, err := c.readable(r.Queue)

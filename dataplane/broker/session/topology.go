@@ -35,6 +35,9 @@ func (c *topology) propose(ctx context.Context, cmd state.Command) (state.Result
 // ExchangeDeclare implements amqp.ChannelBackend.
 func (c *topology) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) error {
 	if d.Passive {
+		if err := c.access.enter(); err != nil {
+			return err
+		}
 		if _, exists := c.service.cfg.Routes.Exchange(c.vhost, d.Name); !exists {
 			return amqp.Errorf(amqp.NotFound, "no exchange '%s' in vhost '%s'", d.Name, c.vhost)
 		}
@@ -174,10 +177,12 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 		}
 		return amqp.QueueInfo{Name: d.Name, Consumers: 1}, nil
 	}
-	if !d.Passive {
-		if err := c.createQueue(ctx, d); err != nil {
+	if d.Passive {
+		if err := c.access.enter(); err != nil {
 			return amqp.QueueInfo{}, err
 		}
+	} else if err := c.createQueue(ctx, d); err != nil {
+		return amqp.QueueInfo{}, err
 	}
 	q, err := c.sess.queue(d.Name)
 	if err != nil {

@@ -1,0 +1,28 @@
+package rights
+
+import (
+	"fmt"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// Now returns the principal with today's permissions and tags, for a request that lasts. The error says why the login has ended.
+func (p *Principal) Now() (*Principal, error) {
+	if pass := p.user.Pass; pass != nil && !time.Now().Before(pass.Expires()) {
+		return nil, fmt.Errorf("the access token of user '%s' has expired", p.user.Name)
+	}
+	exists := true
+	if p.Internal() {
+		p.meta.View(func(s *state.State) { _, exists = s.User(p.user.Name) })
+	}
+	switch {
+	case !exists:
+		return nil, fmt.Errorf("user '%s' is deleted", p.user.Name)
+	case p.user.Ended():
+		return nil, fmt.Errorf("the login of user '%s' was ended by an operator", p.user.Name)
+	case p.user.Standing == nil:
+		return p, nil
+	}
+	return New(p.user, p.user.Standing.Tags(), p.meta), nil
+}

@@ -1,0 +1,86 @@
+package integration
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// hesitantConn calls meanwhile between its login and connection.open.
+type hesitantConn struct {
+	net.Conn
+	meanwhile func()
+}
+
+func (c hesitantConn) Write(b []byte) (int, error) {
+	const classAndMethod = "\x00\x0a\x00\x28"
+	if len(b) > 7 && bytes.HasPrefix(b[7:], []byte(classAndMethod)) {
+		c.meanwhile()
+	}
+	return c.Conn.Write(b)
+}
+
+// hesitantBody calls meanwhile when the server, which has checked the login, asks for the body.
+type hesitantBody struct{ meanwhile func() }
+
+func (b hesitantBody) Read([]byte) (int, error) {
+	b.meanwhile()
+	return 0, io.EOF
+}
+
+// A login that no list shows yet ends like a connection.
+func TestRightsEndForLoginsUnderWay(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	admit := func() {
+		httpAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
+		httpAPI(t, c, 1, "PUT", "permissions/%2F/ada", `{"configure":".*","write":".*","read":".*"}`)
+	}
+	for name, tc := range map[string]struct {
+		meanwhile       func()
+		opens, requests bool
+	}{
+		"nothing":     {func() {}, true, true},
+		"closed":      {func() { c.Ctl(1, "close_all_user_connections", "ada", "leaked") }, false, false},
+		"made anew":   {func() { c.Ctl(1, "delete_user", "ada"); admit() }, false, false},
+		"tag is gone": {func() { c.Ctl(1, "set_user_tags", "ada", "management") }, true, false},
+	} {
+		admit()
+		conn, err := amqp.DialConfig("amqp://ada:secret@"+c.Address(1), amqp.Config{Dial: func(network, address string) (net.Conn, error) {
+			socket, err := net.Dial(network, address)
+			return hesitantConn{socket, tc.meanwhile}, err
+		}})
+		if (err == nil) != tc.opens {
+			t.Errorf("%s: the handshake ends with %v", name, err)
+		}
+		if err == nil {
+			conn.Close()
+		}
+
+		admit()
+		body := io.MultiReader(hesitantBody{tc.meanwhile}, strings.NewReader(`{"password":"secret","tags":""}`))
+		request, err := http.NewRequestWithContext(t.Context(), "PUT", c.HTTPAddress(1)+"/api/users/other", body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.SetBasicAuth("ada", "secret")
+		request.Header.Set("Expect", "100-continue")
+		request.TransferEncoding = []string{"chunked"}
+		client := http.Client{Transport: &http.Transport{ExpectContinueTimeout: hang, DisableKeepAlives: true}}
+		answer, err := client.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if (answer.StatusCode != http.StatusUnauthorized) != tc.requests {
+			t.Errorf("%s: the request gets %d", name, answer.StatusCode)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// How the names of the queues begin in which the messages of an exchange wait for a shovel or a federation link.
+const (
+	ShovelBuffer     = "shovel: "
+	FederationBuffer = "federation: "
+)
+
+// mostSources bounds Queue.Sources. A shovel's or link's queue has one source, unless somebody edits the shovel.
+const mostSources = 64
+
+// IsBuffer says whether a queue has the name of a shovel's or a link's.
+func IsBuffer(queue string) bool {
+	return strings.HasPrefix(queue, ShovelBuffer) || strings.HasPrefix(queue, FederationBuffer)
+}
+
+// noteSource keeps the name of an exchange whose messages a shovel's or link's queue may hold when a binding goes.
+func (s *State) noteSource(b *Binding) {
+	if b.Kind != KindQueue || !IsBuffer(b.Destination) || !s.FeatureEnabled(FeatureRelease3) {
+		return
+	}
+	was, ok := s.Queue(b.Vhost, b.Destination)
+	if !ok || slices.Contains(was.Sources, b.Source) || len(was.Sources) == mostSources {
+		return
+	}
+	q := was.clone()
+	q.Sources = append(slices.Clone(q.Sources), b.Source)
+	s.putQueue(q)
+}
+
+// MayRevoke says whether a command can take a right from somebody who has it now.
+func (s *State) MayRevoke(cmd Command) bool {
+	switch c := cmd.(type) {
+	case *DeleteUser, *DeleteVhost, *ClearPermission:
+		return true
+	case *PutUser:
+		was, ok := s.User(c.User.Name)
+		return ok && (!bytes.Equal(was.PasswordHash, c.User.PasswordHash) || lacksOne(c.User.Tags, was.Tags))
+	case *SetUserPassword:
+		return true
+	case *SetUserTags:
+		was, ok := s.User(c.Name)
+		return ok && lacksOne(c.Tags, was.Tags)
+	case *SetPermission:
+		was, ok := s.Permission(c.Permission.User, c.Permission.Vhost)
+		return ok && *was != c.Permission
+	case *SetTopicPermission:
+		_, ok := s.Permission(c.Permission.User, c.Permission.Vhost)
+		return ok
+	case *Import:
+		cmds, err := c.decode()
+		return err == nil && slices.ContainsFunc(cmds, s.MayRevoke)
+	}
+	return false
+}
+
+func lacksOne(now, was []string) bool {
+	return slices.ContainsFunc(was, func(tag string) bool { return !slices.Contains(now, tag) })
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -68,6 +69,8 @@ func (d *directory[T]) reload() error {
 			seen[name] = stamp{info.ModTime(), info.Size()}
 		} else if err != nil { // a link that leads nowhere is reported below
 			seen[name] = stamp{}
+		} else if info.IsDir() && d.keep == keepLast && !strings.HasPrefix(e.Name(), ".") { // Kubernetes has ..data
+			seen[name] = stamp{} // reported, too: lists in it would be passed over
 		}
 	}
 	if d.seen != nil && maps.Equal(seen, d.seen) {

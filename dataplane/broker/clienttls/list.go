@@ -6,6 +6,7 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,7 +19,13 @@ const (
 	oidDeltaList         = "2.5.29.27"
 	oidDistributionPoint = "2.5.29.28"
 	reasonRemoveFromList = 8
+	// clockSkew is how far an authority's clock may be ahead.
+	clockSkew = time.Hour
 )
+
+// understood are the extensions that may be critical (RFC 5280, section 5.2): the authority's key and other names, the
+// list's number, and its distribution point.
+var understood = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDistributionPoint}
 
 // revocationList is a certificate revocation list (RFC 5280, section 5).
 type revocationList struct {
@@ -29,12 +36,16 @@ type revocationList struct {
 	signers sync.Map
 }
 
-// parseLists reads lists of version 1 or 2, in PEM or DER, alone or within PKCS #7. With an error it returns those
-// that it could read.
+// parseLists reads lists of version 1 or 2, in PEM or DER, alone or within PKCS #7 or CMS. With an error it returns
+// those that it could read.
 func parseLists(content []byte) (all []*revocationList, err error) {
 	var faults []error
-	blocks := derBlocks(content, "X509 CRL", "PKCS7")
-	begun := bytes.Count(content, []byte("-----BEGIN X509 CRL")) + bytes.Count(content, []byte("-----BEGIN PKCS7"))
+	content = withoutMIME(bytes.TrimPrefix(content, []byte("\uFEFF")))
+	labels := []string{"X509 CRL", "PKCS7", "CMS"}
+	blocks, begun := derBlocks(content, labels...), 0
+	for _, label := range labels {
+		begun += bytes.Count(content, []byte("-----BEGIN "+label))
+	}
 	if begun > len(blocks) {
 		faults = append(faults, errors.New("a PEM block is damaged or cut off"))
 	}
@@ -58,6 +69,19 @@ func parseLists(content []byte) (all []*revocationList, err error) {
 		return nil, errors.New("it holds no revocation list")
 	}
 	return all, nil
+}
+
+// withoutMIME returns the body of an S/MIME message, and other content as it is.
+func withoutMIME(content []byte) []byte {
+	if !bytes.HasPrefix(content, []byte("MIME-Version:")) {
+		return content
+	}
+	_, body, _ := bytes.Cut(bytes.ReplaceAll(content, []byte("\r"), nil), []byte("\n\n"))
+	der, err := base64.StdEncoding.AppendDecode(nil, body)
+	if err != nil {
+		return content // parseLists refuses it
+	}
+	return der
 }
 
 // splitDER returns the values that follow each other, up to the first that is malformed.
@@ -170,15 +194,17 @@ func (l *revocationList) signedWithPSS(issuer *x509.Certificate) bool {
 	})
 }
 
-// covers reports whether a certificate that the list does not name is not revoked. A list that is out of date, has
-// only changes, or is for another distribution point does not say that.
+// covers reports whether a certificate that the list does not name is not revoked. A list does not say that if it is
+// out of date or not valid yet, has only changes, is for another distribution point, or is not fully understood.
 func (l *revocationList) covers(cert *x509.Certificate, now time.Time) bool {
 	for _, e := range l.Extensions {
 		named := func(url string) bool { return bytes.Contains(e.Value, []byte(url)) }
 		switch id := e.Id.String(); {
 		case id == oidDeltaList, id == oidDistributionPoint && named("://") && !slices.ContainsFunc(cert.CRLDistributionPoints, named):
 			return false
+		case e.Critical && !slices.Contains(understood, id):
+			return false
 		}
 	}
-	return l.NextUpdate.IsZero() || now.Before(l.NextUpdate)
+	return l.ThisUpdate.Before(now.Add(clockSkew)) && (l.NextUpdate.IsZero() || now.Before(l.NextUpdate))
 }

@@ -5,6 +5,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/base64"
+	"encoding/pem"
 	"errors"
 	"log/slog"
 	"os"
@@ -46,6 +49,50 @@ func TestEveryFormOfAList(t *testing.T) {
 		if err := r.check(chains); (err != nil) != weak || strings.Contains(log.String(), "level=ERROR") != weak {
 			t.Errorf("%s: another certificate got %v; log: %s", file, err, &log)
 		}
+	}
+}
+
+func TestWrappingsOfAList(t *testing.T) {
+	der, err := os.ReadFile("testdata/lists/pkcs7.der")
+	must(t, err)
+	for name, content := range map[string]string{
+		"CMS":             string(pem.EncodeToMemory(&pem.Block{Type: "CMS", Bytes: der})),
+		"byte order mark": "\uFEFF" + string(pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: der})),
+		"S/MIME": "MIME-Version: 1.0\r\nContent-Transfer-Encoding: base64\r\n\r\n" +
+			base64.StdEncoding.EncodeToString(der) + "\r\n\r\n",
+	} {
+		if lists, err := parseLists([]byte(content)); err != nil || len(lists) != 1 || !lists[0].revoked["1"] {
+			t.Errorf("%s: %v, %v", name, lists, err)
+		}
+	}
+}
+
+func TestListsThatVouchForNobody(t *testing.T) {
+	now, private := time.Now(), asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 32473}
+	for name, c := range map[string]struct {
+		list   x509.RevocationList
+		covers bool
+	}{
+		"from a clock that is ahead": {x509.RevocationList{ThisUpdate: now.Add(time.Minute)}, true},
+		"not valid yet":              {x509.RevocationList{ThisUpdate: now.Add(24 * time.Hour)}, false},
+		"unknown extension":          {x509.RevocationList{Extensions: []pkix.Extension{{Id: private}}}, true},
+		"unknown critical extension": {x509.RevocationList{Extensions: []pkix.Extension{{Id: private, Critical: true}}}, false},
+	} {
+		if got := (&revocationList{RevocationList: &c.list}).covers(&x509.Certificate{}, now); got != c.covers {
+			t.Errorf("%s: covers is %v", name, got)
+		}
+	}
+}
+
+func TestSubdirectoryOfListsIsReported(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"newer", "..data"} {
+		must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+	}
+	var log bytes.Buffer
+	_, err := openDirectory(dir, parseLists, keepLast, slog.New(slog.NewTextHandler(&log, nil)))
+	if must(t, err); !strings.Contains(log.String(), "newer: is a directory") || strings.Contains(log.String(), "..data") {
+		t.Errorf("the log has %q", &log)
 	}
 }
 

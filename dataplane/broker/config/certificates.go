@@ -37,6 +37,7 @@ type certificateState struct {
 	directories []entry[string]
 	trustStore  bool // a key of the trust store is set
 	trustURL    bool // its certificates are to come over HTTP
+	listsUsed   bool // a group of keys has crl_check
 }
 
 func certificateKeys() []key {
@@ -94,13 +95,28 @@ func (p *parser) finishRevocation(group string, t *ClientTLS, verified bool) {
 	if t.Revocation == "" {
 		return
 	}
-	t.RevocationLists = p.c.RevocationLists
+	t.RevocationLists, p.certificates.listsUsed = p.c.RevocationLists, true
 	switch {
 	case !verified:
 		p.fail(fmt.Errorf("%s.crl_check needs %[1]s.verify = verify_peer: revocation is checked of verified certificates only", group))
 	case len(t.RevocationLists.Directories) == 0 && t.RevocationLists.FetchTimeout == 0:
 		p.fail(fmt.Errorf("%s.crl_check needs revocation lists: set warren.crl.directories.1 or warren.crl.fetch_timeout", group))
 	}
+}
+
+// warnOfUnusedLists tells of listeners that let a revoked certificate in although there are revocation lists.
+func (p *parser) warnOfUnusedLists() {
+	if len(p.c.RevocationLists.Directories) > 0 && !p.certificates.listsUsed {
+		p.warn("warren.crl.directories has no effect: set ssl_options.crl_check")
+		p.c.RevocationLists.Directories = nil
+	}
+	check := func(group string, h HTTP) {
+		if p.c.ClientTLS.Revocation != "" && h.SSL.Port != 0 && h.TLS.VerifyPeer && h.TLS.Revocation == "" {
+			p.warn("%s.ssl.crl_check is not set, and that of ssl_options does not apply: revoked certificates are accepted", group)
+		}
+	}
+	check("management", p.c.Management.HTTP)
+	check("prometheus", p.c.Prometheus.HTTP)
 }
 
 // finishCertificates comes before the groups of TLS keys are finished. A trust store has every client show a certificate, whatever

@@ -20,6 +20,7 @@ func (p *parser) finish() {
 	p.finishHTTP()
 	p.finishLog()
 	p.finishAuth()
+	p.warnOfUnusedLists()
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal
 	t := p.c.Timing

@@ -15,11 +15,12 @@ var pluginGroups = map[string]string{
 
 // confNames maps the path of a setting in Erlang's terms to its key in rabbitmq.conf, where they differ. Outer names are replaced first.
 var confNames = map[string]string{
-	"product_name":           "product.name",
-	"product_version":        "product.version",
-	"quorum_cluster_size":    "quorum_queue.initial_cluster_size",
-	"definitions.local_path": "definitions.local.path",
-	"definitions.url":        "definitions.https.url",
+	"product_name":                  "product.name",
+	"product_version":               "product.version",
+	"quorum_cluster_size":           "quorum_queue.initial_cluster_size",
+	"definitions.local_path":        "definitions.local.path",
+	"definitions.hashing_algorithm": "definitions.hashing.algorithm",
+	"definitions.url":               "definitions.https.url",
 
 	"log_root":             "log.dir",
 	"log.console.enabled":  "log.console",

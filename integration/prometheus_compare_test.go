@@ -85,8 +85,15 @@ func (p prometheus) query(expression string) (series int) {
 // A Prometheus server scrapes all nodes, evaluates the packaged alerts and the dashboard's expressions, and finds a series for every metric
 // that they name. A healthy cluster raises no alert; a node that fails raises one.
 func TestPrometheus(t *testing.T) {
-	c := cluster.Start(t, 3)
+	c, old := cluster.Start(t, 3), cluster.Start(t, 1)
+	// Shovels and adoptions have series only while there is one.
+	c.Ctl(1, "set_parameter", "shovel", "s", `{"src-uri":"amqp://","src-queue":"a","dest-uri":"amqp://","dest-queue":"b"}`)
+	old.Ctl(1, "add_vhost", "adopted")
+	old.Ctl(1, "set_permissions", "-p", "adopted", "guest", ".*", ".*", ".*")
+	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1), "--vhost", "adopted")
+	cluster.Eventually(t, hang, "the shovel runs", func() bool { return strings.Contains(c.Ctl(1, "shovel_status"), "running") })
 	p := startPrometheus(t, c)
+	cluster.Eventually(t, hang, "the adoption is scraped", func() bool { return p.query("warren_adoption_failing") == 1 })
 	cluster.Eventually(t, hang, "all nodes are scraped twice", func() bool { return p.query(`count_over_time(up[10m]) >= 2 and up == 1`) == 3 })
 	var rules struct {
 		Groups []struct {

@@ -37,6 +37,9 @@ func TestDeploymentTools(t *testing.T) {
 			t.Errorf("eval %s: got %s, want %s", expression, got, want)
 		}
 	}
+	if r := c.Tool("rabbitmqctl", 1, "eval", "no de()."); r.Code != 69 {
+		t.Errorf("a name with a space in it: %+v", r)
+	}
 	if r := c.Tool("rabbitmqctl", 1, "eval", "node(), halt()."); r.Code != 69 {
 		t.Errorf("another expression: %+v", r)
 	}

@@ -101,7 +101,7 @@ func importDefinitionsCommand() command {
 			"--map-node", "replaces node names in policies with the names of this cluster's nodes",
 			"--vhost", "virtual host of objects that name none, as in the export of a single virtual host",
 			"--format", "file format; only json is supported",
-			"--skip-if-unchanged", "has no effect: existing objects are never changed",
+			"--skip-if-unchanged", "has no effect: the file is always imported; see --dry-run",
 		},
 		guides: []string{"definitions"}, flags: definitionFlags(), most: 1, running: true, dryRun: true,
 		check: func(c *call) error {

@@ -67,6 +67,7 @@ func evalCommand() command {
 var (
 	erlangString = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"`)
 	erlangEscape = regexp.MustCompile(`(?s)\\.`)
+	spaceAtSign  = regexp.MustCompile(`\s*(<<|>>|[(),.:"])\s*`)
 	bareAtom     = regexp.MustCompile(`^[a-z][a-zA-Z0-9_@]*$`)
 )
 
@@ -80,7 +81,7 @@ func splitExpression(text string) (form string, texts []string) {
 		texts = append(texts, plain)
 		return `""`
 	})
-	return strings.Join(strings.Fields(form), ""), texts
+	return spaceAtSign.ReplaceAllString(strings.TrimSpace(form), "$1"), texts
 }
 
 func erlangAtom(name string) string {

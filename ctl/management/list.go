@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/metadata/bounds"
 	"warren/metadata/policy"
 )
 
@@ -179,7 +180,11 @@ func (l *list[T]) filter(ctx context.Context, name string, expression bool) erro
 		}
 		ok, err := keep(l.name(&l.all[i]))
 		if !ok && err == nil && l.alias != nil && l.alias(&l.all[i]) != "" {
-			ok, err = keep(l.alias(&l.all[i]))
+			alias := l.alias(&l.all[i])
+			if expression { // the memory of a match is bounded only for names of that length
+				alias = alias[:min(len(alias), bounds.ShortName)]
+			}
+			ok, err = keep(alias)
 		}
 		if err != nil { // it would be as slow for every other name
 			return badRequest("%v", err)

@@ -33,8 +33,9 @@ func TestLogCategoriesOfANode(t *testing.T) {
 	}
 	c.Ctl(1, "set_log_level", "debug")
 	c.Ctl(1, "set_parameter", "federation-upstream", "up", `{"uri":"amqp:///absent"}`)
-	c.Ctl(1, "set_policy", "all", "^q$", `{"ha-mode":"all","federation-upstream":"up"}`)
-	if _, err := channelOf(t, dial(t, c.URI(1))).QueueDeclare("q", true, false, false, false, amqp.Table{"x-ha-policy": "all"}); err != nil {
+	c.Ctl(1, "set_policy", "federated", "^q$", `{"federation-upstream":"up"}`)
+	idle := amqp.Table{"x-queue-type": "quorum", "x-max-in-memory-length": 1}
+	if _, err := channelOf(t, dial(t, c.URI(1))).QueueDeclare("q", true, false, false, false, idle); err != nil {
 		t.Fatal(err)
 	}
 	for category, want := range map[string]string{

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
+	"warren/dataplane/logcategory"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -239,7 +240,8 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 	}
 	if r.Created && !d.ServerNamed {
 		for _, note := range declare.Ineffective(d.Arguments) {
-			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost, "argument", note.Argument, "reason", note.Reason)
+			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,
+				"argument", note.Argument, "reason", note.Reason, logcategory.Queue.Attr())
 		}
 	}
 	if r.Created && d.Exclusive {

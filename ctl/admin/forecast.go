@@ -4,6 +4,9 @@ package admin
 const (
 	// Forecast says what the cluster would decide if a plan were carried out now. It changes nothing. Error: CodeNotFound.
 	Forecast Query[Plan, StopOutcome] = "forecast"
+	// ClaimRemoval is Forecast for the removal of a node that is not up, which the caller begins unless the outcome has
+	// Replicated. Of two claims at the same time, the later one counts the earlier node as gone. Error: CodeNotFound.
+	ClaimRemoval Query[Named, StopOutcome] = "claim_removal"
 	// Vacate gives the copies on a node successors on the nodes that stay, and returns when those are complete.
 	Vacate Action[Vacancy] = "vacate"
 )

@@ -47,7 +47,7 @@ func drain(ctx context.Context, c *call, node Client) error {
 }
 
 // peerPatience is how long another member may take to give a forecast.
-const peerPatience = 3 * time.Second
+const peerPatience = 8 * time.Second
 
 // checkReset refuses to empty a stopped node that has the last complete copy of a replicated queue. The node does not follow
 // the metadata, so another member is asked. joins is the node whose cluster it is to join, if any.
@@ -59,6 +59,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	if slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == joins }) {
 		return nil // it stays in its cluster
 	}
+	var late error
 	for _, member := range cluster.Nodes {
 		if member.Name == cluster.Node {
 			continue
@@ -66,11 +67,16 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 		var outcome admin.StopOutcome
 		asking, cancel := context.WithTimeout(ctx, peerPatience)
 		err := c.on(asking, member, func(ctx context.Context, _ *call, peer Client) (err error) {
-			outcome, err = admin.Forecast.Ask(ctx, peer, admin.Plan{Remove: []string{cluster.Node}})
+			outcome, err = admin.ClaimRemoval.Ask(ctx, peer, admin.Named{Name: cluster.Node})
 			return err
 		})
+		timedOut := asking.Err() != nil
 		cancel()
 		switch {
+		case err != nil && timedOut: // that member might still carry out the removal
+			late = errorf(exitUnavailable, "cannot tell whether %s has the last complete copies of queues: %s did not answer in time. "+
+				"Try again, or use reset --force", cluster.Node, member.Name)
+			continue
 		case err != nil:
 			continue
 		case len(outcome.Replicated) > 0:
@@ -81,7 +87,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 		}
 		return nil
 	}
-	return nil // without a member that answers, the reset itself is refused
+	return late // without a member that answers, the reset itself is refused
 }
 
 // reportFailovers names the queues that go on without the messages that only a forgotten node had.

@@ -68,7 +68,7 @@ func recoveryLosses(r *launch.Recovery, deleted string) string {
 	}
 	for _, q := range r.Incomplete {
 		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised. "+
-			"Under ha-promote-on-failure when-synced it is down until you promote it\n", q[1], q[0])
+			"A quorum queue, a stream, or a queue under ha-promote-on-failure when-synced is down until you promote it\n", q[1], q[0])
 	}
 	fmt.Fprintf(&b, "Queues: %d without a copy here, %d with an incomplete copy, %d with a synchronised copy. "+
 		"What the lost nodes did after this node last heard from them is lost, too.\n", len(r.Queues), len(r.Incomplete), r.Complete)

@@ -190,6 +190,7 @@ func (c *call) execute(ctx context.Context) error {
 		c.printBanner()
 		return nil
 	}
+	c.learnName(ctx)
 	if c.command.running {
 		if err := c.requireRunning(ctx); err != nil {
 			return err
@@ -275,6 +276,18 @@ func (c *call) resolve() error {
 		return c.timedOut()
 	}
 	return nil
+}
+
+// learnName asks a node that is named by its address alone. The default name may be that of another member.
+func (c *call) learnName(ctx context.Context) {
+	if _, named := c.text["node"]; named || c.text["address"] == "" {
+		return
+	}
+	if client, err := c.client(ctx); err == nil { // the command reports what fails
+		if status, err := admin.Status.Ask(ctx, client, admin.None{}); err == nil && status.Name != "" {
+			c.node = status.Name
+		}
+	}
 }
 
 // target is the node that the command line names.

@@ -76,17 +76,21 @@ func (e *examination) lostMajority() {
 		Cause:   fmt.Sprintf("It reaches %d of %d voters, and needs %d. ", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
 		Cure:    "Start " + strings.Join(missing, " or ") + ", or mend the network to them; nothing else is needed.",
 	}
+	recover := e.RecoverCommand + " --dry-run"
+	for _, node := range slices.Concat(missing, e.Empty) {
+		recover += " --lost " + why.Quote(node)
+	}
+	emptied := e.nodesThat(func(n info.Node) bool { return n.Voter && slices.Contains(e.Empty, n.Name) })
 	switch {
+	case len(emptied) > 0 && e.Votes.Voters-len(emptied) < e.Votes.Needed():
+		f.Cause += strings.Join(emptied, " and ") + " run with empty disks, which have no votes. "
+		f.Cure, f.Command = "If their disks are lost for good, stop this node and see what a recovery would cost.", recover
 	case e.Cluster.Waiting != "":
 		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names.", e.ctl("cluster_status")
 	case e.Votes.Majority() || len(missing) == 0:
 		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
 	default:
-		recover := e.RecoverCommand + " --dry-run"
-		for _, node := range slices.Concat(missing, e.Empty) {
-			recover += " --lost " + why.Quote(node)
-		}
 		f.Cure += " Only if their disks are lost for good, stop this node and see what a recovery would cost: " + recover
 	}
 	f.Cause = strings.TrimSpace(f.Cause + admin.Knowledge{Stale: e.Cluster.Knowledge.Stale, Age: e.Cluster.Knowledge.Age}.Doubt())
@@ -142,7 +146,7 @@ func (e *examination) nodes() {
 			e.add(admin.Finding{
 				Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs with an empty disk",
 				Cause: "It has no vote until a majority of the other voters admits it again.",
-				Cure:  "Bring the other nodes back; it then joins by itself.", Command: e.ctl("cluster_status"),
+				Cure:  "Mend the majority; it then joins by itself.", Command: e.ctl("cluster_status"),
 			})
 		case !answers:
 			e.absent(n)

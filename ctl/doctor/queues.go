@@ -23,7 +23,7 @@ func (e *examination) queues() {
 			t.lost.add(q.Vhost, q.Name, lossOf(figures))
 		}
 		if q.Recovered {
-			t.recovered.add(q.Vhost, q.Name, "")
+			t.recovered.add(q.Vhost, q.Name, "an unknown number")
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
 		switch {

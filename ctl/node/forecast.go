@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/masters"
@@ -15,12 +14,12 @@ import (
 
 func (a *adapter) forecastHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.Forecast.By(a.forecast), admin.TryZone.By(a.tryZone),
+		admin.Forecast.By(a.forecast), admin.ClaimRemoval.By(a.claimRemoval), admin.TryZone.By(a.tryZone),
 		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.Critical(a.closedNodes(ctx)...)), nil
+			return a.critical(a.n.Masters.Critical(a.outlook(ctx, a.cfg.Node))), nil
 		}),
 		admin.QuorumCritical.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.QuorumCritical(a.closedNodes(ctx)...)), nil
+			return a.critical(a.n.Masters.QuorumCritical(a.outlook(ctx, a.cfg.Node))), nil
 		}),
 		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
 			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
@@ -45,8 +44,7 @@ func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome
 	for _, node := range p.Remove {
 		steps = append(steps, forecast.Remove(node))
 	}
-	outlook := a.n.Masters.Outlook()
-	outlook.Closed = a.closedNodes(ctx)
+	outlook := a.outlook(ctx, slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
 	return stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop)), nil
 }
 
@@ -95,27 +93,8 @@ func lossesOfReplicated(o forecast.Outcome) []string {
 	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 
-// checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
-// have one copy goes with its node, as in RabbitMQ.
-func (a *adapter) checkRemoval(ctx context.Context, node string) error {
-	if err := a.n.CatchUp(ctx); err != nil {
-		return refusal(err)
-	}
-	outlook := a.n.Masters.Outlook()
-	if slices.ContainsFunc(outlook.Nodes, func(n *state.Node) bool { return n.Name == node && n.Status.Up() }) {
-		return nil // it is refused for being up
-	}
-	losses := lossesOfReplicated(forecast.Of(outlook, forecast.Remove(node)))
-	if len(losses) == 0 {
-		return nil
-	}
-	return admin.Errorf(admin.CodeUnsafe, "node %s has the last complete copies of queues: without it, %s. Start the node and use "+
-		"retire_nodes, or use --force if its disk is lost", node, strings.Join(losses, ", and "))
-}
-
 func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
-	outlook := a.n.Masters.Outlook()
-	outlook.Closed = a.closedNodes(ctx)
+	outlook := a.outlook(ctx)
 	nodes := outlook.Zone(zone.Name)
 	if len(nodes) == 0 || zone.Name == "" {
 		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
@@ -154,8 +133,8 @@ func (a *adapter) addForecasts(ctx context.Context, ring *admin.RingInfo, q *sta
 	if q.Status != state.QueueRunning {
 		return
 	}
-	outlook := a.n.Masters.OutlookOf(q)
-	outlook.Closed = a.closedNodes(ctx)
+	asked := a.survey(ctx)
+	outlook := asked.outlook(a.n.Masters.OutlookOf(q), q.Master)
 	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
 	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
 	var zones []string

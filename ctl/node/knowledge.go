@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -82,35 +80,4 @@ func (a *adapter) suspended() bool {
 
 func (a *adapter) takesClients(context.Context, admin.None) (bool, error) {
 	return a.n.Serving() && !a.suspended(), nil
-}
-
-// closedPatience is how long a node may take to say whether it takes clients.
-const closedPatience = time.Second
-
-// closedNodes are the members that do not confirm that they take clients. Only each node knows that of itself.
-func (a *adapter) closedNodes(ctx context.Context) (closed []string) {
-	ctx, cancel := context.WithTimeout(ctx, closedPatience)
-	defer cancel()
-	var nodes []*state.Node
-	a.n.View(func(s *state.State) { nodes = s.Nodes() })
-	open := make([]bool, len(nodes))
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		switch {
-		case n.Name == a.cfg.Node:
-			open[i], _ = a.takesClients(ctx, admin.None{})
-		case a.n.Hears(n.Name):
-			asking.Go(func() {
-				takes, err := admin.TakesClients.Ask(ctx, a.peer(n.Name), admin.None{})
-				open[i] = takes || admin.CodeOf(err) == admin.CodeUnsupported // of an older version, the metadata have to do
-			})
-		}
-	}
-	asking.Wait()
-	for i, n := range nodes {
-		if !open[i] {
-			closed = append(closed, n.Name)
-		}
-	}
-	return closed
 }

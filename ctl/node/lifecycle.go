@@ -34,10 +34,18 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 		admin.StartApp.By(func(context.Context, admin.None) error { return nil }),
 		admin.Reset.By(func(context.Context, admin.ResetQuery) error { return runs }),
 		admin.JoinCluster.By(func(context.Context, admin.Named) error { return runs }),
-		admin.Drain.By(func(ctx context.Context, _ admin.None) error { return refusal(a.n.Maintenance.Drain(ctx)) }),
+		admin.Drain.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
 		admin.MarkRetiring.By(func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
-		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return refusal(a.n.Maintenance.Revive(ctx)) }),
+		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Revive) }),
 	}
+}
+
+// unlessPaused spares the operator the wait for a leader that a node without a majority cannot have.
+func (a *adapter) unlessPaused(ctx context.Context, change func(context.Context) error) error {
+	if why := a.n.Paused(); why != "" && !a.n.Votes().Majority() {
+		return admin.Errorf(admin.CodeUnavailable, "node is paused (%s); it serves no clients, and can be stopped as it is", why)
+	}
+	return refusal(change(ctx))
 }
 
 func (a *adapter) forgetNode(ctx context.Context, t admin.Removal) error {

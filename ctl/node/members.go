@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
 	"warren/dataplane/stream"
+	"warren/metadata/forecast"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -44,7 +45,11 @@ func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, t admin.Memb
 	if _, has := q.Member(t.Node); !has && !a.hasNode(t.Node) {
 		return errors.New("node " + t.Node + " is not a member of the cluster")
 	}
-	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force)
+	var doubtful []string
+	if !t.Force {
+		doubtful = a.survey(ctx).outlook(forecast.Cluster{}, t.Node).Silent
+	}
+	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force, doubtful...)
 }
 
 func (a *adapter) hasNode(name string) (known bool) {

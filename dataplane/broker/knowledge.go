@@ -18,8 +18,11 @@ import (
 // below the time after which a leader declares the node down.
 func (n *Node) hears(node string) (incarnation uint64, ok bool) {
 	peer, linked := n.links.Peer(node)
-	return peer.ID.Incarnation, linked && n.detector.Quiet(node) < n.cfg.Timing.UnreachableAfter*2/3
+	return peer.ID.Incarnation, linked && n.detector.Quiet(node) < n.HearingLimit()
 }
+
+// HearingLimit is how long a node may be silent before it counts as unreachable.
+func (n *Node) HearingLimit() time.Duration { return n.cfg.Timing.UnreachableAfter * 2 / 3 }
 
 // Hears says whether another node answers, whatever the metadata say of it.
 func (n *Node) Hears(node string) bool {

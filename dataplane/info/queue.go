@@ -50,7 +50,7 @@ func (q *Queue) TypeName() string {
 // Online are the members of a quorum queue or stream that are in its ring, the leader first.
 func (q *Queue) Online() []string {
 	online := []string{}
-	if q.State != "down" {
+	if q.State != "down" && q.State != "unknown" {
 		online = append(online, q.Node)
 	}
 	for _, m := range q.Mirrors {

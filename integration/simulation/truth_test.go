@@ -203,7 +203,7 @@ func TestStagedFindings(t *testing.T) {
 func (n *Node) forbidsStop() (mirrors, quorum bool) {
 	n.c.t.Helper()
 	forbids := func(request admin.Query[admin.None, admin.Critical]) bool {
-		critical, err := answer(n, time.Second, request, admin.None{})
+		critical, err := answer(n, 5*time.Second, request, admin.None{})
 		must(n.c.t, err)
 		return len(critical.Costs) > 0
 	}

@@ -95,6 +95,8 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.clearPolicy(index, c)
 	case *SetDraining:
 		return s.setDraining(index, c)
+	case *MarkDeparting:
+		return s.markDeparting(index, c)
 	case *ForgetNode:
 		return s.forgetNode(index, c)
 	case *EnableFeature:

@@ -26,7 +26,10 @@ var laterFields = map[string]bool{
 }
 
 // laterCommands have a file of their own, so that the file of a release never changes.
-var laterCommands = map[string]string{"*state.NoteProgress": "commands-warren_0_3.txt"}
+var laterCommands = map[string]string{
+	"*state.NoteProgress":  "commands-warren_0_3.txt",
+	"*state.MarkDeparting": "commands-warren_0_3.txt",
+}
 
 // fill sets every field of v to something that is not zero.
 func fill(v reflect.Value, n *int64) {

@@ -39,7 +39,7 @@ func (*ForgetNode) number() uint16    { return numForgetNode }
 func (*EnableFeature) number() uint16 { return numEnableFeature }
 
 func lifecycleCommands() []Command {
-	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}}
+	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}}
 }
 
 func (s *State) enableFeature(index uint64, c *EnableFeature) Result {

@@ -63,6 +63,8 @@ type Node struct {
 	Witness  bool   `msgpack:"w"` // votes, carries no queues
 	// Draining: an operator put it into maintenance; kept while it is not up.
 	Draining bool `msgpack:"dr,omitempty"`
+	// Departing is the index of the MarkDeparting with which its removal began; 0: none has.
+	Departing uint64 `msgpack:"de,omitempty"`
 	// Zone names the nodes that may fail together with this one (SetZone).
 	Zone string `msgpack:"z,omitempty"`
 }

@@ -30,7 +30,7 @@ const answerTime = time.Second
 // DeleteMember takes a node's copy of a quorum queue or stream away. A master there is moved to a synchronised member
 // first. Unless forced, it waits until the members that are catching up are complete, and refuses with an *UnsafeError
 // if the queue would lose its majority.
-func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string, force bool) error {
+func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string, force bool, doubtful ...string) error {
 	for {
 		now, known := m.record(q.ID)
 		if !known {
@@ -39,7 +39,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 		command := &state.DeleteMember{Queue: q.ID, Node: node}
 		if !force {
 			var err error
-			if now, err = m.awaitSpare(ctx, now, node); err != nil {
+			if now, err = m.awaitSpare(ctx, now, node, doubtful); err != nil {
 				return err
 			}
 			m.metadata.View(func(s *state.State) {
@@ -71,8 +71,8 @@ func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string
 	return m.Transfer(ctx, q, synchronised[0])
 }
 
-// awaitSpare returns the record of a queue once it can do without its member on a node.
-func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string) (*state.Queue, error) {
+// awaitSpare returns the record of a queue once it can do without its member on a node. The doubtful nodes count as failed.
+func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
@@ -104,7 +104,9 @@ func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string) (
 		}
 		q = now
 	}
-	outcome := forecast.Of(m.OutlookOf(q), forecast.DeleteMember(q.ID, node))
+	outlook := m.OutlookOf(q)
+	outlook.Silent = append(outlook.Silent, doubtful...)
+	outcome := forecast.Of(outlook, forecast.DeleteMember(q.ID, node))
 	if costs := outcome.Only(forecast.Fate.Harmed).Costs(); len(costs) > 0 {
 		return nil, &UnsafeError{fmt.Sprintf("without its member on %s, %s; bring back or delete the members that are down first, "+
 			"or use --force", node, strings.Join(costs, ", and "))}

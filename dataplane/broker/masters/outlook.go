@@ -38,9 +38,9 @@ type Danger struct {
 	Unmirrored forecast.Outcome
 }
 
-// Critical is the danger of a stop for the cluster and its mirrored queues. closed is as in forecast.Cluster.
-func (m *Masters) Critical(closed ...string) Danger {
-	return m.danger(closed, func(f forecast.Fate) bool {
+// Critical is the danger of a stop for the cluster and its mirrored queues.
+func (m *Masters) Critical(outlook forecast.Cluster) Danger {
+	return m.danger(outlook, func(f forecast.Fate) bool {
 		// Whether quorum queues and streams keep their majority is the question of QuorumCritical.
 		return f.Harmed() && !(f.Before.Type.ByMajority() && f.Refuses())
 	})
@@ -48,15 +48,13 @@ func (m *Masters) Critical(closed ...string) Danger {
 
 // QuorumCritical is the danger of a stop for the cluster, and for the quorum queues and streams that need this node for
 // their majority or have none although it is a member.
-func (m *Masters) QuorumCritical(closed ...string) Danger {
-	danger := m.danger(closed, forecast.Fate.WithoutQuorum)
+func (m *Masters) QuorumCritical(outlook forecast.Cluster) Danger {
+	danger := m.danger(outlook, forecast.Fate.WithoutQuorum)
 	danger.Unmirrored = forecast.Outcome{} // classic queues are the question of Critical
 	return danger
 }
 
-func (m *Masters) danger(closed []string, forbids func(forecast.Fate) bool) Danger {
-	outlook := m.Outlook()
-	outlook.Closed = closed
+func (m *Masters) danger(outlook forecast.Cluster, forbids func(forecast.Fate) bool) Danger {
 	if !slices.ContainsFunc(outlook.Nodes, func(n *state.Node) bool { return n.Name != m.self && !n.Witness }) {
 		return Danger{Alone: true}
 	}

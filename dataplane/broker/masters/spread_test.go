@@ -130,7 +130,7 @@ func TestCritical(t *testing.T) {
 		c.Declare("m2", "b")
 		expect := func(when string, want ...string) {
 			t.Helper()
-			danger := m.Critical()
+			danger := m.Critical(m.Outlook())
 			var got []string
 			for _, f := range danger.Queues {
 				got = append(got, f.Before.Name)
@@ -151,7 +151,7 @@ func TestCritical(t *testing.T) {
 		expect("both others are down", "m1", "n1", "m2")
 		c.Must(&state.ForgetNode{Node: "b"})
 		c.Must(&state.NodeUp{Node: "c", Incarnation: 2, Witness: true, Versions: state.Versions{Features: state.SupportedFeatures()}})
-		if !m.Critical().Alone {
+		if !m.Critical(m.Outlook()).Alone {
 			t.Error("a node with a witness is not alone")
 		}
 	})

@@ -1,0 +1,34 @@
+package state
+
+import "fmt"
+
+// numMarkDeparting is the number of MarkDeparting; see command.go.
+const numMarkDeparting = 140
+
+// MarkDeparting (FeatureRelease3) says that a node which is not up is about to be removed, or takes that back. The log
+// orders the marks, so that of two removals at the same time the later one knows of the earlier. A start of the node
+// ends its mark. CodeNotFound, or CodeInUse while the node is up.
+type MarkDeparting struct {
+	Node string `msgpack:"n"`
+	On   bool   `msgpack:"o"`
+}
+
+func (*MarkDeparting) number() uint16 { return numMarkDeparting }
+
+func (s *State) markDeparting(index uint64, c *MarkDeparting) Result {
+	was, ok := s.nodes.get(c.Node)
+	switch {
+	case !ok:
+		return refused(CodeNotFound, KindNode, "", c.Node)
+	case was.Status.Up():
+		return Result{Err: &Error{Code: CodeInUse, Kind: KindNode, Name: c.Node, Detail: fmt.Sprintf("it is %s", was.Status)}}
+	case c.On == (was.Departing != 0):
+		return Result{}
+	}
+	now := *was
+	if now.Departing = 0; c.On {
+		now.Departing = index
+	}
+	s.putNode(&now)
+	return Result{}
+}

@@ -23,6 +23,8 @@ func TestWaitingLettersAreCountedWhenTheyAreDropped(t *testing.T) {
 			if got := n[0].discards("q"); got != (info.Discards{Expired: 20, DeadLettered: 20}) {
 				t.Errorf("while they wait, the queue counts %+v", got)
 			}
+			_, err := n[0].client().QueueDelete("q", false, true, false)
+			fails(t, err, "not empty")
 			n[0].policy("^q", policy)
 			want.Expired, want.DeadLettered = 20, 20
 			until(t, fmt.Sprintf("the queue counts %+v", want), func() bool { return n[0].discards("q") == want })

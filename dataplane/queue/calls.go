@@ -190,7 +190,7 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.readyCount(); {
 	case m.IfUnused && p.consumers.count > 0:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
-	case m.IfEmpty && count > 0:
+	case m.IfEmpty && (count > 0 || p.set.KeepLetters && len(p.deadLetters) > 0):
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n

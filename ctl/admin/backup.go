@@ -29,7 +29,8 @@ const (
 	BackupParameters = "warren_backup_"
 	// LastBackupParameter holds a LastBackup.
 	LastBackupParameter = BackupParameters + "last"
-	// PredecessorsParameter lists the IDs of the clusters whose backups were restored into this one as a whole.
+	// PredecessorsParameter lists the IDs of the clusters whose backups were restored into this one as a whole, and
+	// those backups as CLUSTER/BACKUP.
 	PredecessorsParameter = BackupParameters + "predecessors"
 	// RestoreParameters is how the records of unfinished restores begin.
 	RestoreParameters = BackupParameters + "restore_"
@@ -84,6 +85,8 @@ type BackupDefinitions struct {
 	Survey bool     `msgpack:"survey"`
 	VHosts []string `msgpack:"vhosts"`
 	Queue  string   `msgpack:"queue"`
+	// Origins, packed likewise, are queues that get messages, and objects that bring some. See BackupDefined.Reached.
+	Origins []byte `msgpack:"origins"`
 }
 
 // BackupDefined is the answer to BackupDefine.
@@ -91,6 +94,21 @@ type BackupDefined struct {
 	Report ImportReport `msgpack:"report"`
 	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
 	Limited []BackupQueue `msgpack:"limited"`
+	// Reached answers Origins.
+	Reached []BackupReached `msgpack:"reached"`
+}
+
+// BackupReached is a queue of the cluster that has messages and a limit, and to which messages of origins can move on.
+type BackupReached struct {
+	Queue BackupQueue `msgpack:"queue"`
+	// Known: the queue has said how many Messages it has, and how many Bytes their bodies have.
+	Known    bool   `msgpack:"known"`
+	Messages uint64 `msgpack:"messages"`
+	Bytes    uint64 `msgpack:"bytes"`
+	// ByAll are the places of the origins from which every message can arrive. From those in ByLetters, only messages can
+	// that expire or exceed the origin's limit.
+	ByAll     []int `msgpack:"by_all"`
+	ByLetters []int `msgpack:"by_letters"`
 }
 
 // BackupQueue is a durable queue, and where it can be read.

@@ -37,8 +37,26 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 	if p.Account.Consumed > 0 {
 		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
 	}
+	if isStream(q.source.Type) {
+		note += "; its readers get the messages again, at new offsets"
+	}
 	r.note("%s", note)
 	return nil
+}
+
+// countFailed asks the queues that were given up how many messages of the backup they have so far.
+func (r *restoration) countFailed(ctx context.Context) {
+	failed := filter(r.queues, func(q *destination) bool { return q.failure != nil && (q.claimed || q.earlier.Begun) })
+	ctx, cancel := context.WithTimeout(ctx, lookPatience)
+	defer cancel()
+	// One that does not answer keeps its last count, and its failure says why.
+	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
+		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
+		if err == nil && p.Begun && p.Waiting == "" {
+			q.account = p.Account
+		}
+		return nil
+	})
 }
 
 // account completes the result with a line for each queue, and with the reasons for what is lacking.

@@ -149,7 +149,7 @@ func (r *restoration) write(ctx context.Context, q *destination, b archive.Block
 	}
 	_, err := r.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Data: data, Spare: !r.rehearsal && !state.IsHistoryQueue(q.Name.Name),
+		Data: data, Spare: !r.rehearsal && !r.AllowOverflow && !state.IsHistoryQueue(q.Name.Name),
 	})
 	if err != nil {
 		return err

@@ -31,15 +31,18 @@ func (r *restoration) foreseeLimits(ctx context.Context) error {
 	return err
 }
 
-// checkRoom refuses to append to a queue whose own messages would be pushed out: no backup has those. The history of
-// an exchange is only a copy, and is there to be pushed out.
+// checkRoom refuses to append to a queue whose own messages would be pushed out: no backup has those.
 func (r *restoration) checkRoom(ctx context.Context) error {
-	const cure = "raise the limit, or use --queue with --to-queue, or --if-not-empty replace"
+	const cure = "raise the limit, or use --queue with --to-queue, or --if-not-empty replace; " +
+		"--allow-overflow accepts the loss"
+	if r.AllowOverflow {
+		return nil
+	}
 	for _, q := range r.active() {
 		if err := r.checkRoomForRest(ctx, q); err != nil {
 			return err
 		}
-		if r.IfNotEmpty != Append || q.occupied == 0 || state.IsHistoryQueue(q.Name.Name) {
+		if r.IfNotEmpty != Append || q.occupied == 0 {
 			continue
 		}
 		now := r.records[q.Name]

@@ -40,7 +40,17 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.foreseeLimits(ctx); err != nil {
 		return err
 	}
-	return r.checkRoom(ctx)
+	if err := r.checkRoom(ctx); err != nil {
+		return err
+	}
+	if err := r.planSites(); err != nil {
+		return err
+	}
+	if err := r.checkReach(ctx); err != nil {
+		return err
+	}
+	r.planPositions()
+	return nil
 }
 
 // checkNewName refuses to declare a queue that no application could declare.
@@ -210,6 +220,8 @@ func (r *restoration) planObjects(ctx context.Context) error {
 		return err
 	}
 	r.checkTransient(present)
+	r.checkBound(slices.Concat(present, absent))
+	r.twins = catalog.Twins(r.wanted, present)
 	r.planRights(all, present, absent)
 	for _, o := range absent {
 		r.tellOfShovel(o)
@@ -257,6 +269,22 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 			q.failure = errNoQueue
 			r.announce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
 				"or use --queue with --to-queue)", q.Name))
+		}
+	}
+}
+
+// checkBound names the delayed exchanges that get messages and have no binding. objects are all that the cluster will have.
+func (r *restoration) checkBound(objects []catalog.Object) {
+	bound := map[archive.Name]bool{}
+	for _, o := range objects {
+		if source, ok := catalog.SourceOf(o); ok {
+			bound[archive.Name{VHost: o.VHost, Name: state.HoldingQueue(source)}] = true
+		}
+	}
+	for _, q := range r.active() {
+		if name := q.Name.Name; state.IsHoldingQueue(name) && !state.IsHistoryQueue(name) && !bound[q.Name] {
+			r.announce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
+				"an alternate exchange (bind the queues, and restore it again)", q.Name))
 		}
 	}
 }

@@ -33,6 +33,8 @@ type RestoreOptions struct {
 	IfNotEmpty IfNotEmpty
 	MapNodes   map[string]string // see admin.DefinitionsFile
 	DryRun     bool
+	// AllowOverflow lets the restore push other messages over a length limit.
+	AllowOverflow bool
 	Meter
 	// Waiting, if not nil, is told why a queue has begun to wait. It may be called from several goroutines.
 	Waiting func(queue archive.Name, reason string)
@@ -96,6 +98,9 @@ type restoration struct {
 	queues    []*destination
 	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
 	wanted, early, late []catalog.Object
+	// twins are the shovels and upstreams that the cluster has already. paused are removed while their streams are filled.
+	twins  []catalog.Twin
+	paused []catalog.Object
 	// revokes: guest is to lose the permission that a new cluster gives it.
 	revokes bool
 	// announced are the obstacles that were told. Definitions are checked more than once.
@@ -110,7 +115,7 @@ type restoration struct {
 }
 
 // Restore brings a backup back into a running cluster. It creates the definitions that the cluster lacks, and changes
-// none that somebody has made there. After an error or a crash the same call goes on where this one was. Errors:
+// the value of none that is there. After an error or a crash the same call goes on where this one was. Errors:
 // *SelectionError, *NotEmptyError, and others.
 func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored, error) {
 	if err := o.Normalise(); err != nil {
@@ -142,6 +147,7 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		err = r.define(ctx, slices.Concat(r.early, r.late), defineMode{dryRun: true, announce: true, count: true})
 	} else {
 		err = r.carryOut(ctx)
+		r.countFailed(ctx)
 	}
 	if err == nil && r.rehearsal {
 		err = r.compare(ctx)
@@ -171,6 +177,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		return err
 	}
 	if err := r.revoke(ctx); err != nil {
+		return err
+	}
+	if err := r.pauseShovels(ctx); err != nil {
 		return err
 	}
 	if err := r.define(ctx, r.early, defineMode{announce: true, count: true}); err != nil {
@@ -297,13 +306,21 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	return nil
 }
 
-func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object, dryRun, survey bool) (defined admin.BackupDefined, _ error) {
-	packed, err := catalog.Pack(objects)
-	if err != nil {
-		return defined, err
+func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object, dryRun, survey bool) (admin.BackupDefined, error) {
+	return r.send(ctx, objects, r.definitions(dryRun, survey))
+}
+
+func (r *restoration) definitions(dryRun, survey bool) admin.BackupDefinitions {
+	return admin.BackupDefinitions{
+		DryRun: dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
 	}
-	request := admin.BackupDefinitions{
-		Packed: packed, DryRun: dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
+}
+
+func (r *restoration) send(
+	ctx context.Context, objects []catalog.Object, request admin.BackupDefinitions,
+) (defined admin.BackupDefined, err error) {
+	if request.Packed, err = catalog.Pack(objects); err != nil {
+		return defined, err
 	}
 	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		defined, err = admin.BackupDefine.Ask(ctx, n, request)

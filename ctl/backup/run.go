@@ -161,19 +161,20 @@ func (r *restoration) begin(ctx context.Context) error {
 	return nil
 }
 
-// conclude records that all queues were counted. After a whole backup of another cluster, this cluster is that one's
-// successor.
+// conclude records that all queues were counted. Once a whole backup of another cluster has come back with nothing left
+// out, this cluster is that one's successor.
 func (r *restoration) conclude(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
-	if len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
-		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster})
+	counted := !slices.ContainsFunc(r.queues, func(q *destination) bool { return q.skipped || len(q.damaged) > 0 })
+	if counted && len(r.out.Losses) == 0 && len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
+		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster, b.Cluster + "/" + b.ID})
 		slices.Sort(ids)
 		if err := r.setGlobal(ctx, admin.PredecessorsParameter, slices.Compact(ids)); err != nil {
 			return fmt.Errorf("record where the cluster's contents are from: %w", err)
 		}
 	}
 	// A repeat takes Counted for a success, so after a loss it has to look at the queues anew.
-	if !slices.ContainsFunc(r.queues, func(q *destination) bool { return q.skipped || len(q.damaged) > 0 }) {
+	if counted {
 		for _, q := range r.queues {
 			r.run.Counted = max(r.run.Counted, q.id)
 		}

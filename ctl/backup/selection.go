@@ -57,6 +57,9 @@ type shelf struct {
 	newest []*archive.Backup
 	// several: the directory has backups of more than one cluster.
 	several bool
+	// unreadable are the IDs of the backups that cannot be read, and are older than every readable one of the first of
+	// newest's cluster. They may be another cluster's.
+	unreadable []string
 	// notes are about the first of newest.
 	notes []string
 }
@@ -84,7 +87,11 @@ func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
 			return nil, fmt.Errorf("%w; --id chooses another backup", err)
 		}
 		if err != nil {
+			sh.unreadable = append(sh.unreadable, id)
 			continue
+		}
+		if len(sh.newest) > 0 && b.Cluster == sh.newest[0].Cluster {
+			sh.unreadable = nil
 		}
 		clusters[b.Cluster] = true
 		why := s.lackedBy(b)
@@ -128,11 +135,17 @@ func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
 	}
 }
 
-// choose returns the newest backup. Those of other clusters make it refuse, unless they were restored into the newest
-// one's cluster, or anyCluster is set.
+// choose returns the newest backup. Those of other clusters make it refuse, unless they were restored completely into
+// the newest one's cluster, or anyCluster is set.
 func (sh *shelf) choose(anyCluster bool) (*archive.Backup, error) {
 	b := sh.newest[0]
-	unrelated := func(other *archive.Backup) bool { return !slices.Contains(b.Predecessors, other.Cluster) }
+	unrelated := func(other *archive.Backup) bool { return !succeeds(b, other.Cluster+"/", other.ID) }
+	for _, id := range sh.unreadable {
+		if !anyCluster && !succeeds(b, "", id) {
+			return nil, noSuch("backup %s cannot be read and may be another cluster's, and nothing was restored; bring its "+
+				"files back, or choose the newest with --id %s (%d messages)", id, b.ID, b.Messages())
+		}
+	}
 	if !anyCluster && slices.ContainsFunc(sh.newest[1:], unrelated) {
 		lines := []string{fmt.Sprintf("%s has backups of %d clusters, and nothing was restored. Choose one:",
 			sh.dir.Path(), len(sh.newest))}
@@ -147,6 +160,14 @@ func (sh *shelf) choose(anyCluster bool) (*archive.Backup, error) {
 			"cluster, which --id chooses", b.ID, b.ClusterName))
 	}
 	return b, nil
+}
+
+// succeeds reports whether b's cluster has got the backup id, or a later one, of a predecessor whose entry has a prefix.
+func succeeds(b *archive.Backup, prefix, id string) bool {
+	return slices.ContainsFunc(b.Predecessors, func(entry string) bool {
+		_, restored, isBackup := strings.Cut(entry, "/")
+		return isBackup && strings.HasPrefix(entry, prefix) && restored >= id
+	})
 }
 
 // lastWith returns the ID of the newest backup of b's cluster before b that has each queue in full.

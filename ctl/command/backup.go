@@ -94,6 +94,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				text("to-queue", "restore the queue under this `NAME`"),
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
+				&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although other messages may be pushed over a length limit"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "read the backup, say what would be restored, and change nothing"},
 			})...),
 		},
@@ -303,8 +304,9 @@ func (c *backupCall) restore(ctx context.Context) error {
 	o := backup.RestoreOptions{
 		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
 		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
-		Obstacle: func(text string) { c.say("Warning: %s", text) },
-		Change:   func(text string) { c.say("Note: %s", text) },
+		AllowOverflow: c.cc.Bool("allow-overflow"),
+		Obstacle:      func(text string) { c.say("Warning: %s", text) },
+		Change:        func(text string) { c.say("Note: %s", text) },
 	}
 	if !slices.Contains([]backup.IfNotEmpty{backup.Refuse, backup.Append, backup.Replace, backup.Skip}, o.IfNotEmpty) {
 		return &cliUsageError{fmt.Sprintf("--if-not-empty is append, replace or skip, not %q", o.IfNotEmpty)}

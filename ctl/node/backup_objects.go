@@ -58,6 +58,15 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 			check.NoteShortQueues(&r, queues)
 			out.Limited = limitedQueues(queues)
 		}
+		if d.Origins != nil {
+			origins, err := catalog.Unpack(d.Origins)
+			if err != nil {
+				return out, admin.Errorf(admin.CodeBadRequest, "%v", err)
+			}
+			if out.Reached, err = a.reached(ctx, origins, r, now); err != nil {
+				return out, accessRefusal(err)
+			}
+		}
 		out.Report = r.Report
 		if d.DryRun {
 			return out, nil

@@ -1,0 +1,174 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+)
+
+// What a restore brings can move on to other queues, and push their messages over a limit. No backup has those.
+
+const overflowCure = "raise that limit or consume those messages, and restore again with --if-not-empty skip; " +
+	"--allow-overflow accepts the loss"
+
+// checkReach holds back the objects and the queues whose messages could push out those of a queue in the cluster.
+// Objects come first, since a shovel that is held back carries no restored message either.
+func (r *restoration) checkReach(ctx context.Context) error {
+	if r.rehearsal || r.AllowOverflow {
+		return nil
+	}
+	if err := r.holdBackFeeders(ctx); err != nil {
+		return err
+	}
+	return r.holdBackQueues(ctx)
+}
+
+// askForReach leaves the queues out that will have nothing but messages of the backup.
+func (r *restoration) askForReach(ctx context.Context, origins []catalog.Object) (defined admin.BackupDefined, err error) {
+	if len(origins) == 0 {
+		return defined, nil
+	}
+	request := r.definitions(true, true)
+	if request.Origins, err = catalog.Pack(origins); err != nil {
+		return defined, err
+	}
+	defined, err = r.send(ctx, slices.Concat(r.early, r.late), request)
+	onlyRestored := map[archive.Name]bool{}
+	for _, q := range r.active() {
+		resumed := q.earlier.Begun && uint64(q.earlier.Messages) <= q.earlier.Number
+		onlyRestored[q.Name] = r.purges(q) || resumed || q.unknown && r.out.Resumed
+	}
+	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupReached) bool {
+		return onlyRestored[nameOf(to.Queue)]
+	})
+	return defined, err
+}
+
+func nameOf(q admin.BackupQueue) archive.Name { return archive.Name{VHost: q.VHost, Name: q.Name} }
+
+// holdBackFeeders is about shovels and the like, of which nobody knows how much they bring.
+func (r *restoration) holdBackFeeders(ctx context.Context) error {
+	feeders := slices.DeleteFunc(slices.Concat(r.early, r.late), func(o catalog.Object) bool { return !catalog.Feeds(o) })
+	defined, err := r.askForReach(ctx, feeders)
+	if err != nil {
+		return err
+	}
+	var held []catalog.Object
+	for _, to := range defined.Reached {
+		for _, i := range to.ByAll {
+			held = append(held, feeders[i])
+			r.lose("%s is held back: its messages could push out %s; %s",
+				catalog.Describe(feeders[i]), endangered(to), overflowCure)
+		}
+	}
+	r.early, r.late = catalog.Without(r.early, held), catalog.Without(r.late, held)
+	return nil
+}
+
+// lose names at once what the restore will not give back.
+func (r *restoration) lose(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	r.announce(text)
+	r.out.Losses = append(r.out.Losses, text)
+}
+
+func endangered(to admin.BackupReached) string {
+	if !to.Known {
+		return fmt.Sprintf("those of %s, which has a length limit and does not answer", nameOf(to.Queue))
+	}
+	return fmt.Sprintf("the %d of %s, which has a length limit", to.Messages, nameOf(to.Queue))
+}
+
+// remaining is how many messages a queue has still to get.
+func (q *destination) remaining() uint64 {
+	if !q.earlier.Begun {
+		return q.readable()
+	}
+	return q.readable() - min(q.readable(), q.earlier.Number)
+}
+
+// holdBackQueues adds up, for each queue with a limit, what all restored queues can pass on to it.
+func (r *restoration) holdBackQueues(ctx context.Context) error {
+	queues := filter(r.active(), func(q *destination) bool { return q.remaining() > 0 })
+	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}
+	for i, q := range queues {
+		origins[i], byName[q.Name] = catalog.Object{Kind: catalog.Queue, VHost: q.VHost, Name: q.Name.Name}, q
+	}
+	defined, err := r.askForReach(ctx, origins)
+	if err != nil {
+		return err
+	}
+	rules := map[archive.Name]admin.BackupQueue{}
+	for _, l := range defined.Limited {
+		rules[nameOf(l)] = l
+	}
+	for _, to := range defined.Reached {
+		senders := map[*destination]uint64{}
+		for n, i := range slices.Concat(to.ByAll, to.ByLetters) {
+			q := queues[i]
+			if err := r.readAhead(ctx, q); err != nil {
+				return err
+			}
+			if senders[q] = q.remaining(); n >= len(to.ByAll) {
+				senders[q] = min(q.remaining(), q.letters(rules[q.Name]))
+			}
+		}
+		self := byName[nameOf(to.Queue)]
+		if self != nil {
+			if err := r.readAhead(ctx, self); err != nil {
+				return err
+			}
+			senders[self] = self.remaining()
+		}
+		if fits(to, senders) {
+			continue
+		}
+		for _, q := range r.active() {
+			if q != self && senders[q] > 0 {
+				r.holdBack(q, fmt.Sprintf("%d of its messages can move on and push out %s; %s",
+					senders[q], endangered(to), overflowCure))
+			}
+		}
+	}
+	return nil
+}
+
+// letters is how many of a queue's messages, at most, expire or exceed its limit. They must have been read ahead.
+func (q *destination) letters(rules admin.BackupQueue) uint64 {
+	n := q.readable() - min(q.readable(), q.contents.timeless)
+	if rules.MaxLength != nil {
+		n += q.readable() - min(q.readable(), uint64(*rules.MaxLength))
+	}
+	if rules.MaxBytes != nil && q.contents.bytes > *rules.MaxBytes {
+		return q.readable()
+	}
+	return n
+}
+
+// fits reports whether a queue has room for so many messages of each sender.
+func fits(to admin.BackupReached, senders map[*destination]uint64) bool {
+	messages, bytes := int64(to.Messages), int64(to.Bytes)
+	for q, n := range senders {
+		if n > 0 && !q.skipped && q.failure == nil {
+			messages += int64(n)
+			bytes += q.contents.bytes
+		}
+	}
+	bytes += overheadOf(to.Queue.Type) * messages
+	within := func(amount int64, limit *int64) bool { return limit == nil || amount <= *limit }
+	return to.Known && within(messages, to.Queue.MaxLength) && within(bytes, to.Queue.MaxBytes)
+}
+
+// holdBack leaves a restore that has begun in the queue unfinished, so that it can go on later.
+func (r *restoration) holdBack(q *destination, reason string) {
+	if !q.earlier.Begun {
+		r.refuse(q, "%s", reason)
+		return
+	}
+	q.failure = fmt.Errorf("it is held back: %s", reason)
+	r.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
+}

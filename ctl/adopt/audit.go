@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"warren/dataplane/amqp"
 )
 
 // A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
@@ -49,22 +47,11 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })
 }
 
-// auditStream counts what a stream has behind the part that was copied. If this node has not copied it, as after a forced
-// move, Warren's own end gives the least that is missing.
+// auditStream counts the messages of a stream that the other cluster lacks.
 func (c *carrier) auditStream(ctx context.Context, name string) error {
-	t := c.ledger.tally(name)
-	if !t.copied && !c.to.URI.Local {
-		return nil
-	}
-	end, err := c.from.StreamEnd(ctx, name, idle)
-	if err == nil && !t.copied {
-		t.copiedTo, err = c.to.StreamEnd(ctx, name, idle)
-		if amqp.Refused(err, amqp.NotFound) {
-			err = nil
-		}
-	}
+	p, err := c.examineStream(ctx, name)
 	if err == nil {
-		c.ledger.update(name, func(now *tally) { now.hidden = uint64(max(end-t.copiedTo, 0)) })
+		c.ledger.update(name, func(t *tally) { t.hidden = uint64(p.before(p.sourceEnd)) })
 	}
 	return err
 }

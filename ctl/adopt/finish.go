@@ -69,7 +69,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if err := queuesEmpty(ctx, other, all, ignoreClients); err != nil {
 		return err
 	}
-	if streams := names(all, queue.isStream); r.Here && len(streams) > 0 {
+	if streams := names(all, queue.isStream); len(streams) > 0 {
 		return s.streamsCopied(ctx, r.vhost, streams)
 	}
 	return nil
@@ -102,8 +102,7 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 	})
 }
 
-// streamsCopied has the mover count again. Both clusters may have appended to a stream, so only the mover knows where
-// its copy ended.
+// streamsCopied has the mover count again. It knows where its copy ended, or else compares the streams.
 func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
 	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
 	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
@@ -116,7 +115,7 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
 	})
 	if len(left) > 0 {
-		return fmt.Errorf("messages that were not copied are left in the streams %s; copy them with a shovel", some(left))
+		return fmt.Errorf("the cluster being retired has messages that the other lacks, in the streams %s; copy them with a shovel", some(left))
 	}
 	return err
 }

@@ -153,10 +153,8 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		r.Handover, err = false, j.sweep(ctx, c, from, r)
 		return r.Adoption, err
 	}
-	if r.Split() && r.Handover && !r.Here {
-		if err := j.takeLinks(ctx, r); err != nil {
-			return next, err
-		}
+	if err := j.relieve(ctx, r); err != nil {
+		return next, err
 	}
 	t, err := align(ctx, from, to)
 	if err != nil {

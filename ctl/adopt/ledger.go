@@ -42,12 +42,11 @@ type Ledger struct {
 type tally struct {
 	queue              // as it was listed last
 	found, moved, left uint64
-	hidden             uint64 // left where no round finds them; see audit
-	copied             bool   // of a stream: up to the source's offset copiedTo
-	copiedTo           int64
-	touched            bool      // its oldest messages may have left
-	size               int       // of its messages, as far as known; 0: unknown
-	carried            time.Time // when the mover last consumed from it
+	hidden             uint64      // left where no round finds them; see audit
+	checkpoint         *checkpoint // of a stream; nil: it has to be compared
+	touched            bool        // its oldest messages may have left
+	size               int         // of its messages, as far as known; 0: unknown
+	carried            time.Time   // when the mover last consumed from it
 
 	problem  error // of the last attempt
 	since    time.Time
@@ -132,6 +131,15 @@ func (l *Ledger) moved(name string, n int) {
 // settled notes that a queue was emptied, or found empty.
 func (l *Ledger) settled(name string) {
 	l.update(name, func(t *tally) { t.problem, t.attempts, t.skipped, t.halted = nil, 0, false, false })
+}
+
+// note adds a line to the account, once.
+func (l *Ledger) note(text string) {
+	l.locked(func() {
+		if !slices.Contains(l.notes, text) {
+			l.notes = append(l.notes, text)
+		}
+	})
 }
 
 // attemptError is the failure of an attempt that had taken messages.
@@ -233,7 +241,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	case t.problem != nil:
 		row.Problem = t.problem.Error()
 	case t.hidden > 0 && t.isStream():
-		row.Problem = "a stream is copied only while no client publishes to it; copy the rest with a shovel"
+		row.Problem = "the other cluster's stream lacks them: they were not copied, or it has removed them since; a shovel can copy them"
 	case t.hidden > 0:
 		row.Problem = "no consumer can get them: a client holds them, or they are dead letters that wait for their target"
 	case t.capacity > 0 && t.left > 0:

@@ -60,6 +60,17 @@ func (l link) same(other link) bool {
 	return l.sameName(other) && json.Unmarshal(l.Value, &a) == nil && json.Unmarshal(other.Value, &b) == nil && reflect.DeepEqual(a, b)
 }
 
+// relieve prepares Warren's shovels during a move to Warren, and stops the old cluster's links before messages leave it.
+func (j *job) relieve(ctx context.Context, r record) error {
+	if r.Here {
+		return nil
+	}
+	if err := j.markShovels(ctx, r); err != nil || !r.Split() || !r.Handover {
+		return err
+	}
+	return j.takeLinks(ctx, r)
+}
+
 // takeLinks clears the old cluster's shovels and upstreams, as far as Warren has them.
 func (j *job) takeLinks(ctx context.Context, r record) error {
 	ours := j.links(r.vhost)
@@ -87,7 +98,7 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 		if slices.ContainsFunc(left, l.sameName) {
 			return fmt.Errorf("%s '%s' is still in the old cluster, although its HTTP API has agreed to clear it", l.Component, l.Name)
 		}
-		j.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and runs in Warren", l.Component, l.Name))
+		j.ledger.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and runs in Warren", l.Component, l.Name))
 	}
 	return nil
 }
@@ -117,20 +128,12 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	}
 	for _, l := range set {
 		if !slices.ContainsFunc(theirs, l.sameName) { // or it has done its work at once
-			j.note(fmt.Sprintf("%s '%s' was set in the old cluster, which does not list it", l.Component, l.Name))
+			j.ledger.note(fmt.Sprintf("%s '%s' was set in the old cluster, which does not list it", l.Component, l.Name))
 			continue
 		}
-		j.note(fmt.Sprintf("%s '%s' runs in the old cluster again", l.Component, l.Name))
+		j.ledger.note(fmt.Sprintf("%s '%s' runs in the old cluster again", l.Component, l.Name))
 	}
 	return faults, nil
-}
-
-func (j *job) note(text string) {
-	j.ledger.locked(func() {
-		if !slices.Contains(j.ledger.notes, text) {
-			j.ledger.notes = append(j.ledger.notes, text)
-		}
-	})
 }
 
 // handOver gives the links to the home of a record that has settled, and reports whether all are there.

@@ -13,7 +13,10 @@ import (
 )
 
 // risks are the names that --accept takes (docs/moving.md, What needs care).
-var risks = []string{"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types"}
+var risks = []string{
+	"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types",
+	"stream-shovels",
+}
 
 // lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
 const lowDeliveryLimit = 5
@@ -37,6 +40,10 @@ type estate struct {
 	topology  topology
 	consumers []consumer
 	links     []link
+	// streamShovels are the names of those links that may read a stream.
+	streamShovels []string
+	// forgetful: Warren cannot note that a shovel has run before.
+	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
 	back  bool
@@ -50,6 +57,7 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 	if err == nil {
 		e.links, err = home.links(ctx)
 	}
+	e.streamShovels = streamShovels(ctx, home, e.links)
 	return e, err
 }
 
@@ -98,6 +106,7 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
+	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 	add("hash-order", "waiting messages stay in their queue, and the later ones of their key may reach another; let the queues get empty first",
 		shards.disordered(e.queues))
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
@@ -112,8 +121,21 @@ func (e estate) findings() (all []finding) {
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
 		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
+	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all
+}
+
+func (e estate) fateOfStreamShovels() string {
+	const cure = "; with a recent number as x-stream-offset they begin there"
+	switch {
+	case e.back:
+		return "shovels from a stream lose their offset, and skip messages if they begin at the stream's end" + cure
+	case e.forgetful:
+		return "shovels from a stream lose their offset, and may skip messages until the feature flag " +
+			state.FeatureRelease3 + " is enabled" + cure
+	}
+	return "shovels from a stream lose their offset, and copy the whole stream again so that they skip nothing" + cure
 }
 
 func pick[T any](all []T, f func(T) (name string, ok bool)) (out []string) {

@@ -83,9 +83,11 @@ func (s *Service) dialer() bridge.Dialer {
 }
 
 // upToDate reports whether every node knows the fields of the record that earlier releases drop.
-func (s *Service) upToDate() (enabled bool) {
-	s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureBridges) })
-	return enabled
+func (s *Service) upToDate() bool { return s.enabled(state.FeatureBridges) }
+
+func (s *Service) enabled(flag string) (is bool) {
+	s.View(func(st *state.State) { is = st.FeatureEnabled(flag) })
+	return is
 }
 
 func (s *Service) old(r record) old {
@@ -201,6 +203,11 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true})
 		return report, err
 	case c.Force && !there:
+		if !c.Back {
+			if err := s.markShovels(ctx, r); err != nil {
+				return report, err
+			}
+		}
 		report, r.Adoption = s.alignIfPossible(ctx, r), r.SettledAt(!c.Back)
 	case c.Force, there && r.Phase == parameter.Preparing:
 		r.Adoption = r.SettledAt(!c.Back)
@@ -256,6 +263,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 		return report, err
 	}
 	e, err := survey(ctx, home, has)
+	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if e.back = c.Back; err == nil {
 		e.types, err = other.exchangeTypes(ctx)
 	}

@@ -15,6 +15,10 @@ import (
 // side is a virtual host in one of the two clusters.
 type side interface {
 	dial(ctx context.Context) (*bridge.Connection, error)
+	// in is another virtual host of the same cluster.
+	in(vhost string) side
+	// outward reaches other brokers.
+	outward() bridge.Dialer
 	// queues lists all queues; with figures, which takes longer, also their sizes.
 	queues(ctx context.Context, figures bool) ([]queue, error)
 	// topology is the part that moves.

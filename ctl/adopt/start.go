@@ -131,6 +131,7 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 // apply deletes and imports, and writes records with the import. It does nothing if the import would be refused. What the old cluster has
 // declared anew with other properties is replaced; differing names what Warren has with other properties for another reason.
 func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
+	o.Adopted = true
 	trial, err := s.Import(ctx, p.definitions, true, o)
 	if err != nil || trial.Report.Refused > 0 && !o.Skip {
 		return trial.Report, nil, err
@@ -249,6 +250,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		return r, err
 	}
 	e, err := survey(ctx, s.old(r), theirs)
+	e.forgetful = !s.enabled(state.FeatureRelease3)
 	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
 	for _, f := range e.findings() {
 		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))

@@ -97,6 +97,11 @@ func TestRisks(t *testing.T) {
 		"auto-ack":         {totals: `[{"name":"q"}]`, "/api/consumers/v": `[{"queue":{"name":"q"},"ack_required":false}]`},
 		"delayed":          {exchanges: `[{"name":"q","type":"x-delayed-message"}]`},
 		"links":            {"/api/parameters": `[{"vhost":"v","component":"shovel","name":"q","value":{"src-exchange":"x"}}]`},
+		"stream-shovels": {
+			"/api/parameters": `[{"vhost":"v","component":"shovel","name":"q",
+				"value":{"src-uri":"amqp:///w","src-queue":"log","dest-uri":"amqp://"}}]`,
+			"/api/queues/w": `[{"name":"log","type":"stream"}]`,
+		},
 		"hash-order": {
 			totals: `[{"name":"s","messages":1}]`, "/api/queues/v": `[{"name":"s"}]`,
 			exchanges: `[{"name":"q","type":"x-consistent-hash"},{"name":"f","type":"fanout"}]`,

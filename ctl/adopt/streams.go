@@ -3,7 +3,10 @@ package adopt
 import (
 	"context"
 	"errors"
+	"fmt"
+	"hash/maphash"
 	"sync"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
@@ -11,9 +14,37 @@ import (
 	"warren/dataplane/stream"
 )
 
-// A stream is copied, not emptied. The copy goes on where the destination ends, so it can be repeated at any time (adoption.md, Streams).
+// A stream is copied, not emptied. The copy takes what the destination lacks, so it can be repeated at any time
+// (adoption.md, Streams).
 
 func (q queue) isStream() bool { return q.Type == "stream" }
+
+var (
+	errStreamSilent = errors.New("the stream has stopped delivering before its end")
+	fingerprintSeed = maphash.MakeSeed()
+)
+
+// markOf leaves out the headers and the exchange, which change on the way back.
+func markOf(d *amqp.Received) mark {
+	offset, _ := bridge.Offset(d)
+	id := amqp.EditProperties(d.Properties).Text(amqp.PropMessageID)
+	both := [2]uint64{maphash.Bytes(fingerprintSeed, d.Body), maphash.String(fingerprintSeed, id)}
+	return mark{offset, maphash.Comparable(fingerprintSeed, both)}
+}
+
+// checkpoint spares the next round a comparison: the destination has the source's messages up to last.
+type checkpoint struct {
+	last           mark
+	destinationEnd int64 // at least
+}
+
+// streamPair is a stream in both clusters, as of one look.
+type streamPair struct {
+	*carrier
+	name                      string
+	sourceEnd, destinationEnd int64
+	difference
+}
 
 // copyStreams brings the destination's streams up to date, in rounds until one finds at most so many messages. Unlike a
 // queue, a stream is never given up: new messages would take the offsets of those that are missing.
@@ -31,45 +62,160 @@ func (c *carrier) copyStreams(ctx context.Context, streams []string, most int64)
 	})
 }
 
-// copyStream copies what the source has now, and returns by how many offsets the destination was behind.
+// copyStream copies what the destination lacks now, and returns how many offsets that was.
 func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err error) {
-	var have int64
-	var errHave error
-	var asking sync.WaitGroup
-	asking.Go(func() { have, errHave = c.to.StreamEnd(ctx, name, idle) })
-	end, err := c.from.StreamEnd(ctx, name, idle)
-	asking.Wait()
-	if err = errors.Join(err, errHave); err != nil {
-		return 0, err
-	}
-	c.ledger.update(name, func(t *tally) { t.copied, t.copiedTo = true, end })
-	if end <= have {
-		return 0, nil
-	}
-	source, err := c.from.Channel()
+	p, err := c.examineStream(ctx, name)
 	if err != nil {
 		return 0, err
 	}
-	defer source.Close()
-	to := c.addresser(name)
+	if found = p.before(p.sourceEnd); found == 0 {
+		return 0, nil
+	}
+	c.ledger.update(name, func(t *tally) { t.checkpoint = nil }) // after a failure it is unknown what has arrived
+	return found, p.copy(ctx)
+}
+
+// examineStream finds out what the destination lacks. A stream that it does not have lacks everything.
+func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair, err error) {
+	p = &streamPair{carrier: c, name: name}
+	var errDestination error
+	var asking sync.WaitGroup
+	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
+	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
+	asking.Wait()
+	if c.sweeping && amqp.Refused(errDestination, amqp.NotFound) {
+		errDestination = nil
+	}
+	if err = errors.Join(err, errDestination); err != nil {
+		return nil, err
+	}
+	if at := c.ledger.tally(name).checkpoint; at != nil {
+		if holds, err := p.holds(ctx, *at); holds || err != nil {
+			p.difference = lacksFrom(at.last.offset + 1)
+			return p, err
+		}
+	}
+	return p, p.compare(ctx)
+}
+
+// holds reports whether the streams are still those of a checkpoint. Once the destination serves, its clients may do
+// with theirs what they like.
+func (p *streamPair) holds(ctx context.Context, at checkpoint) (bool, error) {
+	if p.sourceEnd <= at.last.offset || p.destinationEnd < at.destinationEnd && !p.sweeping {
+		return false, nil
+	}
+	d, err := p.from.StreamMessage(ctx, p.name, at.last.offset)
+	return d != nil && markOf(d) == at.last, err
+}
+
+// compare reads both streams, and sets a checkpoint if nothing is lacking.
+func (p *streamPair) compare(ctx context.Context) error {
+	source, destination := p.reader(ctx, p.from, p.sourceEnd), p.reader(ctx, p.to, p.destinationEnd)
+	p.difference = compare(source, destination)
+	var at *checkpoint
+	if p.before(p.sourceEnd) == 0 {
+		if last := source.at(max(p.sourceEnd-1, 0)); len(last) > 0 {
+			at = &checkpoint{last[0], p.destinationEnd}
+		}
+	}
+	if err := errors.Join(source.err, destination.err); err != nil {
+		return fmt.Errorf("compare the stream in both clusters: %w", err)
+	}
+	p.ledger.update(p.name, func(t *tally) { t.checkpoint = at })
+	if p.outdated > 0 {
+		p.ledger.note(fmt.Sprintf("stream '%s': messages are not copied that are older than the oldest which its "+
+			"retention has left in the other cluster", p.name))
+	}
+	return nil
+}
+
+// reader reads the stream in one cluster, up to an end.
+func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64) *markReader {
+	return &markReader{read: func(from int64, most int) (marks []mark, err error) {
+		if from >= end {
+			return nil, nil
+		}
+		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, Moved: func(int) {}, Refused: func(error) {}}
+		err = p.follow(ctx, c, from, flow, func(d *amqp.Received) (_ bridge.Letter, enough bool) {
+			m := markOf(d)
+			if m.offset >= from && m.offset < end && len(marks) < most {
+				marks = append(marks, m)
+			}
+			return bridge.Letter{Drop: true}, len(marks) == most || m.offset >= end-1
+		})
+		p.ledger.locked(func() { p.ledger.progress = time.Now() })
+		return marks, err
+	}}
+}
+
+// follow runs a flow from an offset of the stream until address has had enough. What is under way then is still handled.
+func (p *streamPair) follow(
+	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
+	address func(*amqp.Received) (l bridge.Letter, enough bool),
+) error {
+	reached, done := make(chan struct{}), false
+	flow.Queue, flow.Arguments = p.name, amqp.Table{stream.OffsetHeader: from}
+	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamPatience, reached
+	flow.Address = func(d *amqp.Received) bridge.Letter {
+		l, enough := address(d)
+		if enough && !done {
+			done = true
+			close(reached)
+		}
+		return l
+	}
+	err := c.Do(func(ch *amqp.OutboundChannel) error {
+		flow.Source = ch
+		return flow.Run(ctx)
+	})
+	if err == nil && !done {
+		return errStreamSilent
+	}
+	return err
+}
+
+// copy appends the lacking messages to the destination. Each keeps its offset in Warren unless that is taken.
+func (p *streamPair) copy(ctx context.Context) error {
+	to := p.addresser(p.name)
 	defer to.close()
 	to.hashes = nil // a message keeps its stream, or it would not keep its offset
-	reached := make(chan struct{})
-	reach := sync.OnceFunc(func() { close(reached) })
-	flow := bridge.Flow{
-		Source: source, Queue: name, Arguments: amqp.Table{stream.OffsetHeader: have}, Window: window, Count: -1, Mode: transfer.OnConfirm,
-		Open: to.open, Prepare: to.prepare, Attempts: 1, Idle: bridge.StreamPatience, Pause: reached, Refused: c.refused,
-		Moved: func(n int) {
-			c.ledger.update(name, func(t *tally) { t.found += uint64(n) })
-			c.ledger.moved(name, n)
-			c.moved(n)
-		},
-		Address: func(d *amqp.Received) bridge.Letter {
-			if offset, _ := bridge.Offset(d); offset >= end-1 {
-				reach()
-			}
-			return to.address(d)
-		},
+	at, next, displaced := checkpoint{destinationEnd: p.destinationEnd}, p.destinationEnd, false
+	var underWay []bool // whether each delivery is copied
+	flow := bridge.Flow{Window: window, Open: to.open, Prepare: to.prepare, Attempts: 1, Refused: p.refused}
+	flow.Moved = func(n int) {
+		copied := len(except(underWay[:n], func(is bool) bool { return !is }))
+		underWay = underWay[n:]
+		at.destinationEnd += int64(copied)
+		p.ledger.update(p.name, func(t *tally) { t.found += uint64(copied) })
+		p.ledger.moved(p.name, copied)
+		p.moved(copied)
+		if displaced && copied > 0 {
+			displaced = false
+			p.ledger.note(fmt.Sprintf("stream '%s' has other messages at the same offsets in the two clusters. Those that "+
+				"were lacking follow behind them, at new offsets", p.name))
+		}
 	}
-	return end - have, flow.Run(ctx)
+	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqp.Received) (bridge.Letter, bool) {
+		at.last = markOf(d)
+		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
+		if underWay = append(underWay, lacks); !lacks {
+			return bridge.Letter{Drop: true}, enough
+		}
+		l := to.address(d)
+		if at.last.offset < next && l.Err == nil {
+			displaced = true
+			edited := amqp.EditProperties(l.Properties)
+			edited.SetHeader(stream.OffsetHeader, next)
+			l.Properties, l.Err = edited.Bytes()
+		}
+		if p.to.URI.Local { // RabbitMQ can only append
+			next = max(next, at.last.offset)
+		}
+		next++
+		return l, enough
+	})
+	if err == nil {
+		p.ledger.update(p.name, func(t *tally) { t.checkpoint = &at })
+	}
+	return err
 }

@@ -29,6 +29,8 @@ type Options struct {
 	// Single: the entries are declarations of single objects, not a file. Types of queues that Warren does not have are refused, and nothing
 	// is left out.
 	Single bool
+	// Adopted: the entries are those of an adoption, whose shovels wait for the switch.
+	Adopted bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.

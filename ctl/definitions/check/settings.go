@@ -68,7 +68,7 @@ func (c *checker) parameter(d admin.Definition) error {
 	if err := c.replace(set, subject(d), exists, different(exists && was.Value != set.Value, "value")); err != nil {
 		return err
 	}
-	if p.Component == "shovel" && !exists && !c.o.Single {
+	if p.Component == "shovel" && !exists && !c.o.Single && !c.o.Adopted {
 		c.change(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}
 	return nil

@@ -167,6 +167,13 @@ func (s *shovel) isStream(queue string) (is bool, err error) {
 	return is, err
 }
 
+// declaresSource reports whether a missing source is declared. A stream that was deleted must not come back as a queue
+// of another type, which would keep its owner from declaring it again.
+func (s *shovel) declaresSource(queue string) bool {
+	wasStream := strings.HasPrefix(s.position.read().Source, fmt.Sprintf("%q %q ", s.from.VHost, queue))
+	return !s.Source.Predeclared && (!wasStream || s.Source.QueueArgs[state.ArgQueueType] == "stream")
+}
+
 // streamName is state.Position.Source. It has three lines: the stream with its first offset, its cluster's name, and
 // that cluster's addresses.
 func (s *shovel) streamName(queue string) string {
@@ -244,7 +251,8 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	unknown := at.Source == state.UnknownPosition(queue).Source
 	if unknown {
 		s.progress.Warn("shovel copies messages of its stream again, so that it skips none",
-			fmt.Errorf("it has changed node without the feature flag %s, and its offset is unknown", state.FeatureRelease3))
+			fmt.Errorf("its offset is unknown: it was adopted, or has changed node without the feature flag %s",
+				state.FeatureRelease3))
 	}
 	_, named := start.(string)
 	switch {

@@ -193,7 +193,8 @@ func (s *shovel) followQueue(ctx context.Context) error {
 		return s.atSource(err)
 	}
 	defer in.Close()
-	q, err := s.from.EnsureQueue(cmp.Or(*s.Source.Queue, last), s.Source.Predeclared, s.Source.QueueArgs)
+	name := cmp.Or(*s.Source.Queue, last)
+	q, err := s.from.EnsureQueue(name, !s.declaresSource(name), s.Source.QueueArgs)
 	if err != nil {
 		return s.atSource(err)
 	}

@@ -1,0 +1,177 @@
+package adopt
+
+import "math"
+
+// Equal offsets of two streams need not hold equal messages: either stream may have been declared anew, have lost its
+// head, or have had publishers of its own. So the streams are compared by their messages (adoption.md, Streams).
+
+const (
+	// headLength is how many of a stream's oldest messages are looked for in the other one.
+	headLength = 16
+	// batchLength is how many marks are read at once.
+	batchLength = 1 << 14
+	// mostUnmatched bounds the memory of a comparison. Beyond it, messages are copied although the destination may have them.
+	mostUnmatched = 1 << 17
+)
+
+// mark stands for a message of a stream.
+type mark struct {
+	offset      int64
+	fingerprint uint64
+}
+
+// markReader goes through a stream. After an error it behaves as at the stream's end.
+type markReader struct {
+	// read returns up to most marks from an offset on, and none only at the end.
+	read  func(from int64, most int) ([]mark, error)
+	next  int64
+	batch []mark
+	ended bool
+	err   error
+}
+
+// at returns a few marks from an offset on.
+func (r *markReader) at(offset int64) (marks []mark) {
+	if r.err == nil {
+		marks, r.err = r.read(offset, headLength)
+	}
+	return marks
+}
+
+func (r *markReader) seek(offset int64) { r.next, r.batch, r.ended = offset, nil, false }
+
+func (r *markReader) pop() (m mark, ok bool) {
+	if len(r.batch) == 0 && !r.ended && r.err == nil {
+		r.batch, r.err = r.read(r.next, batchLength)
+		r.ended = len(r.batch) == 0
+	}
+	if len(r.batch) == 0 {
+		return m, false
+	}
+	m, r.batch = r.batch[0], r.batch[1:]
+	r.next = m.offset + 1
+	return m, true
+}
+
+// locate finds the head of the other stream. At another offset than its own, a head with equal messages proves nothing.
+// With whole, neither does a part of it.
+func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) {
+	if there := r.at(head[0].offset); agree(there, head) && there[0].offset == head[0].offset {
+		return head[0].offset, true
+	}
+	distinct := map[uint64]bool{}
+	for _, m := range head {
+		distinct[m.fingerprint] = true
+	}
+	if len(distinct) < len(head) {
+		return 0, false
+	}
+	r.seek(0)
+	for m, ok := r.pop(); ok; m, ok = r.pop() {
+		if m.fingerprint == head[0].fingerprint {
+			there := r.at(m.offset)
+			return m.offset, !whole || len(there) >= len(head) && agree(there, head)
+		}
+	}
+	return 0, false
+}
+
+// agree reports whether two runs have the same messages, as far as both go.
+func agree(a, b []mark) bool {
+	for i := range min(len(a), len(b)) {
+		if a[i].fingerprint != b[i].fingerprint {
+			return false
+		}
+	}
+	return len(a) > 0 && len(b) > 0
+}
+
+// span is the offsets from first to before end.
+type span struct{ first, end int64 }
+
+// difference is what a destination lacks of a source.
+type difference struct {
+	// lacking are in order. The last one has no end: it covers what the source gets after the comparison.
+	lacking []span
+	// outdated is how many of the source's offsets lie before the oldest message that the destination retains.
+	outdated int64
+}
+
+func lacksFrom(offset int64) difference { return difference{lacking: []span{{offset, math.MaxInt64}}} }
+
+// before counts the lacking offsets below end.
+func (d difference) before(end int64) (n int64) {
+	for _, s := range d.lacking {
+		n += max(min(s.end, end)-s.first, 0)
+	}
+	return n
+}
+
+// lacks is asked with rising offsets, and forgets the spans that they have passed.
+func (d *difference) lacks(offset int64) bool {
+	for d.lacking[0].end <= offset {
+		d.lacking = d.lacking[1:]
+	}
+	return d.lacking[0].first <= offset
+}
+
+// compare finds the messages of source that destination lacks. In doubt a message is lacking. The result is void if
+// either reader has an error.
+func compare(source, destination *markReader) difference {
+	ours := source.at(0)
+	if len(ours) == 0 {
+		return lacksFrom(0)
+	}
+	first, theirs := ours[0].offset, destination.at(0)
+	if len(theirs) == 0 {
+		return lacksFrom(first)
+	}
+	if theirs[0].offset > 0 { // its retention has removed messages, which must not come back
+		if offset, found := source.locate(theirs, true); found {
+			d := subtract(source, offset, destination, 0)
+			d.outdated = offset - first
+			return d
+		}
+	}
+	if first == 0 {
+		return subtract(source, 0, destination, 0)
+	}
+	// What the source has removed must not stand in for equal messages that it has now.
+	if offset, found := destination.locate(ours, false); found {
+		return subtract(source, first, destination, offset)
+	}
+	return lacksFrom(first)
+}
+
+// subtract lets each message of the destination stand for one equal message of the source. While the streams agree, it
+// reads them side by side and remembers nothing.
+func subtract(source *markReader, from int64, destination *markReader, start int64) (d difference) {
+	source.seek(from)
+	destination.seek(start)
+	unmatched := map[uint64]int{}
+	for len(d.lacking) < mostUnmatched && (len(unmatched) > 0 || !destination.ended) {
+		m, ok := source.pop()
+		if !ok {
+			break
+		}
+		for unmatched[m.fingerprint] == 0 && len(unmatched) < mostUnmatched {
+			other, ok := destination.pop()
+			if !ok {
+				break
+			}
+			unmatched[other.fingerprint]++
+		}
+		switch last := len(d.lacking) - 1; {
+		case unmatched[m.fingerprint] > 1:
+			unmatched[m.fingerprint]--
+		case unmatched[m.fingerprint] == 1:
+			delete(unmatched, m.fingerprint)
+		case last >= 0 && d.lacking[last].end == m.offset:
+			d.lacking[last].end++
+		default:
+			d.lacking = append(d.lacking, span{m.offset, m.offset + 1})
+		}
+	}
+	d.lacking = append(d.lacking, span{source.next, math.MaxInt64})
+	return d
+}

@@ -1,0 +1,125 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/stream"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// How far a shovel of RabbitMQ has come is known only to its process, and cannot be given to one (adoption.md, Shovels).
+
+// shovel returns the settings of a link that is a shovel.
+func (l link) shovel() (s parameter.Shovel, ok bool) {
+	if l.Component != parameter.ComponentShovel {
+		return s, false
+	}
+	s, err := parameter.ParseShovel(string(l.Value))
+	return s, err == nil // the import reports what cannot be read
+}
+
+// counts reports whether a link is a shovel that ends after so many messages.
+func (l link) counts() bool {
+	s, ok := l.shovel()
+	return ok && (s.Count > 0 || s.WholeQueue)
+}
+
+// streamShovels names the shovels whose source is a stream, or cannot be asked.
+func streamShovels(ctx context.Context, home side, links []link) []string {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	found := make([]string, len(links))
+	var asking errgroup.Group
+	asking.SetLimit(lanes)
+	for i, l := range links {
+		s, ok := l.shovel()
+		if !ok || s.Source.Queue == nil {
+			continue
+		}
+		asking.Go(func() error {
+			if is, err := readsStream(ctx, home, s); err != nil {
+				found[i] = l.Name + " (perhaps: its source cannot be asked)"
+			} else if is {
+				found[i] = l.Name
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // none fails
+	return slices.DeleteFunc(found, func(name string) bool { return name == "" })
+}
+
+func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, error) {
+	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
+		return true, nil
+	}
+	if len(s.Source.URIs) == 0 {
+		return false, nil
+	}
+	if uri := s.Source.URIs[0]; uri.Local {
+		all, err := home.in(cmp.Or(uri.VHost, "/")).queues(ctx, false)
+		return slices.Contains(names(all, queue.isStream), *s.Source.Queue), err
+	}
+	c, err := home.outward().DialAny(ctx, s.Source.URIs, 0, "/", moverName)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	is, err := c.IsStream(*s.Source.Queue)
+	if amqp.Refused(err, amqp.NotFound) {
+		return false, nil
+	}
+	return is, err
+}
+
+func (o old) in(vhost string) side {
+	o.vhost = vhost
+	return o
+}
+
+func (h here) in(vhost string) side {
+	h.vhost = vhost
+	return h
+}
+
+func (o old) outward() bridge.Dialer { return o.dialer }
+
+func (h here) outward() bridge.Dialer { return h.dialer() }
+
+// markShovels comes before Warren runs the shovels that it has from the old cluster. One from a stream then begins at
+// the stream's first message instead of its end. A position from an earlier time in Warren may be of another source.
+func (s *Service) markShovels(ctx context.Context, r record) error {
+	var marks []*state.ReplaceParameter
+	s.View(func(st *state.State) {
+		if !st.FeatureEnabled(state.FeatureRelease3) {
+			return
+		}
+		for _, p := range st.Parameters(r.vhost) {
+			settings, ok := link{p.Component, p.Name, []byte(p.Value)}.shovel()
+			_, imported := r.Imported[keyOf(p.Component, p.Name)]
+			if !ok || !imported || settings.Source.Queue == nil {
+				continue
+			}
+			unknown := state.UnknownPosition(*settings.Source.Queue)
+			if p.Position != nil && *p.Position == unknown {
+				continue
+			}
+			set := state.SetParameter{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Position: &unknown}
+			marks = append(marks, &state.ReplaceParameter{Set: set, Version: p.Version, Term: p.Term})
+		}
+	})
+	for _, m := range marks {
+		if _, err := s.Propose(ctx, m); err != nil {
+			return fmt.Errorf("note that shovel '%s' has run in the old cluster: %w", m.Set.Name, err)
+		}
+	}
+	return nil
+}

@@ -83,8 +83,12 @@ var errStandstill = errors.New("the move that was called off makes no progress")
 // step does what a version of the record asks for, until there is another version.
 func (j *job) step(ctx context.Context, r record) error {
 	if r.version != j.version {
+		takesOver := j.version == 0 && r.term > r.version && r.Phase != parameter.Preparing
 		j.version, j.since = r.version, time.Now()
 		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
+		if takesOver {
+			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that", j.Self))
+		}
 		j.Log.Info("adoption phase begins", "vhost", j.vhost, "home", r.home(), "phase", r.Phase, "withheld", len(r.Withheld))
 	} else if r.Phase != parameter.Cutting {
 		pause(ctx, rest)

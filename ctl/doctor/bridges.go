@@ -2,10 +2,14 @@ package doctor
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/ctl/redact"
+	"warren/dataplane/broker/federation"
+	"warren/dataplane/broker/shovel"
 	"warren/metadata/bounds"
 )
 
@@ -56,4 +60,23 @@ func (e *examination) links() {
 		Cause: "The upstream cannot be reached, or refuses the link.",
 		Cure:  "Mend what the error names; the link then goes on by itself.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
+}
+
+// linkQueues finds messages that wait for a shovel or a link, of any cluster, which does not take them.
+func (e *examination) linkQueues() {
+	var unread subjects
+	for _, q := range e.Outlook.Queues {
+		ofLink := strings.HasPrefix(q.Name, federation.BufferPrefix) || strings.HasPrefix(q.Name, shovel.BufferPrefix)
+		if f := e.Figures[q.ID]; ofLink && strings.Contains(q.Name, " -> ") && f.Messages > 0 && f.Consumers == 0 {
+			unread.add(q.Vhost, q.Name, fmt.Sprintf("%d messages", f.Messages))
+		}
+	}
+	e.addAbout(unread, "queue of a shovel or link has messages and no consumer",
+		"queues of shovels or links have messages and no consumer", admin.Finding{
+			Kind: "link_queues_unread", Severity: admin.SeverityWarning,
+			Cause: "The shovel or link is not connected, or uses another queue now. A shovel's queue expires after a week.",
+			Cure:  "Look at it in the cluster that the queue's name gives. If it runs, empty this queue with a shovel and delete it.",
+		}, func(s admin.Subject) string {
+			return Command("rabbitmqctl", e.Cluster.Node, "list_queues", "-p", s.VHost, "name", "messages", "consumers")
+		})
 }

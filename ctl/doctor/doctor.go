@@ -52,8 +52,8 @@ type Report struct {
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
-	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "certificate",
-	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
+	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "link_queues_unread",
+	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -69,6 +69,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.policies()
 		e.shovels()
 		e.links()
+		e.linkQueues()
 		e.certificates()
 		e.revocationLists()
 		e.backups()

@@ -44,6 +44,11 @@ func reporting(change func(*Report)) func(*Facts) {
 	}
 }
 
+func linkQueue(name string, figures info.Figures) func(*Facts) {
+	figures.Known = true
+	return func(f *Facts) { f.Outlook.Queues[0].Name, f.Figures[1] = name, figures }
+}
+
 func validFor(d time.Duration) func(*Facts) {
 	return reporting(func(r *Report) { r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}} })
 }
@@ -90,6 +95,11 @@ func TestFindings(t *testing.T) {
 		{func(f *Facts) { delete(f.Reports, "b") }, "warning node_down"},
 		{reporting(func(r *Report) { r.Status.Running = false }), "warning node_starting"},
 		{reporting(func(r *Report) { r.Links = []info.FederationLink{{Error: "refused"}} }), "warning links_failing"},
+		{linkQueue("shovel: s -> far:/", info.Figures{Messages: 1}), "warning link_queues_unread"},
+		{linkQueue("federation: x -> far", info.Figures{Messages: 1}), "warning link_queues_unread"},
+		{linkQueue("federation: x -> far", info.Figures{Messages: 1, Consumers: 1}), ""},
+		{linkQueue("federation: x -> far", info.Figures{}), ""},
+		{linkQueue("orders", info.Figures{Messages: 1}), ""},
 		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "running"}} }), ""},
 		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "blocked"}} }), "warning shovels_failing"},
 		{func(f *Facts) { f.Shovels = []admin.QueueName{{Name: "nowhere"}} }, "warning shovels_failing"},

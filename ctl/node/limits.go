@@ -112,6 +112,11 @@ func (a *adapter) setGlobalParameter(ctx context.Context, p info.Parameter) erro
 	if err != nil {
 		return refusal(err)
 	}
+	if cmd.Name == state.ClusterNameParameter {
+		if err := a.mayRename(ctx, cmd.Text); err != nil {
+			return err
+		}
+	}
 	return a.propose(ctx, cmd)
 }
 

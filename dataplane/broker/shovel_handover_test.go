@@ -91,6 +91,21 @@ func TestShovelFromAStreamsEndSkipsNothingWithoutTheFlag(t *testing.T) {
 	}
 }
 
+func TestShovelWaitsForAStreamThatWasDeleted(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil)
+		setShovel(n, sourceHere+`,"src-queue":"events","reconnect-delay":1`)
+		c.publish("events", "1")
+		c.empties("ha.to", "1")
+		_, err := c.QueueDelete("events", false, false, false)
+		check(t, err)
+		time.Sleep(10 * time.Second)
+		c.declare("events", streamArgs(nil)).publish("events", "2")
+		time.Sleep(10 * time.Second)
+		c.empties("ha.to", "2")
+	})
+}
+
 func TestShovelTakesItsMessagesAlongToAnotherSource(t *testing.T) {
 	for name, tc := range map[string]struct {
 		source string

@@ -113,6 +113,7 @@ func (l *link) retire(ctx context.Context, name string, control *amqp.OutboundCh
 	}
 	l.dropInlets(name)
 	return l.up.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
+		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, ready))
 		flow := l.flow(in, name, l.forward)
 		flow.Count, flow.Idle = ready, time.Second
 		return true, flow.Run(ctx)

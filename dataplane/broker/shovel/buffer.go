@@ -270,6 +270,7 @@ func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 func (s *shovel) retire(ctx context.Context, earlier []string) error {
 	for _, name := range earlier {
 		err := s.from.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
+			s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, ready))
 			flow := s.flow(ctx, in, name)
 			flow.Count, flow.Idle, flow.Drained = ready, time.Second, nil
 			if s.count.known && s.count.left >= 0 {

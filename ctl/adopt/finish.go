@@ -115,7 +115,7 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
 	})
 	if len(left) > 0 {
-		return fmt.Errorf("the cluster being retired has messages that the other lacks, in the streams %s; copy them with a shovel", some(left))
+		return fmt.Errorf("messages that the other cluster lacks are left in the streams %s; copy them with a shovel", some(left))
 	}
 	return err
 }

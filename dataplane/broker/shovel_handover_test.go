@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,6 +80,7 @@ func TestShovelFromAStreamsEndSkipsNothingWithoutTheFlag(t *testing.T) {
 				Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
 				Value: `{"src-uri":"amqp://nobody:x@a","src-queue":"events","dest-uri":"amqp://"}`,
 			})
+			until(t, "the shovel's login is refused", func() bool { return strings.Contains(n[0].shovelStatus().Reason, "ACCESS_REFUSED") })
 			c.publish("events", "4")
 			upgradeAll(n)
 			if flagFirst {

@@ -274,7 +274,7 @@ func configured(err error) reply {
 // unsettled says whether the same request may get another answer from another leader, or later.
 func unsettled(err error) bool {
 	for _, e := range []error{raft.ErrNotLeader, raft.ErrLeadershipLost, raft.ErrLeadershipTransferInProgress, raft.ErrAbortedByRestore,
-		raft.ErrEnqueueTimeout, raft.ErrRaftShutdown, context.DeadlineExceeded, context.Canceled} {
+		raft.ErrEnqueueTimeout, raft.ErrRaftShutdown, ErrClosed, context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, e) {
 			return true
 		}

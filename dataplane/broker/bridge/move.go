@@ -74,6 +74,7 @@ type Flow struct {
 	// Moved is called with how many more messages the source has been told to forget.
 	Moved func(int)
 	// Refused is called with the reason whenever messages wait for the destination, and with nil when they move again.
+	// Two goroutines may call it at once.
 	Refused func(error)
 }
 
@@ -86,6 +87,7 @@ var errCancelled = errors.New("the source queue was deleted, or has moved to ano
 // given before it ends, and keeps a message that the destination refuses.
 func (f *Flow) Run(ctx context.Context) error {
 	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
+	r.alarm.refused = f.Refused
 	if err := r.open(); err != nil {
 		return err
 	}
@@ -99,6 +101,7 @@ func (f *Flow) Run(ctx context.Context) error {
 	if f.Started != nil {
 		f.Started()
 	}
+	defer r.alarm.start()()
 	err := r.loop(ctx)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err
@@ -123,8 +126,8 @@ type run struct {
 	prefetch   int
 	acked      int64
 	ending     bool
-	overflowed bool   // the window has thrown away deliveries behind those that were taken
-	alarm      string // for which the destination blocks publishers
+	overflowed bool // the window has thrown away deliveries behind those that were taken
+	alarm      alarmWatch
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
@@ -141,6 +144,7 @@ func (r *run) open() error {
 			return fmt.Errorf("ask the destination for confirms: %w", err)
 		}
 	}
+	r.alarm.follow(ch.Connection())
 	r.to, r.broken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
 	return nil
 }
@@ -236,12 +240,8 @@ func (r *run) advance() error {
 	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay() == 0) {
 		return closed("destination", err)
 	}
-	if alarm := r.to.Connection().Blocked(); alarm != r.alarm {
-		if r.alarm = alarm; alarm != "" {
-			r.Refused(fmt.Errorf("the destination blocks publishers: %s", alarm))
-		} else if r.failures == 0 {
-			r.Refused(nil)
-		}
+	if r.alarm.ended() && r.failures == 0 {
+		r.Refused(nil)
 	}
 	if err := r.publish(); err != nil {
 		return err

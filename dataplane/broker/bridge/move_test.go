@@ -421,3 +421,22 @@ func TestPatientRunKeepsItsMessages(t *testing.T) {
 		}
 	})
 }
+
+// The run itself waits in its write, and learns of the alarm only when that is over.
+func TestAlarmIsReportedWhileAWriteWaits(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Mode = transfer.OnPublish
+		m.Address = func(d *amqp.Received) Letter {
+			d.Body = []byte(strings.Repeat("a", bt.MaxMessageSize))
+			return Letter{Content: d.Content}
+		}
+		m.to.Block("low on disk")
+		m.start("aaaa")
+		m.waitsFor("the destination blocks publishers: low on disk")
+		m.to.Unblock()
+		bt.Settle()
+		if _, why := m.told(); why != nil {
+			t.Errorf("after the alarm the run waits for: %v", why)
+		}
+	})
+}

@@ -177,3 +177,40 @@ func TestGetWithoutAcknowledgementRepeatsNothingAfterDamage(t *testing.T) {
 		}
 	})
 }
+
+func TestShovelKeepsTransientMessagesThroughARestart(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.to", quorumArgs(maps.Clone(roomForOne)))
+		c.publish("ha.to", "in the way")
+		setShovel(n, sourceHere+fromFanout)
+		for _, body := range numbered(3) {
+			confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body)})
+			check(t, err)
+			next(t, confirm.Done())
+		}
+		awaitBlockedShovel(n)
+		stopAll(n...)
+		startAll(n...)
+		c = n[0].client()
+		for _, want := range append([]string{"in the way"}, numbered(3)...) {
+			d := c.take("ha.to")
+			if check(t, d.Ack(false)); string(d.Body) != want {
+				t.Fatalf("got %q, want %q", d.Body, want)
+			}
+		}
+	})
+}
+
+func TestShovelReadsAStreamThatHasLostItsLastMessage(t *testing.T) {
+	for _, start := range []string{"first", "next"} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			storeOnDisk(n, n[0].client().declare("events", rabbit.Table{"x-queue-type": "stream"}), "events", 3)
+			n[0].rot(2)
+			c := n[0].client().declare("ha.to", nil)
+			setShovel(n, sourceHere+`,"src-queue":"events","src-consumer-args":{"x-stream-offset":"`+start+`"}`)
+			c.publish("events", "new")
+			want := map[string][]string{"first": {traceable(0), traceable(1), "new"}, "next": {"new"}}
+			c.empties("ha.to", want[start]...)
+		})
+	}
+}

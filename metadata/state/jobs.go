@@ -131,6 +131,10 @@ func markedMirrored(compared []Argument) bool {
 	return ok && a.Text == "true"
 }
 
+// StoresAll reports whether the queue keeps transient messages through a restart, too. A shovel's queue does: its
+// messages were confirmed to publishers whose own queue, at the destination, may be a quorum queue.
+func (q *Queue) StoresAll() bool { return q.DeclaredType().ByMajority() || markedMirrored(q.Compared) }
+
 // withMirrors adds the keys for a mirror on every node to a policy that has no ha-mode.
 func withMirrors(d policy.Definition) policy.Definition {
 	out := append(withoutMirroring(d), mirroredForAll(nil)...)

@@ -13,7 +13,8 @@ import (
 // StreamPatience is how long a message of a stream is waited for that is known to be there.
 const StreamPatience = 5 * time.Second
 
-var errSilentStream = errors.New("the stream has messages, and delivers none")
+// ErrSilentStream means that a stream's end is unknown. The stream is slow, or has lost its last message.
+var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
 
 // Offset is the place of a delivery in its stream; ok is false if it does not name one.
 func Offset(d *amqp.Received) (offset int64, ok bool) {
@@ -70,7 +71,7 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 		last, _ := Offset(&got[len(got)-1])
 		return last + 1, nil
 	case q.Messages > 0:
-		return 0, errSilentStream
+		return 0, ErrSilentStream
 	}
 	return 0, nil
 }

@@ -174,7 +174,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 	self := c.host.cfg.Self
 	return mirror.New(mirror.Config{
 		Queue: c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
-		Durable: c.q.Durable, StoreAll: c.q.DeclaredType().ByMajority(), Log: c.q.Type == state.Stream,
+		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Env: env{c},
 	})
 }

@@ -2,8 +2,10 @@ package shovel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"net"
 	"strings"
 	"sync"
@@ -22,6 +24,8 @@ const (
 	lastNoteTimeout = 2 * time.Second
 	// emptyStreamDoubt is how long a stream has to deliver a message although RabbitMQ calls it empty.
 	emptyStreamDoubt = 2 * time.Second
+	// unknownEnd stands for the end of a stream that has lost its last message. No position is behind it.
+	unknownEnd = math.MaxInt64
 )
 
 // position is how far a shovel has come, over all attempts of this node.
@@ -244,6 +248,10 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	args := bridge.Table(s.ConsumerArgs)
 	s.cursor = &streamCursor{name: s.streamName(queue)}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
+	if errors.Is(err, bridge.ErrSilentStream) && amqp.TakesResends(s.from.Server) {
+		s.progress.Warn("shovel goes on without knowing where its stream ends", err)
+		end, err = unknownEnd, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
 	}
@@ -255,10 +263,11 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 				state.FeatureRelease3))
 	}
 	_, named := start.(string)
+	atEnd := start == nil || start == "next" || start == "last" && end == 0
 	switch {
 	case unknown && (start == nil || named): // these starts move on with the stream or with the time
 		at.Next, at.Last = 0, 0
-	case !sameStream(at.Source, s.cursor.name) && (start == nil || start == "next" || start == "last" && end == 0):
+	case !sameStream(at.Source, s.cursor.name) && atEnd && end != unknownEnd:
 		at.Next, at.Last = end, 0
 	case !sameStream(at.Source, s.cursor.name):
 		return args, nil // the first delivery tells where that is

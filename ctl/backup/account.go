@@ -22,7 +22,7 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 	if err != nil {
 		return err
 	}
-	q.account = p.Account
+	q.account, q.newest = p.Account, p.Newest
 	if p.Account.Total() >= q.readable() {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (r *restoration) countFailed(ctx context.Context) {
 	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
 		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
 		if err == nil && p.Begun && p.Waiting == "" {
-			q.account = p.Account
+			q.account, q.newest, q.number = p.Account, p.Newest, p.Number
 		}
 		return nil
 	})
@@ -76,8 +76,10 @@ func (r *restoration) account() {
 		case q.failure != nil:
 			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: %v", q.Name, q.failure))
 		case q.behind:
-			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: not all mirrors are synchronised", q.Name))
+			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: not all mirrors are synchronised; see the alarms "+
+				"and the logs of their nodes", q.Name))
 		}
+		r.noteOffsets(q)
 		if line.Dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
 				"publishes have pushed them over its limit; the backup still has them", q.Name, line.Dropped-q.excess)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
@@ -70,25 +71,48 @@ func (r *restoration) checkRoom(ctx context.Context) error {
 // would push those out. The restore stays unfinished, so that it can go on when there is room.
 func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) error {
 	p, now := q.earlier, r.records[q.Name]
-	if !p.Begun || uint64(p.Messages) <= p.Number || p.Number >= q.readable() || state.IsHistoryQueue(q.Name.Name) {
+	if !p.Begun || p.Others == 0 || q.remaining() == 0 || now.MaxLength == nil && now.MaxBytes == nil {
 		return nil
 	}
-	rest := q.readable() - p.Number
-	fits := now.MaxLength == nil || int64(p.Messages)+int64(rest) <= *now.MaxLength
-	if fits && now.MaxBytes != nil {
-		bytes, number := overheadOf(now.Type)*(int64(p.Messages)+int64(rest)), uint64(0)
-		err := r.scan(ctx, q, func(m *message.Message) {
-			if number++; number > p.Number {
-				bytes += int64(len(m.Body))
-			}
-		})
-		if err != nil {
-			return err
-		}
-		fits = p.Bytes+bytes <= *now.MaxBytes
+	if err := r.readAhead(ctx, q); err != nil { // a damaged block must not look like a loss
+		return err
 	}
-	if !fits {
-		q.failure = fmt.Errorf("the remaining %d messages of the backup would push its own out; raise its length limit", rest)
+	fits, err := r.restFits(ctx, q, now)
+	if err != nil || fits || q.remaining() == 0 {
+		return err
 	}
+	reason := fmt.Sprintf("the remaining %d messages of the backup would push its own out", q.remaining())
+	if state.IsHistoryQueue(q.Name.Name) { // it never gets room, so the restore must be able to end without it
+		r.refuse(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
+		return nil
+	}
+	r.holdBack(q, fmt.Sprintf("%s; raise its length limit, or consume the %d messages of others; "+
+		"--allow-overflow accepts the loss", reason, p.Others))
 	return nil
+}
+
+// restFits reports whether a queue in which an earlier attempt has begun stays within its limits until it is filled.
+func (r *restoration) restFits(ctx context.Context, q *destination, limits admin.BackupQueue) (bool, error) {
+	p, skip := q.earlier, q.readableOf(q.kept())
+	// A queue that is filled anew gives up the messages of the backup that it still has.
+	var given uint64
+	if q.kept() == 0 {
+		given = min(p.Account.Held, uint64(p.Messages))
+	}
+	messages := int64(uint64(p.Messages) - given + q.remaining())
+	if limits.MaxLength != nil && messages > *limits.MaxLength {
+		return false, nil
+	}
+	if limits.MaxBytes == nil {
+		return true, nil
+	}
+	// Those that it gives up are taken to be the newest that it has got.
+	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
+	err := r.scan(ctx, q, func(m *message.Message) {
+		number++
+		if held := number <= got && number+given > got; number > skip && !held {
+			bytes += int64(len(m.Body))
+		}
+	})
+	return bytes <= *limits.MaxBytes, err
 }

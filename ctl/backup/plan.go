@@ -50,6 +50,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 		return err
 	}
 	r.planPositions()
+	r.foreseeOffsets()
 	return nil
 }
 
@@ -143,7 +144,8 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 			q.failure, q.unknown, q.stall = nil, true, stall{}
 		}
 		if q.earlier.Begun && (r.IfNotEmpty == Replace || r.IfNotEmpty == Skip) {
-			r.note("%s goes on where the earlier attempt has stopped, so --if-not-empty has no effect on it", q.Name)
+			r.note("%s was begun by the earlier attempt, so --if-not-empty has no effect on it: it has had %d messages "+
+				"of the backup, and keeps the %d of others", q.Name, q.earlier.Number, q.earlier.Others)
 		}
 		if q.occupied == 0 {
 			continue
@@ -158,9 +160,6 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 		}
 		q.skipped = r.IfNotEmpty == Skip
 		r.note("%s has %d messages: %s", q.Name, q.occupied, r.IfNotEmpty)
-		if isStream(q.source.Type) && !q.skipped {
-			r.note("%s has passed the offsets of the backup: its readers get the messages again, at new offsets", q.Name)
-		}
 	}
 	if len(refused.Queues) > 0 {
 		return &refused
@@ -180,8 +179,16 @@ func (r *restoration) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, q := range queues {
-		if len(q.damaged) > 0 && r.purges(q) {
+	partial := map[archive.Name]bool{}
+	for _, m := range r.out.Backup.Missing {
+		partial[m.Name] = true
+	}
+	for _, q := range filter(queues, r.purges) {
+		switch {
+		case partial[q.source.Name]:
+			r.refuse(q, "the backup lacks some of its messages; choose another backup with --id, or take what this one "+
+				"has with --if-not-empty append, or after a purge")
+		case len(q.damaged) > 0:
 			r.refuse(q, "%s; bring the file back, choose another backup with --id, or take what is left with --if-not-empty append",
 				q.damage()[0])
 		}

@@ -39,7 +39,7 @@ func (r *restoration) askForReach(ctx context.Context, origins []catalog.Object)
 	defined, err = r.send(ctx, slices.Concat(r.early, r.late), request)
 	onlyRestored := map[archive.Name]bool{}
 	for _, q := range r.active() {
-		resumed := q.earlier.Begun && uint64(q.earlier.Messages) <= q.earlier.Number
+		resumed := q.earlier.Begun && q.earlier.Others == 0
 		onlyRestored[q.Name] = r.purges(q) || resumed || q.unknown && r.out.Resumed
 	}
 	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupReached) bool {
@@ -83,13 +83,29 @@ func endangered(to admin.BackupReached) string {
 	return fmt.Sprintf("the %d of %s, which has a length limit", to.Messages, nameOf(to.Queue))
 }
 
-// remaining is how many messages a queue has still to get.
-func (q *destination) remaining() uint64 {
-	if !q.earlier.Begun {
-		return q.readable()
+// readableOf is how many of the queue's first n messages are not in blocks that were found damaged.
+func (q *destination) readableOf(n uint64) (readable uint64) {
+	for i, b := range q.source.Blocks {
+		count := min(n, b.Positions.Count())
+		if q.damaged[i] == nil {
+			readable += count
+		}
+		n -= count
 	}
-	return q.readable() - min(q.readable(), q.earlier.Number)
+	return readable
 }
+
+// kept is the number of the last message that need not be sent again. It is 0 for a queue that has lost messages of an
+// earlier attempt, since the count has that filled anew.
+func (q *destination) kept() uint64 {
+	if p := q.earlier; p.Begun && p.Account.Total() >= q.readableOf(p.Number) {
+		return p.Number
+	}
+	return 0
+}
+
+// remaining is how many messages a queue has still to get.
+func (q *destination) remaining() uint64 { return q.readable() - q.readableOf(q.kept()) }
 
 // holdBackQueues adds up, for each queue with a limit, what all restored queues can pass on to it.
 func (r *restoration) holdBackQueues(ctx context.Context) error {

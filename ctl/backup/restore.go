@@ -351,29 +351,3 @@ func (r *restoration) announceReport(report admin.ImportReport) {
 		r.announce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
 	}
 }
-
-// synchronise returns when every copy of the restored queues whose node is up has all messages, or patience has passed.
-func (r *restoration) synchronise(ctx context.Context) error {
-	for began := time.Now(); ; {
-		if err := r.list(ctx); err != nil {
-			return err
-		}
-		for _, q := range r.active() {
-			q.behind = r.records[q.Name].Behind > 0
-		}
-		behind := filter(r.active(), func(q *destination) bool { return q.behind })
-		if len(behind) == 0 || time.Since(began) > patience {
-			return nil
-		}
-		// An error shows as a queue that is still behind.
-		_ = each(ctx, queuesAtOnce, behind, func(ctx context.Context, q *destination) error {
-			_ = r.cluster.through(ctx, admin.MaxTimeout, func(ctx context.Context, n admin.Node) error {
-				return admin.SyncQueue.Do(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name.Name})
-			})
-			return nil
-		})
-		if err := pause(ctx, retryPause); err != nil {
-			return err
-		}
-	}
-}

@@ -38,6 +38,8 @@ func (e waitingError) Error() string { return string(e) }
 type stall struct {
 	since    time.Time
 	attempts int
+	// needsMirrors: the queue takes nothing until a mirror that is behind has been synchronised.
+	needsMirrors bool
 }
 
 // destination is a queue while it is restored. One goroutine at a time works on it.
@@ -61,6 +63,7 @@ type destination struct {
 	checked         int           // blocks that were read
 	damaged         map[int]error // by block
 	account         snapshot.Account
+	newest          uint64 // the position of its newest restored message at the last count
 	rewinds         int
 	redelivered     bool // consumers may have had its messages before a rewind
 	behind          bool // a mirror is not synchronised
@@ -116,15 +119,26 @@ func (r *restoration) putOff(ctx context.Context, q *destination, limit time.Dur
 	var reason waitingError
 	if !errors.As(err, &reason) {
 		r.relist(ctx)
-	} else if reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
-		limit = waitPatience
 	}
-	if reason != "" && string(reason) != q.waiting && r.Waiting != nil {
-		q.waiting = string(reason)
-		r.Waiting(q.Name, q.waiting)
+	if reason == snapshot.WaitingForSync && r.lags(q) {
+		reason, err = waitingForMirrors, waitingForMirrors
+	}
+	q.stall.needsMirrors = reason == waitingForMirrors
+	if reason != "" {
+		r.sayWaiting(q, string(reason))
+	}
+	if reason != "" && reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
+		limit = waitPatience
 	}
 	if final(err) || time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts {
 		q.failure = err
+	}
+}
+
+func (r *restoration) sayWaiting(q *destination, reason string) {
+	if reason != q.waiting && r.Waiting != nil {
+		q.waiting = reason
+		r.Waiting(q.Name, reason)
 	}
 }
 
@@ -142,8 +156,9 @@ func (r *restoration) insist(ctx context.Context, queues []*destination, limit t
 	}
 }
 
-// rest is the pause between two rounds.
+// rest is the pause between two rounds. The mirrors that queues wait for are synchronised in it.
 func (r *restoration) rest(ctx context.Context) error {
+	r.syncMirrors(ctx, filter(r.active(), func(q *destination) bool { return q.stall.needsMirrors }))
 	if err := pause(ctx, retryPause); err != nil {
 		return err
 	}

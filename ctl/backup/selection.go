@@ -121,8 +121,8 @@ func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
 		i, sh.newest = len(sh.newest), append(sh.newest, b)
 	case everything && len(sh.newest[i].VHosts) > 0 && len(b.VHosts) == 0:
 		if newer := sh.newest[i]; i == 0 {
-			sh.notes = append(sh.notes, fmt.Sprintf("the newer backup %s has only the vhosts %q; --id or --vhost chooses it",
-				newer.ID, newer.VHosts))
+			sh.notes = append(sh.notes, fmt.Sprintf("the newer backup %s has only the vhosts %q; --id %s chooses it",
+				newer.ID, newer.VHosts, newer.ID))
 		}
 		sh.newest[i] = b
 	default:

@@ -129,6 +129,21 @@ func (p *Process) CountRestore(id backingqueue.OriginID) RestoreAccount {
 	return a
 }
 
+// LocateRestore returns how many messages the queue holds that are not of a restore, and the position of the newest one
+// that is, or 0.
+func (p *Process) LocateRestore(id backingqueue.OriginID) (others, newest uint64) {
+	others = uint64(p.b.Stats().Messages)
+	r, ok := p.openRestore(id)
+	if !ok {
+		return others, 0
+	}
+	runs, held := p.restoredIn(r, allPositions)
+	if held > 0 {
+		newest = runs[len(runs)-1].Last
+	}
+	return others - min(others, held), newest
+}
+
 func inRuns(runs []backingqueue.Range, seq uint64) bool {
 	_, found := slices.BinarySearchFunc(runs, seq, func(run backingqueue.Range, seq uint64) int {
 		switch {

@@ -122,6 +122,12 @@ type Progress struct {
 	// begins or ends at this master.
 	Bytes int64  `msgpack:"bytes"`
 	Turn  uint64 `msgpack:"turn"`
+	// Others is how many of the Messages are not of this restore, and Next the position that the next message gets.
+	// They are answers to StepLook, as is Account.
+	Others uint64 `msgpack:"others"`
+	Next   uint64 `msgpack:"next"`
+	// Newest answers StepCount with the position of the restore's newest message in the queue, or 0.
+	Newest uint64 `msgpack:"newest"`
 }
 
 // WaitingForSync is the Waiting of a queue that confirms no publish either.

@@ -116,6 +116,10 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 						n.countsAsLost("q", 1, "4")
 					}
 				}
+				if !created.Complete() {
+					r, _ := b.foretold(backup.RestoreOptions{IfNotEmpty: backup.Replace})
+					says(t, r.Losses, "is left as it is: the backup lacks some of its messages")
+				}
 				n.purge("q")
 				_, err = b.tryRestore(t.Context(), backup.RestoreOptions{})
 				must(t, err)
@@ -157,7 +161,7 @@ func TestBackupOfSomeVirtualHostsIsNotTheClusters(t *testing.T) {
 		b := tool{node: n, dir: t.TempDir()}
 		whole := b.create().ID
 		time.Sleep(5 * time.Second)
-		_, err := b.tryCreate(t.Context(), backup.CreateOptions{VHosts: []string{"empty"}})
+		newer, err := b.tryCreate(t.Context(), backup.CreateOptions{VHosts: []string{"empty"}})
 		must(t, err)
 		for _, g := range n.metadataNow().Globals() {
 			if g.Name == admin.LastBackupParameter && !strings.Contains(g.Value, whole) {
@@ -165,7 +169,7 @@ func TestBackupOfSomeVirtualHostsIsNotTheClusters(t *testing.T) {
 			}
 		}
 		n.purge("q")
-		b.restore(backup.RestoreOptions{})
+		says(t, b.restore(backup.RestoreOptions{}).Notes, "; --id "+newer.ID+" chooses it") // a rehearsal has no --vhost
 		n.holdsNumbers("q", 0, 3)
 		_, err = b.tryRestore(t.Context(), backup.RestoreOptions{Selection: backup.Selection{ID: whole, VHosts: []string{"empty"}, Queue: "q"}})
 		says(t, []string{fmt.Sprint(err)}, `a queue of that name in the vhosts ["/"]`)

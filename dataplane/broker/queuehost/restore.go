@@ -65,26 +65,33 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
 }
 
-// look returns the progress with what a tool needs for its plan.
+// look returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
 func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
-	var bytes int64
-	var turn uint64
-	p, err := re.change(ctx, func(queue.RestoreState) error {
-		bytes, turn = re.c.replica.Store().Stats().Bytes, re.c.restoreTurn
-		return nil
+	return ask(ctx, re.c, func() (snapshot.Progress, error) {
+		if !re.c.acting() {
+			return snapshot.Progress{}, errNotMaster
+		}
+		s, err := re.c.process.RestoreState(re.origin)
+		if err != nil {
+			return snapshot.Progress{}, err
+		}
+		stats := re.c.replica.Store().Stats()
+		others, _ := re.c.process.LocateRestore(re.origin)
+		return snapshot.Progress{
+			Begun: s.Begun, Number: s.Number, Messages: s.Messages, Others: others, Bytes: stats.Bytes,
+			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.Account(re.c.process.CountRestore(re.origin)),
+		}, nil
 	})
-	if err == nil && p.Waiting == "" {
-		p.Bytes, p.Turn = bytes, turn
-	}
-	return p, err
 }
 
 // count returns the progress with its account. With end the queue forgets the restore afterwards.
 func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
 	var begun bool
 	var account queue.RestoreAccount
+	var newest uint64
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
 		begun, account = s.Begun, re.c.process.CountRestore(re.origin)
+		_, newest = re.c.process.LocateRestore(re.origin)
 		if end {
 			re.c.restoreTurn++
 			return re.c.process.EndRestore(re.origin)
@@ -92,7 +99,7 @@ func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, err
 		return nil
 	})
 	if err == nil && p.Waiting == "" {
-		p.Begun, p.Account = begun, snapshot.Account(account)
+		p.Begun, p.Account, p.Newest = begun, snapshot.Account(account), newest
 	}
 	return p, err
 }

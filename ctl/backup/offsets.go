@@ -1,0 +1,45 @@
+package backup
+
+import "fmt"
+
+// A stream keeps the offsets of the backup only while it has not given them to other messages.
+
+const movedOffsets = "an offset that a reader or a shovel has stored means another message now"
+
+// foreseeOffsets names the streams that have passed the offset of the next message that they are to get.
+func (r *restoration) foreseeOffsets() {
+	for _, q := range r.active() {
+		remaining := q.remaining()
+		if !isStream(q.source.Type) || remaining == 0 {
+			continue
+		}
+		if q.earlier.Next > q.positionAfter(q.kept()) {
+			r.announce(fmt.Sprintf("%s has passed the offsets of the backup, so %d messages come at new offsets, and %s "+
+				"(to keep the offsets, use --queue with --to-queue, or delete the stream first)", q.Name, remaining, movedOffsets))
+		}
+	}
+}
+
+// positionAfter is the position in the backup of the message that follows the first n, or 0.
+func (q *destination) positionAfter(n uint64) uint64 {
+	for _, b := range q.source.Blocks {
+		for _, run := range b.Positions {
+			if n <= run.Last-run.First {
+				return run.First + n
+			}
+			n -= run.Last - run.First + 1
+		}
+	}
+	return 0
+}
+
+// noteOffsets names a stream whose count has found the newest message at another offset than the backup has.
+func (r *restoration) noteOffsets(q *destination) {
+	if !isStream(q.source.Type) || q.newest == 0 || q.number == 0 {
+		return
+	}
+	if saved := q.positionAfter(q.number - 1); q.newest > saved {
+		r.note("%s has messages of the backup at new offsets, the newest one %d higher, so %s",
+			q.Name, q.newest-saved, movedOffsets)
+	}
+}

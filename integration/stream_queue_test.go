@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -107,22 +108,27 @@ func adoptStream(t *testing.T, old, management string) {
 			return err
 		})
 	}
-	// oldest reads the whole stream, in which each message must have its number as its offset.
-	oldest := func(uri string) (first int64) {
+	// oldest reads the whole stream, which must have each message once and in order, and at the offset where it was seen
+	// before. That need not be its number: RabbitMQ gives an offset to a record of its own at the start of each segment.
+	offsets := map[int]int64{}
+	oldest := func(uri string) (first int) {
 		onChannel(t, uri, func(ch *amqp.Channel) error {
 			err := ch.Qos(10_000, 0, false)
 			deliveries, errConsume := ch.Consume("log", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
-			for read, offset := int64(0), int64(0); errConsume == nil && offset < int64(published-1); read++ {
+			for read := 0; errConsume == nil && first+read < published; read++ {
 				select {
 				case d := <-deliveries:
-					if offset, _ = d.Headers["x-stream-offset"].(int64); read == 0 {
-						first = offset
+					offset, _ := d.Headers["x-stream-offset"].(int64)
+					number, _ := strconv.Atoi(strings.TrimSpace(string(d.Body)))
+					if read == 0 {
+						first = number
 					}
-					if number := strings.TrimSpace(string(d.Body)); number != fmt.Sprint(offset) {
-						t.Fatalf("offset %d holds message %s", offset, number)
+					if before, seen := offsets[number]; number != first+read || seen && offset != before {
+						t.Fatalf("offset %d holds message %d, which had offset %d; want message %d", offset, number, before, first+read)
 					}
+					offsets[number] = offset
 				case <-time.After(hang):
-					t.Fatalf("the stream ends at offset %d, and %d messages were published", offset, published)
+					t.Fatalf("the stream ends before message %d, and %d were published", first+read, published)
 				}
 			}
 			return firstOf(err, errConsume)

@@ -14,6 +14,8 @@ const (
 	ListAdoptions List[AdoptionQuery, info.Adoption] = "list_adoptions"
 	// AdoptionAccount asks the mover of a virtual host for its account.
 	AdoptionAccount Query[AdoptionQuery, NodeAdoption] = "adoption_account"
+	// Unadopted finds what the old clusters have beside the adoptions. Of the change, only IgnoreClients counts.
+	Unadopted Query[AdoptionChange, Remainder] = "adoption_remainder"
 	// AdoptionsSeen lists them as one node sees them, without asking others. Only the mover has figures and a problem.
 	AdoptionsSeen List[None, SeenAdoption] = "adoptions_seen"
 	// AdoptionOfNode is what nodes ask each other.
@@ -53,6 +55,12 @@ type AdoptionQuery struct {
 	Census bool   `msgpack:"census"`
 }
 
+// Remainder is what no adoption covers. Faults name what would be lost with the old cluster, and Notes what may be.
+type Remainder struct {
+	Faults []string `msgpack:"faults"`
+	Notes  []string `msgpack:"notes"`
+}
+
 // SeenAdoption is a row of AdoptionsSeen.
 type SeenAdoption struct {
 	Adoption info.Adoption `msgpack:"adoption"`
@@ -83,7 +91,7 @@ type NodeAdoption struct {
 	Accounts bool                `msgpack:"accounts"`
 	Complete bool                `msgpack:"complete"`
 	Queues   []info.QueueAccount `msgpack:"queues"`
-	// Risks name, by queue, the risk with which an operator gives up the messages of a queue that stays.
+	// Risks name, by queue, the risk with which an operator gives up the messages that stay, or that the destination drops.
 	Risks map[string]string `msgpack:"risks,omitempty"`
 	// Notes say what else was done, and Faults what could not be.
 	Notes  []string `msgpack:"notes"`

@@ -22,9 +22,20 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	if err != nil {
 		return err
 	}
+	// The figures of such a queue may not show yet what was dead-lettered just before the cut.
+	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && pause(ctx, statisticsLag) {
+		if all, err = c.weigh(ctx, from); err != nil {
+			return err
+		}
+	}
 	c.ledger.locked(func() { c.ledger.delays = delayed.outside(all) })
 	streams := names(all, queue.isStream)
-	holds := func(q queue) bool { return q.moves() && q.Messages > 0 && !c.ledger.tally(q.Name).skipped }
+	holds := func(q queue) bool {
+		if t := c.ledger.tally(q.Name); t.skipped { // its ready messages are in the account already
+			return q.moves() && q.Messages > t.left
+		}
+		return q.moves() && q.Messages > 0
+	}
 	suspects := names(all, holds)
 	for end := time.Now().Add(auditPatience); len(suspects) > 0 && time.Now().Before(end) && pause(ctx, rest/2); {
 		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
@@ -45,6 +56,13 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		})
 	}
 	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })
+}
+
+// keepsDeadLetters says whether dead letters wait in the queue until their target has them.
+func (q queue) keepsDeadLetters() bool {
+	return q.Type == quorum && slices.Contains([]string{
+		textOf(q.Arguments, "x-dead-letter-strategy"), textOf(q.Policy, "dead-letter-strategy"),
+	}, "at-least-once")
 }
 
 // auditStream counts the messages of a stream that the other cluster lacks.

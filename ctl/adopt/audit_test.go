@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/metadata/parameter"
 )
@@ -54,6 +55,38 @@ func TestAuditCountsWhatNoConsumerSees(t *testing.T) {
 		bt.Settle()
 		bt.Check(t, c.carrier(true).audit(t.Context(), old))
 		bt.Says(t, c.account("held"), "{held 2 2 0  false}")
+	})
+}
+
+// RabbitMQ lists a client that holds a message of a quorum queue as a consumer, so the queue is given up.
+func TestAuditCountsWhatIsHeldOfAQueueThatStays(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		c.old.Publish("", "q", "abc")
+		ch, _ := c.old.Channel()
+		bt.Check(t, ch.Qos(1, 0, false))
+		_, err := ch.Consume("q", "", false, false, false, false, nil)
+		bt.Check(t, err)
+		c.cut(true)
+		old := counting{list: func() []queue { return []queue{{Name: "q", Messages: 3}} }}
+		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		bt.Says(t, c.account("q"), "{q 3 0 3 ")
+	})
+}
+
+func TestAuditWaitsForTheFiguresOfDeadLetters(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		renewed := time.Now().Add(5 * time.Second)
+		old := counting{list: func() []queue {
+			q := queue{Name: "q", Type: quorum, Policy: amqp.Table{"dead-letter-strategy": "at-least-once"}.Describe()}
+			if time.Now().After(renewed) {
+				q.Messages = 2
+			}
+			return []queue{q}
+		}}
+		bt.Check(t, c.carrier(true).audit(t.Context(), old))
+		bt.Says(t, c.account("q"), "{q 2 0 2 no consumer can get them")
 	})
 }
 

@@ -154,7 +154,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	if r.Phase == parameter.Settled {
-		r.Handover, err = false, j.sweep(ctx, c, from, r)
+		r.Handover, err = false, j.sweep(ctx, c, from, to, r)
 		return r.Adoption, err
 	}
 	if err := j.relieve(ctx, r); err != nil {
@@ -190,7 +190,10 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		for _, q := range t.Queues { // some may be new
 			j.ledger.update(q.Name, func(t *tally) { t.Type, t.Arguments = q.Type, q.Arguments })
 		}
-		return next, drain(ctx, c, queues)
+		if err := drain(ctx, c, queues); err != nil {
+			return next, err
+		}
+		return next, c.checkArrivals(ctx, from, to, t.Queues, t.there)
 	case parameter.Copying:
 		if err := copyAhead(ctx, c, queues, r.Withheld); err != nil {
 			return next, err
@@ -250,7 +253,7 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 
 // sweep brings home what arrives in the other cluster, such as delayed messages, and what the move has left there. It returns nil only when it
 // has handed the links over.
-func (j *job) sweep(ctx context.Context, c *carrier, from side, r record) error {
+func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) error {
 	c.sweeping = true
 	for {
 		began := time.Now()
@@ -261,13 +264,18 @@ func (j *job) sweep(ctx context.Context, c *carrier, from side, r record) error 
 			}
 		}
 		found, err := j.sweepOnce(ctx, c, from, awaited)
-		if err == nil && awaited && j.ledger.drained() {
-			if err = c.audit(ctx, from); err == nil {
-				done()
-			}
+		audited := err == nil && awaited && j.ledger.drained()
+		if audited {
+			err = c.audit(ctx, from)
+		}
+		if err == nil {
+			err = c.checkArrivals(ctx, from, to, j.ledger.queuesListed(), nil)
 		}
 		if err != nil {
 			return err
+		}
+		if audited {
+			done()
 		}
 		j.progress.Connected("", "")
 		wait := rest

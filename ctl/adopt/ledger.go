@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,6 +44,8 @@ type tally struct {
 	queue              // as it was listed last
 	found, moved, left uint64
 	hidden             uint64      // left where no round finds them; see audit
+	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
+	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	touched            bool        // its oldest messages may have left
 	size               int         // of its messages, as far as known; 0: unknown
@@ -115,6 +118,16 @@ func (l *Ledger) update(name string, f func(*tally)) (t tally) {
 }
 
 func (l *Ledger) tally(name string) tally { return l.update(name, func(*tally) {}) }
+
+// queuesListed are the source's queues, as they were listed last.
+func (l *Ledger) queuesListed() (all []queue) {
+	l.locked(func() {
+		for _, name := range slices.Sorted(maps.Keys(l.queues)) {
+			all = append(all, l.queues[name].queue)
+		}
+	})
+	return all
+}
 
 func (l *Ledger) counted(name string, n uint32) tally {
 	return l.update(name, func(t *tally) { t.left, t.found, l.progress = uint64(n), max(t.found, t.moved+uint64(n)), time.Now() })
@@ -221,7 +234,8 @@ func (l *Ledger) drained() bool {
 	return true
 }
 
-// row is a queue's line in the account. risk is that by which an operator gives up the messages of a queue that stays.
+// row is a queue's line in the account. risk is that by which an operator gives up the messages of a queue that
+// stays, or those that the destination drops.
 func (t *tally) row() (row info.QueueAccount, risk string) {
 	if !t.movesOrIsCopied() {
 		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
@@ -236,7 +250,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 		return row, risk
 	}
 	left := t.left + t.hidden
-	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved, Left: left}
+	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.dropped, Left: left}
 	switch {
 	case t.problem != nil:
 		row.Problem = t.problem.Error()
@@ -247,7 +261,14 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	case t.capacity > 0 && t.left > 0:
 		row.Problem = "it is full in the other cluster; its messages follow as there is room"
 	}
-	return row, ""
+	switch loss := t.loss(); {
+	case loss == "":
+	case row.Problem != "" || left > 0:
+		row.Problem = strings.TrimPrefix(row.Problem+"; "+loss, "; ")
+	default:
+		row.Problem, risk = loss, "limits"
+	}
+	return row, risk
 }
 
 // Answer does what a request asks of the mover, and fills in its part of the answer.

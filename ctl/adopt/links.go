@@ -116,6 +116,14 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	}
 	var set []link
 	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
+		l, start := j.resumed(ctx, r, l)
+		if start != nil {
+			j.ledger.note(fmt.Sprintf("shovel '%s' has x-stream-offset %v in the old cluster, so that it skips nothing. "+
+				"RabbitMQ begins there at each of its starts", l.Name, start))
+		}
+		if slices.ContainsFunc(theirs, l.same) {
+			continue
+		}
 		if err := o.request(ctx, http.MethodPut, o.linkPath(l.Component, l.Name), fmt.Appendf(nil, `{"value":%s}`, l.Value), nil); err != nil {
 			faults = append(faults, fmt.Sprintf("%s '%s' runs in neither cluster; enable its plugin in the old one, or clear it in Warren: %s",
 				l.Component, l.Name, withoutURIs(err.Error())))

@@ -192,20 +192,16 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		OperatorPolicy string  `json:"operator_policy"`
 	}
 	var statistics []queue
-	var policies, operators []struct {
-		Name       string
-		Definition info.Arguments
-	}
+	var rules policies
 	outer := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	for path, answer := range map[string]any{
 		path + "?disable_stats=true&enable_queue_totals=true&" + columns + ",messages,messages_unacknowledged,policy,operator_policy": &totals,
-		path + "?columns=name,messages,message_bytes":  &statistics,
-		"policies/" + url.PathEscape(o.vhost):          &policies,
-		"operator-policies/" + url.PathEscape(o.vhost): &operators,
+		path + "?columns=name,messages,message_bytes": &statistics,
 	} {
 		g.Go(func() error { return o.get(ctx, path, answer) })
 	}
+	g.Go(func() (err error) { rules, err = o.policies(ctx); return err })
 	err = g.Wait()
 	measured := map[string]queue{}
 	for _, q := range statistics {
@@ -222,8 +218,8 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		if m.Messages > 0 {
 			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
 		}
-		for i, p := range slices.Concat(operators, policies) {
-			if i < len(operators) && p.Name == t.OperatorPolicy || i >= len(operators) && p.Name == t.PolicyName {
+		for i, p := range slices.Concat(rules.operator, rules.user) {
+			if i < len(rules.operator) && p.Name == t.OperatorPolicy || i >= len(rules.operator) && p.Name == t.PolicyName {
 				q.Policy = append(q.Policy, p.Definition...)
 			}
 		}

@@ -3,6 +3,7 @@ package adopt
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -15,7 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
-// How far a shovel of RabbitMQ has come is known only to its process, and cannot be given to one (adoption.md, Shovels).
+// How far a shovel of RabbitMQ has come is known only to its process (adoption.md, Shovels).
 
 // shovel returns the settings of a link that is a shovel.
 func (l link) shovel() (s parameter.Shovel, ok bool) {
@@ -93,6 +94,71 @@ func (h here) in(vhost string) side {
 func (o old) outward() bridge.Dialer { return o.dialer }
 
 func (h here) outward() bridge.Dialer { return h.dialer() }
+
+// resumed returns a shovel as the old cluster is to get it. RabbitMQ would start one from a stream at the stream's end,
+// so it is told where to begin. start is nil if the shovel stays as it is.
+func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start any) {
+	settings, ok := l.shovel()
+	if !ok || settings.Source.Queue == nil {
+		return l, nil
+	}
+	if own, named := settings.ConsumerArgs[stream.OffsetHeader]; named && own != "next" && own != "last" {
+		return l, nil // it begins where it began in Warren
+	}
+	var at *state.Position
+	s.View(func(st *state.State) {
+		for _, p := range st.Parameters(r.vhost) {
+			if p.Component == l.Component && p.Name == l.Name {
+				at = p.Position
+			}
+		}
+	})
+	if at == nil || at.Source == "" {
+		return l, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	start = "first"
+	if *at == state.UnknownPosition(*settings.Source.Queue) { // other queues have that mark, too
+		if is, err := readsStream(ctx, s.here(r), settings); err == nil && !is {
+			return l, nil
+		}
+	} else if s.sameOffsets(ctx, r, settings, at.Next-1) {
+		start = at.Next
+	}
+	var value, arguments map[string]json.RawMessage
+	_ = json.Unmarshal(l.Value, &value) // it was read as a shovel
+	if _ = json.Unmarshal(value[consumerArguments], &arguments); arguments == nil {
+		arguments = map[string]json.RawMessage{}
+	}
+	arguments[stream.OffsetHeader], _ = json.Marshal(start) // none of these can fail
+	value[consumerArguments], _ = json.Marshal(arguments)
+	l.Value, _ = json.Marshal(value)
+	return l, start
+}
+
+const consumerArguments = "src-consumer-args"
+
+// sameOffsets reports whether a shovel finds the same message at an offset of its source, whichever cluster runs it.
+func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.Shovel, offset int64) bool {
+	if offset < 0 || len(settings.Source.URIs) == 0 || !settings.Source.URIs[0].Local {
+		return true
+	}
+	var marks []mark
+	for _, cluster := range []side{s.here(r), s.old(r)} {
+		c, err := cluster.in(cmp.Or(settings.Source.URIs[0].VHost, "/")).dial(ctx)
+		if err != nil {
+			return false
+		}
+		d, err := c.StreamMessage(ctx, *settings.Source.Queue, offset)
+		c.Close()
+		if err != nil || d == nil {
+			return false
+		}
+		marks = append(marks, markOf(d))
+	}
+	return marks[0] == marks[1]
+}
 
 // markShovels comes before Warren runs the shovels that it has from the old cluster. One from a stream then begins at
 // the stream's first message instead of its end. A position from an earlier time in Warren may be of another source.

@@ -46,6 +46,8 @@ type estate struct {
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
+	// there are its queues as the other cluster will have them.
+	there []queue
 	back  bool
 }
 
@@ -74,10 +76,10 @@ func (e estate) findings() (all []finding) {
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
 	sharded := queues(func(q queue) bool { hashes, _ := shards.hashesOf(q.Name); return len(hashes) > 0 })
-	var hashed uint64
+	var hashed load
 	for _, q := range e.queues {
 		if slices.Contains(sharded, q.Name) {
-			hashed += q.Messages
+			hashed = load{hashed.messages + q.Messages, hashed.bytes + q.Bytes}
 		}
 	}
 	if e.back {
@@ -90,8 +92,10 @@ func (e estate) findings() (all []finding) {
 	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
 			return (q.expires() || q.wouldDrop(2*q.Messages)) && slices.Contains(ahead, q.Name) ||
-				hashed > 0 && q.wouldDrop(hashed) && slices.Contains(sharded, q.Name)
+				hashed.messages > 0 && q.wouldDrop(hashed.messages) && slices.Contains(sharded, q.Name)
 		}))
+	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
+		e.threatened(sharded, hashed))
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {
 			limit, ok := q.limit("delivery-limit")
@@ -129,8 +133,10 @@ func (e estate) findings() (all []finding) {
 func (e estate) fateOfStreamShovels() string {
 	const cure = "; with a recent number as x-stream-offset they begin there"
 	switch {
-	case e.back:
+	case e.back && e.forgetful:
 		return "shovels from a stream lose their offset, and skip messages if they begin at the stream's end" + cure
+	case e.back:
+		return "shovels from a stream get a fixed x-stream-offset, and repeat the messages from there whenever RabbitMQ starts them"
 	case e.forgetful:
 		return "shovels from a stream lose their offset, and may skip messages until the feature flag " +
 			state.FeatureRelease3 + " is enabled" + cure
@@ -171,7 +177,7 @@ func (e estate) accepted(accept []string) error {
 	var lines, missing []string
 	for _, f := range e.findings() {
 		if f.risk != "" && !slices.Contains(accept, f.risk) {
-			lines, missing = append(lines, f.String()), append(missing, f.risk)
+			lines, missing = append(lines, f.String()), slices.Compact(append(missing, f.risk))
 		}
 	}
 	if len(missing) == 0 {

@@ -267,6 +267,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if e.back = c.Back; err == nil {
 		e.types, err = other.exchangeTypes(ctx)
 	}
+	if err == nil {
+		e.there, err = foresee(ctx, home, other, e.queues, r)
+	}
 	if err = cmp.Or(err, e.accepted(c.Accept)); err != nil {
 		return report, err
 	}

@@ -27,6 +27,7 @@ type side interface {
 	consumers(ctx context.Context) (all []consumer, known bool, err error)
 	links(ctx context.Context) ([]link, error)
 	delays(ctx context.Context) (delays, error)
+	policies(ctx context.Context) (policies, error)
 	// exchangeTypes are those that can be declared; nil if the import is left to decide.
 	exchangeTypes(ctx context.Context) ([]string, error)
 	declare(ctx context.Context, t topology) error
@@ -88,6 +89,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 		return want, err
 	}
 	want = want.within(types)
+	want.there = have.Queues
 	if stale := have.stale(want); len(stale) > 0 {
 		if err = other.unbind(ctx, stale); err == nil {
 			have, err = other.topology(ctx) // an auto-delete exchange goes with its last binding

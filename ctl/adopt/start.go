@@ -251,6 +251,9 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	}
 	e, err := survey(ctx, s.old(r), theirs)
 	e.forgetful = !s.enabled(state.FeatureRelease3)
+	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
+		e.there, err = foresee(ctx, s.old(r), s.here(r), e.queues, r)
+	}
 	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
 	for _, f := range e.findings() {
 		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))

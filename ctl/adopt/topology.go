@@ -54,7 +54,7 @@ func (q queue) rejects() bool {
 func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
 
 // expires says whether messages are lost when they get old. What goes to a dead letter exchange is not.
-func (q queue) expires() bool { return q.has("message-ttl") && !q.has("dead-letter-exchange") }
+func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetterKey) }
 
 // wouldDrop says whether the queue might drop messages if it held so many of its average size.
 func (q queue) wouldDrop(messages uint64) bool {
@@ -155,6 +155,8 @@ type topology struct {
 	Bindings  []binding       `json:"bindings,omitempty"`
 	// hasExchangePolicy: a policy applies to an exchange, and may federate it.
 	hasExchangePolicy bool
+	// there are the queues that the other cluster had when it was aligned.
+	there []queue
 }
 
 type object struct{ kind, name string }

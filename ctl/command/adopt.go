@@ -152,6 +152,9 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	for _, a := range all {
 		c.sayAdoption(a)
 	}
+	if len(all) > 0 && c.text["vhost"] == "" && all[0].Old.Known {
+		c.noteRemainder(ctx, node)
+	}
 	return nil
 }
 
@@ -165,6 +168,11 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	} else if len(all) == 0 {
 		c.say("Nothing is being adopted.")
 	}
+	if c.args[0] == "finish" {
+		if err := c.mayFinish(ctx, node, all); err != nil {
+			return err
+		}
+	}
 	var incomplete []string
 	for _, a := range all {
 		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
@@ -177,6 +185,13 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
 		} else if err != nil {
+			return err
+		}
+	}
+	if c.args[0] == "switch" && c.text["vhost"] == "" { // last: a virtual host can be made while the others move
+		if len(incomplete) > 0 {
+			c.noteRemainder(ctx, node)
+		} else if err := c.wholeCluster(ctx, node); err != nil {
 			return err
 		}
 	}

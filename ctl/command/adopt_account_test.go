@@ -7,6 +7,20 @@ import (
 	"warren/dataplane/info"
 )
 
+func TestWhatIsDroppedFailsAMove(t *testing.T) {
+	account := admin.NodeAdoption{
+		Queues: []info.QueueAccount{{Queue: "q", Found: 9, Moved: 1, Problem: "dropped"}}, Risks: map[string]string{"q": "limits"},
+	}
+	for _, back := range []bool{false, true} {
+		if got := faultsOf(account, admin.AdoptionChange{Back: back, Accept: []string{"streams"}}); len(got) != 1 {
+			t.Errorf("back %v: %q", back, got)
+		}
+		if got := faultsOf(account, admin.AdoptionChange{Back: back, Accept: []string{"limits"}}); len(got) != 0 {
+			t.Errorf("back %v, accepted: %q", back, got)
+		}
+	}
+}
+
 // Messages in a queue that does not move fail a switch, unless the operator has given them up by the name of their risk.
 func TestWhatStaysFailsASwitch(t *testing.T) {
 	account := admin.NodeAdoption{

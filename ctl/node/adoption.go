@@ -33,6 +33,13 @@ func (a *adapter) adoptionHandlers() []admin.Handler {
 			account, err := a.adoptions().Account(ctx, q.VHost)
 			return account, refusedIn(q.VHost, err)
 		}),
+		admin.Unadopted.By(func(ctx context.Context, c admin.AdoptionChange) (admin.Remainder, error) {
+			remainder, err := a.adoptions().Unadopted(ctx, c)
+			if err != nil {
+				err = admin.Errorf(admin.CodeRefused, "%v", err)
+			}
+			return remainder, err
+		}),
 		admin.AdoptionOfNode.By(a.adoptionOfNode), admin.AdoptionsSeen.From(a.adoptionsSeen),
 	}
 }

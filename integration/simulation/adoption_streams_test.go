@@ -106,3 +106,37 @@ func TestStagedAdoptedShovelSkipsNothingOfItsStream(t *testing.T) {
 		n.shows("out", nil, "a b")
 	})
 }
+
+// The shovel has not passed its messages on when it goes back, and the old cluster would start it at the stream's end.
+func TestStagedShovelGoesBackWithItsPosition(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.streamAnew()
+		old.store("before")
+		c.adopt()
+		c.moveStreams()
+		_, err := n.channel().QueueDeclare("out", true, false, false, false, rabbit.Table{
+			"x-max-length": int64(1), "x-overflow": "reject-publish",
+		})
+		must(t, err)
+		must(t, n.importDefinitions(`{"parameters":[{"vhost":"/","component":"shovel","name":"s","value":{
+			"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp://","dest-queue":"out","dest-predeclared":true}}]}`))
+		c.Eventually(mending, "the shovel runs", func() bool {
+			q, err := n.channel().QueueDeclarePassive("q", true, false, false, false, nil)
+			return err == nil && q.Consumers > 0
+		})
+		n.store("a", "b")
+		c.moveStreams()
+		seen := map[string]bool{}
+		ch := old.channel()
+		c.Eventually(mending, "the last message arrives", func() bool {
+			d, _, err := ch.Get("out", true)
+			must(t, err)
+			seen[string(d.Body)] = true
+			return seen["b"]
+		})
+		if !seen["a"] || seen["before"] {
+			t.Errorf("arrived: %v", seen)
+		}
+	})
+}

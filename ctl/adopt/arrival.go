@@ -1,0 +1,228 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/amqp"
+	"warren/metadata/policy"
+)
+
+// The destination confirms a message and may drop it all the same, by limits that the source does not have. So these are
+// looked at before a move, and what has stayed is counted after it (adoption.md, The destination's limits).
+
+const deadLetterKey = "dead-letter-exchange"
+
+// passage is a queue in the cluster that its messages leave, and in the one where they arrive.
+type passage struct{ from, to queue }
+
+// load is what a queue holds.
+type load struct{ messages, bytes uint64 }
+
+// tighter reports whether the destination has a limit that the source lacks, or a lower one.
+func (p passage) tighter(key string) bool {
+	there, limited := p.to.limit(key)
+	was, wasLimited := p.from.limit(key)
+	return limited && there >= 0 && (!wasLimited || was < 0 || there < was)
+}
+
+// maxAge is a stream's retention by time, and its text.
+func (q queue) maxAge() (millis int64, text string) {
+	for _, one := range []string{textOf(q.Arguments, "x-max-age"), textOf(q.Policy, "max-age")} {
+		if n, ok := policy.ParseAge(one); ok && (text == "" || n < millis) {
+			millis, text = n, one
+		}
+	}
+	return millis, text
+}
+
+// threats names the destination's settings by which it can drop messages that the source would have kept. A length
+// that is tighter than the source's is held against most, and any other against now.
+func (p passage) threats(now, most load) (all []string) {
+	name := func(key string) {
+		n, _ := p.to.limit(key)
+		all = append(all, fmt.Sprint(key, " ", n))
+	}
+	if p.to.isStream() {
+		if p.tighter("max-length-bytes") { // RabbitMQ does not tell a stream's size
+			name("max-length-bytes")
+		}
+		there, text := p.to.maxAge()
+		if was, wasText := p.from.maxAge(); text != "" && (wasText == "" || there < was) {
+			all = append(all, "max-age "+text)
+		}
+		return all
+	}
+	exceeds := func(key string, now, most uint64) {
+		if p.tighter(key) || !p.from.dropsHead() {
+			now = most
+		}
+		if n, limited := p.to.limit(key); limited && p.to.dropsHead() && now > uint64(n) {
+			name(key)
+		}
+	}
+	exceeds("max-length", now.messages, most.messages)
+	exceeds("max-length-bytes", now.bytes, most.bytes)
+	for _, key := range []string{"message-ttl", "expires"} {
+		if p.tighter(key) {
+			name(key)
+		}
+	}
+	if n, _ := p.to.limit("delivery-limit"); p.tighter("delivery-limit") && n < lowDeliveryLimit {
+		name("delivery-limit")
+	}
+	if p.from.Durable && !p.to.Durable || p.to.AutoDelete || p.to.Exclusive {
+		all = append(all, "a temporary queue of that name")
+	}
+	if p.from.has(deadLetterKey) && !p.to.has(deadLetterKey) {
+		all = append(all, "no "+deadLetterKey)
+	}
+	return all
+}
+
+// passages pairs the queues that move with their namesakes among there.
+func passages(from, there []queue) (all []passage) {
+	byName := map[string]queue{}
+	for _, q := range there {
+		byName[q.Name] = q
+	}
+	for _, q := range from {
+		if to, ok := byName[q.Name]; ok && q.movesOrIsCopied() {
+			all = append(all, passage{q, to})
+		}
+	}
+	return all
+}
+
+// foresee returns the home's queues as the other cluster will have them, with the messages that it holds now.
+func foresee(ctx context.Context, home, other side, queues []queue, r record) ([]queue, error) {
+	existing, err := other.queues(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := other.policies(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !r.Here {
+		theirs, err := home.policies(ctx)
+		if err != nil {
+			return nil, err
+		}
+		rules = rules.refreshed(theirs, r.Imported)
+	}
+	byName := map[string]queue{}
+	for _, q := range existing {
+		byName[q.Name] = q
+	}
+	all := rules.apply(queues, r.Here)
+	for i, q := range all {
+		there, exists := byName[q.Name]
+		all[i].Messages, all[i].Bytes = there.Messages, there.Bytes
+		if exists && r.Here { // a switch declares it anew if it differs, but the way back takes it as it is
+			all[i] = there
+		}
+	}
+	return all, nil
+}
+
+// threatened names the queues whose destination can drop what arrives. The source's figures are seconds old, and its
+// publishers go on until the cut, so a tighter limit must leave a margin. shared is the load of all queues behind hash
+// exchanges, which any of them may get.
+func (e estate) threatened(sharded []string, shared load) (all []string) {
+	for _, p := range passages(e.queues, e.there) {
+		now := load{p.from.Messages + p.to.Messages, p.from.Bytes + p.to.Bytes}
+		most := now
+		if slices.Contains(sharded, p.from.Name) {
+			most = load{shared.messages + p.to.Messages, shared.bytes + p.to.Bytes}
+		}
+		if most.bytes == 0 && (most.messages > 0 || p.from.uncounted) { // only the statistics have bytes
+			most.bytes = unknownSize
+		}
+		if p.from.uncounted {
+			most.messages = unknownSize
+		}
+		most = load{2*most.messages + cutMessages, 2*most.bytes + cutMessages*messageBytes}
+		if threats := p.threats(now, most); len(threats) > 0 {
+			all = append(all, fmt.Sprintf("%s (%s)", p.from.Name, strings.Join(threats, ", ")))
+		}
+	}
+	return all
+}
+
+// unknownSize is more than any limit, and can still be doubled.
+const unknownSize = 1 << 62
+
+// checkArrivals notes what the destination's limits have done to the messages that were moved since the last check.
+// It may have changed its policies since the move began, and a forced move has not looked at them. there are its queues;
+// nil if they have to be listed.
+func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
+	source = except(source, func(q queue) bool { t := c.ledger.tally(q.Name); return t.moved == t.checked })
+	if len(source) == 0 {
+		return nil
+	}
+	ours, err := from.policies(ctx)
+	if err != nil {
+		return err
+	}
+	theirs, err := to.policies(ctx)
+	if err == nil && there == nil {
+		there, err = to.queues(ctx, false)
+	}
+	if err != nil {
+		return err
+	}
+	known := map[string]bool{}
+	for _, q := range there {
+		known[q.Name] = true
+	}
+	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] })) // declared since, as in the source
+	for _, p := range passages(ours.apply(source, false), theirs.apply(there, false)) {
+		c.checkArrival(p)
+	}
+	return nil
+}
+
+func (c *carrier) checkArrival(p passage) {
+	t := c.ledger.tally(p.from.Name)
+	sent := t.moved - t.checked
+	defer c.ledger.update(t.Name, func(u *tally) { u.checked = t.moved })
+	if all := (load{unknownSize, unknownSize}); len(p.threats(all, all)) == 0 {
+		return
+	}
+	q, err := c.to.Inspect(t.Name)
+	hashes, _ := c.shards.hashesOf(t.Name)
+	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
+	countable := (err == nil || amqp.Refused(err, amqp.NotFound)) && !c.sweeping && len(hashes) == 0 &&
+		(c.to.URI.Local || !p.to.isStream())
+	var dropped uint64
+	if countable {
+		dropped = sent - min(sent, uint64(q.Messages))
+	}
+	held, size := max(sent, uint64(q.Messages)), uint64(max(t.size, 1))
+	now, most := load{}, load{held, held * size}
+	if dropped > 0 {
+		now = most
+	} else if !countable { // a queue that is just full may have dropped some
+		most = load{held + 1, (held + 1) * size}
+	}
+	if threats := p.threats(now, most); len(threats) > 0 {
+		c.ledger.update(t.Name, func(t *tally) {
+			t.dropped += dropped
+			t.threats = strings.Join(threats, ", ")
+		})
+	}
+}
+
+// loss says what the destination's limits have done to a queue's messages, or can do; "" if nothing.
+func (t *tally) loss() string {
+	switch {
+	case t.dropped > 0:
+		return fmt.Sprintf("the other cluster has dropped %d of the %d that it had confirmed: it has %s", t.dropped, t.moved, t.threats)
+	case t.threats != "":
+		return "the other cluster may have dropped some, or can do so: it has " + t.threats
+	}
+	return ""
+}

@@ -1,0 +1,124 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/info"
+	"warren/metadata/policy"
+)
+
+// listedPolicy is a policy as the HTTP API lists it.
+type listedPolicy struct {
+	Name, Pattern string
+	ApplyTo       policy.ApplyTo `json:"apply-to"`
+	Priority      int64
+	Definition    info.Arguments
+}
+
+// policies are those of a virtual host in one cluster. They tell the limits of a queue before it exists there.
+type policies struct{ user, operator []listedPolicy }
+
+func (o old) policies(ctx context.Context) (p policies, err error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return o.get(ctx, "policies/"+url.PathEscape(o.vhost), &p.user) })
+	g.Go(func() error { return o.get(ctx, "operator-policies/"+url.PathEscape(o.vhost), &p.operator) })
+	err = g.Wait()
+	return p, err
+}
+
+func (h here) policies(ctx context.Context) (p policies, err error) {
+	list := func(request admin.List[admin.Named, info.Policy], into *[]listedPolicy) error {
+		return request.Each(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost}, func(one info.Policy) error {
+			l := listedPolicy{Name: one.Name, Pattern: one.Pattern, ApplyTo: policy.ApplyTo(one.ApplyTo), Priority: one.Priority}
+			if err := one.Definition.Read(&l.Definition); err != nil {
+				return fmt.Errorf("read policy '%s': %w", one.Name, err)
+			}
+			*into = append(*into, l)
+			return nil
+		})
+	}
+	if err = list(admin.ListPolicies, &p.user); err == nil {
+		err = list(admin.ListOperatorPolicies, &p.operator)
+	}
+	return p, err
+}
+
+// refreshed are Warren's policies as they will be when those of the old cluster have been imported again.
+func (p policies) refreshed(theirs policies, imported map[string]string) policies {
+	join := func(kind string, ours, theirs []listedPolicy) []listedPolicy {
+		return slices.Concat(theirs, except(ours, func(l listedPolicy) bool {
+			_, fromThere := imported[keyOf(kind, l.Name)]
+			return fromThere || slices.ContainsFunc(theirs, func(other listedPolicy) bool { return other.Name == l.Name })
+		}))
+	}
+	return policies{join(admin.SectionPolicies, p.user, theirs.user), join(check.ComponentOperator, p.operator, theirs.operator)}
+}
+
+// apply returns the queues with the policies that they would get. Of policies with equal priority, Warren takes the
+// first by name and RabbitMQ any; with anyOfEqual, a queue gets the limits of all of them.
+func (p policies) apply(all []queue, anyOfEqual bool) []queue {
+	user, operator := chooser(p.user, anyOfEqual), chooser(p.operator, anyOfEqual)
+	all = slices.Clone(all)
+	for i, q := range all {
+		all[i].Policy = slices.Concat(operator(q), user(q))
+	}
+	return all
+}
+
+func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
+	all = slices.SortedFunc(slices.Values(all), func(a, b listedPolicy) int {
+		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
+	})
+	matchers := make([]*policy.Matcher, len(all))
+	for i, l := range all {
+		matchers[i], _ = policy.StoredMatcher(l.Pattern) // matches takes nil
+	}
+	return func(q queue) (definition info.Arguments) {
+		var chosen []listedPolicy
+		for i, l := range all {
+			if len(chosen) > 0 && (!anyOfEqual || l.Priority < chosen[0].Priority) {
+				break
+			}
+			if l.fits(q) && matches(matchers[i], q.Name) {
+				chosen = append(chosen, l)
+				definition = append(definition, l.Definition...)
+			}
+		}
+		if len(chosen) > 1 { // nothing that keeps messages can be relied on
+			return except(definition, func(a info.Argument) bool { return a.Name == "overflow" || a.Name == deadLetterKey })
+		}
+		return definition
+	}
+}
+
+// matches says yes in doubt: a limit that is overlooked loses messages.
+func matches(m *policy.Matcher, name string) bool {
+	if m == nil {
+		return true
+	}
+	is, err := m.Match(name)
+	return is || err != nil
+}
+
+// fits reports whether the policy can apply to a queue of that type.
+func (l listedPolicy) fits(q queue) bool {
+	kind := policy.ApplyToClassic
+	if q.Type == quorum {
+		kind = policy.ApplyToQuorum
+	} else if q.isStream() {
+		kind = policy.ApplyToStreams
+	}
+	var keys policy.Definition
+	for _, a := range l.Definition {
+		keys = append(keys, policy.Entry{Key: a.Name})
+	}
+	return cmp.Or(l.ApplyTo, policy.ApplyToAll).Covers(kind) && keys.ForeignKey(kind) == ""
+}

@@ -1,0 +1,56 @@
+//go:build ci
+
+package integration
+
+import (
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// TestAdoptionOverlooksNothing: the old cluster gets a virtual host after the start, and each cluster has limits of its own.
+func TestAdoptionOverlooksNothing(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.Start(t, 1)
+	adopt := func(ok bool, want string, args ...string) {
+		t.Helper()
+		r := c.Tool("rabbitmqctl", 1, append([]string{"adopt"}, args...)...)
+		if mentions(t, r.Stdout+r.Stderr, want); (r.Code == 0) != ok {
+			t.Fatalf("adopt %v: status %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
+		}
+	}
+	fill := func(uri string, count int) {
+		onChannel(t, uri, func(ch *amqp.Channel) error {
+			_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+			publishNumbers(t, ch, "q", count)
+			return err
+		})
+	}
+	start := []string{"start", old.URI(1), "--management", old.HTTPAddress(1)}
+	fill(old.URI(1), 5)
+	adopt(true, "created", start...)
+	old.Ctl(1, "add_vhost", "later")
+	old.Ctl(1, "set_permissions", "-p", "later", "guest", ".*", ".*", ".*")
+	old.Ctl(1, "add_user", "watcher", "secret")
+	adopt(true, "vhost 'later' of the old cluster is not being adopted", "status")
+
+	c.Ctl(1, "set_policy", "brief", "^q$", `{"message-ttl":1}`)
+	adopt(false, "q (message-ttl 1) (--accept limits)", "switch")
+	c.Ctl(1, "clear_policy", "brief")
+	adopt(false, "lacks these users of the old cluster: watcher", "switch")
+	adopt(false, "and Warren lacks it", "finish")
+	c.Ctl(1, "add_vhost", "later")
+	fill(old.URI(1)+"later", 7)
+	adopt(false, "and has messages in q", "switch")
+	adopt(true, "Next", start...)
+	adopt(false, "vhost 'later' is still served by the old cluster", "finish")
+	adopt(true, `7         7         0  "q"`, "switch")
+
+	old.Ctl(1, "set_policy", "short", "^q$", `{"max-length":2}`)
+	adopt(false, "q (max-length 2) (--accept limits)", "back", "--vhost", "/")
+	adopt(true, "dropped 3 of the 5", "back", "--vhost", "/", "--accept", "limits")
+	old.Ctl(1, "set_policy", "-p", "later", "short", "^q$", `{"max-length":2}`)
+	adopt(false, "may have dropped some", "back", "--vhost", "later", "--force")
+}

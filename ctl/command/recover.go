@@ -67,7 +67,8 @@ func recoveryLosses(r *launch.Recovery, deleted string) string {
 		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: it has no copy on this node\n", q[1], q[0], deleted)
 	}
 	for _, q := range r.Incomplete {
-		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised. "+
+		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised, "+
+			"or its master was promoted without being synchronised. "+
 			"A quorum queue, a stream, or a queue under ha-promote-on-failure when-synced is down until you promote it\n", q[1], q[0])
 	}
 	fmt.Fprintf(&b, "Queues: %d without a copy here, %d with an incomplete copy, %d with a synchronised copy. "+

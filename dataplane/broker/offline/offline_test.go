@@ -192,6 +192,8 @@ func TestGivenUp(t *testing.T) {
 		{"one does not say", three, "b c", false, map[string]answer{"b": {err: errors.New("wrong cookie")}}, "", "does not say whether it has data: wrong cookie"},
 		{"a majority is left", append(slices.Clone(three), member("d", false)), "d", false, nil, "", "b is a member, too"},
 		{"only one without a vote is lost", []raftstore.Member{member("a", true), member("d", false)}, "d", false, nil, "", "1 of 1 votes are not lost"},
+		{"a stranger is named", three, "b c x", false, nil, "", "x, which is not a member"},
+		{"the survivor is named", three, "a b c", false, nil, "", "the node to be recovered"},
 		{"nobody is lost", three[:1], "", false, nil, "", "1 of 1 votes are not lost"},
 		{"a new cluster without one of its nodes", three, "c", true, map[string]answer{"b": {}}, "c", ""},
 		{"a new cluster whose nodes all answer", three, "", true, map[string]answer{"b": {}, "c": {}}, "", "3 of 3 votes are not lost"},
@@ -254,7 +256,7 @@ func TestQueuesThatAreGivenUp(t *testing.T) {
 	m.Must(&state.DeclareQueue{Vhost: "/", Name: "exclusive", Exclusive: true, Node: "b", Owner: state.Owner{Node: "b", Incarnation: 1, Connection: 1}})
 	var names []string
 	var r Recovered
-	m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self) })
+	m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self, true) })
 	for _, q := range r.Queues {
 		names = append(names, q.Name)
 	}
@@ -263,6 +265,30 @@ func TestQueuesThatAreGivenUp(t *testing.T) {
 	}
 	if !slices.Equal(names, []string{"pair", "single"}) {
 		t.Errorf("given up: %v", names)
+	}
+}
+
+// Only a durable copy that holds what was confirmed counts as complete, whatever the metadata call its master.
+func TestCopiesThatAreNotComplete(t *testing.T) {
+	m := brokertest.NewMetadata(t, "b")
+	behind := m.Declare("behind", "b")
+	m.SetPolicy("", `{"ha-mode":"all"}`)
+	m.Declare("whole", "b", brokertest.Self)
+	m.Must(&state.MirrorReady{Queue: behind.ID, Node: brokertest.Self, Incarnation: 1})
+	m.Must(&state.DeclareQueue{Vhost: "/", Name: "transient", Node: brokertest.Self})
+	m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
+	for wasUp, want := range map[bool]string{true: "[transient] [behind] 1", false: "[transient] [behind whole] 0"} {
+		var r Recovered
+		m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self, wasUp) })
+		names := func(queues []*state.Queue) (all []string) {
+			for _, q := range queues {
+				all = append(all, q.Name)
+			}
+			return slices.Sorted(slices.Values(all))
+		}
+		if got := fmt.Sprint(names(r.Queues), names(r.Incomplete), r.Complete); got != want {
+			t.Errorf("up before: %v; deleted, incomplete and complete are %s, want %s", wasUp, got, want)
+		}
 	}
 }
 

@@ -5,11 +5,8 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,8 +31,8 @@ func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf
 // Recovered is what a node gave up to be a cluster of its own.
 type Recovered struct {
 	Gone   []string       // members
-	Queues []*state.Queue // whose only copies they had: they are deleted when the node starts
-	// Incomplete are the queues whose copy here was not synchronised, so that it may lack confirmed messages.
+	Queues []*state.Queue // whose only copies they had, or transient: they are deleted when the node starts
+	// Incomplete are the queues whose copy here may lack confirmed messages.
 	Incomplete []*state.Queue
 	Complete   int // queues whose copy here was synchronised, as far as this node has heard
 }
@@ -84,7 +81,7 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	} else if err == nil {
 		var metadata *state.State
 		if metadata, err = raftstore.Recover(dir, cfg.Node, cfg.Address, cluster); err == nil {
-			r.sortQueues(metadata, cfg.Node)
+			r.sortQueues(metadata, cfg.Node, data.Identity().Up > 0)
 		}
 	}
 	if err == nil {
@@ -97,12 +94,19 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 }
 
 // sortQueues finds what becomes of each queue when only the node self is left. Exclusive ones end with their clients anyway.
-func (r *Recovered) sortQueues(s *state.State, self string) {
+// wasUp says whether the node has been up on this disk; if not, the metadata speak of the copies on its last one.
+func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
 	for _, q := range s.Queues() {
 		switch m, member := q.Member(self); {
 		case q.Exclusive:
 		case !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
 			r.Queues = append(r.Queues, q)
+		case !q.Durable: // its copy ended with the node's process
+			r.Queues = append(r.Queues, q)
+		case !wasUp, q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch:
+			// A master counts as synchronised whatever it holds. The log does not say whether its promotion was committed,
+			// so the recovery may be what carries it out.
+			r.Incomplete = append(r.Incomplete, q)
 		case q.Status == state.QueueRunning && m.Synchronised, q.Status == state.QueueDown && q.Vouches(self):
 			r.Complete++
 		default:
@@ -123,24 +127,11 @@ func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 		return r, err
 	}
 	defer data.Close()
-	scratch, err := os.MkdirTemp("", "warren-recover-")
-	if err != nil {
-		return r, fmt.Errorf("copy the metadata: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	identity, err := os.ReadFile(filepath.Join(cfg.DataDir, "node"))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(scratch, "node"), identity, 0o600)
-	}
-	if raft := filepath.Join(cfg.DataDir, "raft"); err == nil {
-		if _, missing := os.Stat(raft); !errors.Is(missing, fs.ErrNotExist) {
-			err = os.CopyFS(filepath.Join(scratch, "raft"), os.DirFS(raft))
-		}
-	}
-	if err != nil {
-		return r, fmt.Errorf("copy the metadata: %w", err)
-	}
-	return recoverIn(ctx, cfg, scratch, lost)
+	err = onCopy(cfg.DataDir, func(scratch string) (err error) {
+		r, err = recoverIn(ctx, cfg, scratch, lost)
+		return err
+	})
+	return r, err
 }
 
 // givenUp checks that nothing is given up that may still exist, and returns the members that are. empty: this node has no data, and the
@@ -149,6 +140,9 @@ func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 func givenUp(
 	self string, members []raftstore.Member, lost []string, empty bool, ask func(raftstore.Member) (answers, hasData bool, err error),
 ) (gone []string, err error) {
+	if err := checkLost(self, members, lost); err != nil {
+		return nil, err
+	}
 	voters, left := 0, 0
 	for _, m := range members {
 		named := slices.Contains(lost, m.Name)
@@ -178,6 +172,25 @@ func givenUp(
 		return nil, refuse("%d of %d votes are not lost: start those nodes instead", left, voters)
 	}
 	return gone, nil
+}
+
+// checkLost refuses names that cannot be those of lost members: the operator may be on the wrong node or data directory.
+func checkLost(self string, members []raftstore.Member, lost []string) error {
+	var names []string
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	for _, name := range lost {
+		switch {
+		case name == self:
+			return refuse("--lost names %s, which is the node to be recovered; run the command on a node that has survived", name)
+		case len(names) == 0:
+			return refuse("--lost names %s, but this node knows no other members; check --data and --config", name)
+		case !slices.Contains(names, name):
+			return refuse("--lost names %s, which is not a member; the members are %s", name, strings.Join(names, ", "))
+		}
+	}
+	return nil
 }
 
 // configured are the nodes of the configuration that a new cluster begins with.

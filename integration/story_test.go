@@ -130,12 +130,27 @@ func TestCheckConfig(t *testing.T) {
 		out, _ := cmd.CombinedOutput()
 		return cmd.ProcessState.ExitCode(), string(out)
 	}
+	loading := func(sections string) string {
+		file := filepath.Join(t.TempDir(), "definitions.json")
+		if err := os.WriteFile(file, []byte(`{"vhosts":[{"name":"/"},{"name":"b"}],`+sections+`}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return "load_definitions = " + file + "\n"
+	}
+	const queues = `"queues":[{"vhost":"/","name":"a","durable":true},{"vhost":"/","name":"b","durable":true,"type":"quorum"}]`
+	const upstream = `"parameters":[{"vhost":"/","component":"federation-upstream","name":"u","value":{"uri":"amqp://"}}]`
 	pair := func(group string) string {
 		return group + ".certfile = " + bad + "\n" + group + ".keyfile = " + bad + "\n"
 	}
 	for _, lines := range []string{
 		"heartbeet = 5",
 		"load_definitions = " + bad,
+		loading(queues) + "warren.quorum_queues_as_mirrored = false",
+		loading(queues) + "cluster_queue_limit = 1",
+		loading(queues) + "vhost_max = 1",
+		loading(upstream) + "runtime_parameters.limits.federation-upstream = 0",
+		loading(queues + `,"parameters":[{"vhost":"/","component":"vhost-limits","name":"limits","value":{"max-queues":1}}]`),
+		loading(`"permissions":[{"vhost":"/","user":"nobody","configure":"","write":"","read":""}]`),
 		"listeners.ssl.1 = 127.0.0.1:5671\n" + pair("ssl_options"),
 		"management.ssl.port = 15671\n" + pair("management.ssl"),
 		"prometheus.ssl.port = 15691\n" + pair("prometheus.ssl"),
@@ -146,15 +161,28 @@ func TestCheckConfig(t *testing.T) {
 		code, said := run("check-config", h.DataDir(1))
 		_, atStart := run("server", t.TempDir())
 		first, _, _ := strings.Cut(strings.TrimPrefix(said, "Error: "), "\n")
+		if _, reason, found := strings.Cut(first, "nothing was imported: "); found { // a start also says which step refused
+			first = reason
+		}
 		if code != 78 || !strings.Contains(atStart, first) {
 			t.Errorf("%s\nexit %d: %s\nthe start: %s", lines, code, said, atStart)
 		}
 	}
-	h.SetConfig(1, "listeners.tcp.2 = 127.0.0.1:5999\nmanagement.tcp.port = 5999")
-	if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, "both use port 5999") {
-		t.Errorf("two listeners on one port: exit %d: %s", code, said)
+	const listener = "listeners.tcp.2 = 127.0.0.1:5999\n"
+	for lines, want := range map[string]string{
+		listener + "management.tcp.port = 5999":           "both use port 5999",
+		listener + "warren.debug.listen = localhost:5999": "both use port 5999",
+		listener + "listeners.tcp.3 = 0.0.0.0:5999":       "both use port 5999",
+		"listeners.tcp.2 = 192.0.2.1:5999":                "cannot listen on 192.0.2.1:5999",
+		"cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = other@localhost\n" +
+			"warren.cluster_formation.address.1 = " + freeAddress(t): "none of those answers",
+	} {
+		h.SetConfig(1, lines)
+		if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, want) {
+			t.Errorf("%s\nexit %d: %s", lines, code, said)
+		}
 	}
-	h.SetConfig(1, "log.dir = "+filepath.Join(h.Dir, "logs"))
+	h.SetConfig(1, loading(queues)+"log.dir = "+filepath.Join(h.Dir, "logs"))
 	before := filesBelow(t, h.Dir, os.Geteuid())
 	if code, said := run("check-config", h.DataDir(1)); code != 0 || !strings.Contains(said, h.ConfigFile(1)) {
 		t.Errorf("exit %d: %s", code, said)

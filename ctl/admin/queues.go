@@ -70,7 +70,12 @@ type QueueDeletion struct {
 	Name     string `msgpack:"name"`
 	IfEmpty  bool   `msgpack:"if_empty"`
 	IfUnused bool   `msgpack:"if_unused"`
+	// TellUncounted asks for Uncounted instead of 0 if the queue is down. Older nodes and tools do not know it.
+	TellUncounted bool `msgpack:"tell_uncounted,omitempty"`
 }
+
+// Uncounted stands for a number of messages that nobody knows.
+const Uncounted = ^uint64(0)
 
 // QueueName names a queue.
 type QueueName struct {

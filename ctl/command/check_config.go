@@ -18,7 +18,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 	return &cli.Command{
 		Name:  "check-config",
 		Usage: "read the configuration, certificates and definitions as a start would, without starting",
-		Description: "It takes the options of 'warren server', opens no port and writes nothing, so the node may be running. " +
+		Description: "It takes the options of 'warren server', listens nowhere and changes nothing, so the node may be running. " +
 			"Run it as the node's user. The exit status is 78 if the node would not start, or if its certificate is not valid now.",
 		Flags: nodeFlags(),
 		Action: func(cc *cli.Context) error {
@@ -36,8 +36,8 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
 			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
 			if s.Config.Definitions != "" {
-				print(env.Stderr, "Not checked: whether the cluster has what the definitions use without defining it, such as a "+
-					"vhost. 'rabbitmqctl import_definitions --dry-run' checks that.\n")
+				print(env.Stderr, "Not checked: the definitions against what other nodes hold and this data directory does not. "+
+					"'rabbitmqctl import_definitions --dry-run' checks them against a running cluster.\n")
 			}
 			return nil
 		},

@@ -354,7 +354,7 @@ func addressFamily(c *call) string {
 func nodeHealthCheckCommand() command {
 	return command{
 		name: "node_health_check", tools: readOnly(), group: "Deprecated", usage: timeoutUsage,
-		summary: "DEPRECATED. Says whether the node is up and serves clients. See https://www.rabbitmq.com/monitoring.html",
+		summary: "DEPRECATED. Says whether the node has started, is not paused and has no alarm. See https://www.rabbitmq.com/monitoring.html",
 		banner: func(c *call) []string {
 			return []string{
 				"This command is DEPRECATED and will be removed in a future version.",
@@ -376,6 +376,7 @@ func nodeHealthCheckCommand() command {
 			case len(s.Alarms) > 0:
 				return errorf(exitSoftware, "health check failed. Message: %s", strings.Join(s.Alarms, ", "))
 			}
+			c.warnOutOfService(s)
 			return c.message("Health check passed")
 		}),
 	}

@@ -30,3 +30,13 @@ func (c *call) warnOfDoubt(k admin.Knowledge) {
 		c.warn(doubt + " 'warren doctor' says what to do.")
 	}
 }
+
+// warnOutOfService is for checks that pass on a node which an operator has taken out of service, as RabbitMQ's do.
+func (c *call) warnOutOfService(s admin.NodeStatus) {
+	switch {
+	case s.Maintenance:
+		c.warn("the node is in maintenance; 'rabbitmq-upgrade revive' puts it back into service")
+	case s.Suspended:
+		c.warn("the node accepts no client connections until 'rabbitmqctl resume_listeners'")
+	}
+}

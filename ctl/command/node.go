@@ -62,21 +62,24 @@ func pingCommand() command {
 func awaitStartupCommand() command {
 	return command{
 		name: "await_startup", tools: []string{toolCtl}, group: "Nodes",
-		summary: "Waits until the node serves clients",
+		summary: "Waits until the node has started and is not paused; it may be in maintenance",
 		run: func(ctx context.Context, c *call) error {
 			node, err := c.awaitNode(ctx)
 			if err != nil {
 				return err
 			}
-			stopped := false
+			var last admin.NodeStatus
 			err = waitFor(ctx, func() (bool, error) {
 				status, err := admin.Status.Ask(ctx, node, admin.None{})
 				if err == nil {
-					stopped = status.State == stoppedState
+					last = status
 				}
 				return status.Running, err
 			})
-			if stopped && (errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout) {
+			if err == nil {
+				c.warnOutOfService(last)
+			}
+			if last.State == stoppedState && (errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout) {
 				return errorf(exitUnavailable, "rabbit_is_not_running")
 			}
 			return err

@@ -229,10 +229,13 @@ func deleteQueueCommand() command {
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			n, err := admin.DeleteQueue.Ask(ctx, node, admin.QueueDeletion{
-				VHost: c.vhost, Name: c.args[0], IfEmpty: c.set["if-empty"], IfUnused: c.set["if-unused"],
+				VHost: c.vhost, Name: c.args[0], IfEmpty: c.set["if-empty"], IfUnused: c.set["if-unused"], TellUncounted: true,
 			})
 			switch admin.CodeOf(err) {
 			case "":
+				if n == admin.Uncounted {
+					return c.message("Queue was successfully deleted with an unknown number of messages: it was down")
+				}
 				return c.message(fmt.Sprintf("Queue was successfully deleted with %d ready messages", n))
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
 				return errorf(exitUsage, "Queue not found")

@@ -42,7 +42,7 @@ func drainCommand() command {
 func reviveCommand() command {
 	return command{
 		name: "revive", tools: []string{toolUpgrade}, group: "Upgrade",
-		summary: "Takes the node out of maintenance",
+		summary: "Takes the node out of maintenance, and opens its listeners",
 		guides:  []string{"upgrade"},
 		banner: func(c *call) []string {
 			return []string{fmt.Sprintf("Will put node %s back into regular operating mode. "+
@@ -221,7 +221,7 @@ func shutdownCommand() command {
 func waitCommand() command {
 	return command{
 		name: "wait", tools: []string{toolCtl, toolDiagnostics}, group: "Nodes",
-		summary: "Waits until the process named in a pid file serves clients",
+		summary: "Waits until the process named in a pid file has started its node",
 		usage:   "[<pidfile>] [--pid|-P <pid>] [--timeout <timeout>]",
 		details: []string{"<pidfile>", "PID file path", "--pid <pid>", "the process ID, instead of a file"},
 		flags:   []flag{{"pid", 'P', flagInteger}},

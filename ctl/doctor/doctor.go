@@ -25,6 +25,8 @@ type Facts struct {
 	Quiet map[string]time.Duration
 	// Empty are the nodes that do not answer as members, but run with an empty disk.
 	Empty []string
+	// Apart are the members that run, but in another cluster.
+	Apart []string
 	// Reports are those of the nodes that have answered.
 	Reports map[string]Report
 	// Figures are those of the queues whose masters have answered, by ID.

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 	"warren/metadata/forecast"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -66,6 +67,18 @@ func TestFindings(t *testing.T) {
 		want   string
 	}{
 		{func(*Facts) {}, ""},
+		{func(f *Facts) {
+			keys, err := policy.Parse(`{"ha-mode":"all","delivery-limit":3}`, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.Outlook.Features = []string{state.FeatureQueueTypes}
+			f.Policies = []*state.Policy{{Vhost: "/", Name: "p", ApplyTo: "all", Definition: keys}}
+		}, "warning policy_unmet"},
+		{func(f *Facts) {
+			delete(f.Reports, "c")
+			f.Apart = []string{"c"}
+		}, "critical node_paused"},
 		{func(f *Facts) { f.LastBackup = time.Time{} }, "note no_backup"},
 		{func(f *Facts) { f.LastBackup = now.Add(-27 * time.Hour) }, "warning backup_old"},
 		{func(f *Facts) {

@@ -148,6 +148,13 @@ func (e *examination) nodes() {
 				Cause: "It has no vote until a majority of the other voters admits it again.",
 				Cure:  "Mend the majority; it then joins by itself.", Command: e.ctl("cluster_status"),
 			})
+		case !answers && slices.Contains(e.Apart, n.Name):
+			e.add(admin.Finding{
+				Kind: "node_paused", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " runs, but in another cluster",
+				Cause:   "It was started empty or was recovered, and has data of its own, so it takes no part in this cluster.",
+				Cure:    "Its own doctor says how it rejoins. To keep it apart: " + e.ctl("forget_cluster_node", n.Name),
+				Command: "warren doctor -n " + why.Quote(n.Name),
+			})
 		case !answers:
 			e.absent(n)
 		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
@@ -156,7 +163,7 @@ func (e *examination) nodes() {
 		case status.Maintenance:
 			e.add(admin.Finding{
 				Kind: "node_maintenance", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " is in maintenance",
-				Cause: "An operator has drained it, so it serves no clients and gets no new copies.",
+				Cause: "An operator has drained it, so it is out of service and gets no new copies.",
 				Cure:  "Put it back into service when the work is done.", Command: Command("rabbitmq-upgrade", n.Name, "revive"),
 			})
 		case status.Suspended:

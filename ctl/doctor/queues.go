@@ -135,6 +135,7 @@ func (e *examination) reportRisks(t queueTroubles) {
 
 func (e *examination) policies() {
 	for _, p := range e.Policies {
+		e.uselessPolicy(p)
 		sentence, fatal := check.Unmet(p, e.Outlook.Nodes)
 		if sentence == "" {
 			continue
@@ -153,4 +154,18 @@ func (e *examination) policies() {
 		}
 		e.add(f)
 	}
+}
+
+// uselessPolicy reports a policy whose keys no single type of queue has, so that it applies to none.
+func (e *examination) uselessPolicy(p *state.Policy) {
+	reasons := check.PassedOver(p, nil)
+	if len(reasons) == 0 || !slices.Contains(e.Outlook.Features, state.FeatureQueueTypes) {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "policy_unmet", Severity: admin.SeverityWarning,
+		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' applies to no queue", p.Name, p.Vhost),
+		Cause:   "No type of queue has all of its keys: " + strings.Join(reasons, "; ") + ".",
+		Cure:    "Give each type of queue a policy of its own.", Command: e.ctl("list_policies", "-p", p.Vhost),
+	})
 }

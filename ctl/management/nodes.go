@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/info"
 )
 
-// node is a member of the cluster. Clients fail if a field is absent, so that a node that is down has them all, as zeros.
+// node is a member of the cluster. One that does not answer has no figures, as in RabbitMQ.
 type node struct {
 	Name           string        `json:"name"`
 	Running        bool          `json:"running"`
@@ -17,23 +17,8 @@ type node struct {
 	Partitions     []string      `json:"partitions"`
 	OSPID          string        `json:"os_pid"`
 	BeingDrained   bool          `json:"being_drained"`
-	Uptime         int64         `json:"uptime"` // ms
-	Processors     int           `json:"processors"`
-	RunQueue       int           `json:"run_queue"`
 	RatesMode      string        `json:"rates_mode"`
-	FDTotal        uint64        `json:"fd_total"`
-	FDUsed         uint64        `json:"fd_used"`
-	SocketsTotal   uint64        `json:"sockets_total"`
-	SocketsUsed    uint64        `json:"sockets_used"`
-	MemLimit       uint64        `json:"mem_limit"`
-	MemUsed        uint64        `json:"mem_used"`
-	MemAlarm       bool          `json:"mem_alarm"`
 	MemStrategy    string        `json:"mem_calculation_strategy"`
-	DiskFreeLimit  uint64        `json:"disk_free_limit"`
-	DiskFree       uint64        `json:"disk_free"`
-	DiskFreeAlarm  bool          `json:"disk_free_alarm"`
-	ProcTotal      uint64        `json:"proc_total"` // goroutines, in the place of Erlang's processes
-	ProcUsed       uint64        `json:"proc_used"`
 	ExchangeTypes  []feature     `json:"exchange_types"`
 	AuthMechanisms []feature     `json:"auth_mechanisms"`
 	Applications   []application `json:"applications"`
@@ -42,17 +27,37 @@ type node struct {
 	ConfigFiles    []string      `json:"config_files"`
 	LogFiles       []string      `json:"log_files"`
 	DBDir          string        `json:"db_dir"`
-	NetTickTime    int           `json:"net_ticktime"`
 	ClusterLinks   []string      `json:"cluster_links"`
 	Memory         *memory       `json:"memory,omitempty"`
-	unmeasured
-	nodeChurn
+	*nodeFigures
 	WarrenStatus   string `json:"warren_status"` // running, draining, paused, starting, unreachable, stopped, down
 	WarrenVersion  string `json:"warren_version"`
 	MetadataLeader bool   `json:"warren_metadata_leader"`
 	MetadataVoter  bool   `json:"warren_metadata_voter"`
 	Witness        bool   `json:"warren_witness"`
-	Masters        uint64 `json:"warren_masters"` // of queues: a node that is drained gives up those that have a synchronised mirror
+}
+
+// nodeFigures are what only the node itself can say.
+type nodeFigures struct {
+	Uptime        int64  `json:"uptime"` // ms
+	Processors    int    `json:"processors"`
+	RunQueue      int    `json:"run_queue"`
+	FDTotal       uint64 `json:"fd_total"`
+	FDUsed        uint64 `json:"fd_used"`
+	SocketsTotal  uint64 `json:"sockets_total"`
+	SocketsUsed   uint64 `json:"sockets_used"`
+	MemLimit      uint64 `json:"mem_limit"`
+	MemUsed       uint64 `json:"mem_used"`
+	MemAlarm      bool   `json:"mem_alarm"`
+	DiskFreeLimit uint64 `json:"disk_free_limit"`
+	DiskFree      uint64 `json:"disk_free"`
+	DiskFreeAlarm bool   `json:"disk_free_alarm"`
+	ProcTotal     uint64 `json:"proc_total"` // goroutines, in the place of Erlang's processes
+	ProcUsed      uint64 `json:"proc_used"`
+	NetTickTime   int    `json:"net_ticktime"`
+	Masters       uint64 `json:"warren_masters"` // of queues: a node that is drained gives up those that have a synchronised mirror
+	unmeasured
+	nodeChurn
 }
 
 // feature is a thing that a broker has or has not.
@@ -123,6 +128,9 @@ func (r *request) listNodes() (any, error) {
 func (r *request) nodeChurns(all []node) error {
 	activities, err := r.activities(r.Context())
 	for i := range all {
+		if all[i].nodeFigures == nil {
+			continue
+		}
 		all[i].nodeChurn = churnOf(activities[all[i].Name].Churn)
 		all[i].Masters = activities[all[i].Name].Masters
 	}
@@ -139,8 +147,8 @@ func (r *request) getNode() (any, error) {
 		return nil, err
 	}
 	out := all[0]
-	if r.URL.Query().Get("memory") == "true" {
-		m := memoryOf(statuses[n.Name])
+	if s, answers := statuses[n.Name]; answers && r.URL.Query().Get("memory") == "true" {
+		m := memoryOf(s)
 		out.Memory = &m
 	}
 	return r.sampled(out, subject{kind: admin.SeriesNode, names: []string{n.Name}})
@@ -156,7 +164,11 @@ func (r *request) findNode() (info.Node, map[string]admin.NodeStatus, error) {
 	if i < 0 {
 		return info.Node{}, nil, notFound()
 	}
-	return cluster.Nodes[i], r.api.statuses(r.Context(), cluster.Nodes[i:i+1]), nil
+	statuses := r.api.statuses(r.Context(), cluster.Nodes[i:i+1])
+	if len(statuses[r.path["node"]].Knowledge.Unreachable) > 0 { // it is a partition if those answer this node
+		statuses = r.api.statuses(r.Context(), cluster.Nodes)
+	}
+	return cluster.Nodes[i], statuses, nil
 }
 
 func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
@@ -172,6 +184,12 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 			out.Running, out.WarrenStatus = false, admin.StatusUnreachable
 		}
 		return out
+	}
+	out.nodeFigures = &nodeFigures{}
+	for _, silence := range s.Knowledge.Unreachable {
+		if _, runs := statuses[silence.Node]; runs {
+			out.Partitions = append(out.Partitions, silence.Node)
+		}
 	}
 	if s.State == "paused" {
 		out.WarrenStatus = s.State

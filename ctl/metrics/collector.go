@@ -50,7 +50,7 @@ func (c *collector) collect() error {
 		return err
 	}
 	for _, m := range ofWarren {
-		if c.wants(m.family) {
+		if c.wants(m.family) && f.knows(m.name) {
 			c.sendAs("warren_"+m.name, m.help, m.of(&f), nil)
 		}
 	}
@@ -66,7 +66,7 @@ func (c *collector) collect() error {
 	c.knowledge(&f)
 	c.bridges()
 	for _, m := range ofNode {
-		if c.wants(m.family) {
+		if c.wants(m.family) && f.knows(m.name) {
 			c.send(m.name, m.help, m.of(&f), nil)
 		}
 	}
@@ -167,6 +167,9 @@ func (c *collector) logins() error {
 // queues sends the metrics of the queues whose masters are on this node.
 func (c *collector) queues(f *figures) error {
 	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") {
+		return nil
+	}
+	if !f.hasMetadata() {
 		return nil
 	}
 	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})

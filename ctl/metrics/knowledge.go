@@ -45,3 +45,15 @@ func (c *collector) knowledge(f *figures) {
 		}
 	}
 }
+
+// hasMetadata is false until the node has reached a majority once since its start. It does not know which queues exist.
+func (f figures) hasMetadata() bool { return f.cluster.Knowledge.Age >= 0 }
+
+// knows says whether a metric of the node has a value. One that has none is left out, since 0 would be taken for one.
+func (f figures) knows(name string) bool {
+	switch name {
+	case "queues", "backup_last_success_timestamp_seconds", "maintenance":
+		return f.hasMetadata()
+	}
+	return true
+}

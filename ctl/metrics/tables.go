@@ -83,7 +83,7 @@ var ofWarren = []metric[figures]{
 		func(f *figures) float64 { return float64(f.LastBackup) }},
 	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},
 	{"warren", "paused", "1 if the node serves no clients, because it has no majority", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
-	{"warren", "maintenance", "1 if the node serves no clients, because it is drained",
+	{"warren", "maintenance", "1 if the node is out of service, because it is drained",
 		func(f *figures) float64 { return is(f.Maintenance) }},
 }
 

@@ -44,8 +44,10 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	f.Reports = a.reports(ctx, cluster.Nodes)
-	if cluster.Knowledge.Stale {
-		f.Empty = a.n.EmptyMembers(ctx)
+	empty, apart := a.n.UnheardMembers(ctx)
+	f.Apart = apart
+	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
+		f.Empty = empty
 	}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()

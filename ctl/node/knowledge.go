@@ -19,7 +19,15 @@ func (a *adapter) knowledge() admin.Knowledge {
 	if k.Stale { // a node with a bad disk falls silent, which makes its peers look silent to it
 		k.Cause = cmp.Or(a.n.DiskTrouble(), k.Cause)
 	}
-	for _, node := range a.n.Silent() {
+	silent := a.n.Silent()
+	if !a.n.CaughtUp() { // the metadata are not applied yet, so they name nobody as up
+		for _, node := range a.n.Voters() {
+			if node != a.cfg.Node && !a.n.Hears(node) && !slices.Contains(silent, node) {
+				silent = append(silent, node)
+			}
+		}
+	}
+	for _, node := range silent {
 		k.Unreachable = append(k.Unreachable, admin.Silence{Node: node, For: a.n.Quiet(node)})
 	}
 	return k

@@ -36,8 +36,16 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 		admin.JoinCluster.By(func(context.Context, admin.Named) error { return runs }),
 		admin.Drain.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
 		admin.MarkRetiring.By(func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
-		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Revive) }),
+		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.revive) }),
 	}
+}
+
+// revive also opens listeners that an operator has suspended, as in RabbitMQ.
+func (a *adapter) revive(ctx context.Context) error {
+	if err := a.n.Maintenance.Revive(ctx); err != nil || a.cfg.Config.Witness {
+		return err
+	}
+	return a.n.ResumeListeners()
 }
 
 // unlessPaused spares the operator the wait for a leader that a node without a majority cannot have.

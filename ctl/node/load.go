@@ -126,7 +126,8 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 			continue
 		case ctx.Err() != nil:
 			return nil
-		case errors.As(err, &refused) && refused.Code != admin.CodeUnavailable:
+		case errors.As(err, &refused) && refused.Code != admin.CodeUnavailable,
+			errors.As(err, &missing) && (missing.Code == state.CodeLimit || missing.Code == state.CodeInvalid): // waiting lifts no limit
 			return fmt.Errorf("import the definitions that load_definitions names: %w", err)
 		}
 		pause = time.Second
@@ -146,20 +147,26 @@ func (a *adapter) applyChanged(ctx context.Context, all []admin.Definition, o ch
 	if !cfg.DefinitionsOnce {
 		return a.apply(ctx, all, false, o)
 	}
+	mark, unchanged := importMark(all, cfg), false
+	a.n.View(func(s *state.State) { unchanged = hasMark(s, mark) })
+	if unchanged {
+		return check.Result{}, errUnchanged
+	}
+	return a.apply(ctx, all, false, o, mark)
+}
+
+// importMark sets importedParameter for definitions.
+func importMark(all []admin.Definition, cfg *config.Config) *state.SetGlobalParameter {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
 	for _, d := range all {
 		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
 	}
-	mark := &state.SetGlobalParameter{Name: importedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
-	unchanged := false
-	a.n.View(func(s *state.State) {
-		unchanged = slices.ContainsFunc(s.Globals(), func(g *state.Global) bool { return g.Name == mark.Name && g.Value == mark.Value })
-	})
-	if unchanged {
-		return check.Result{}, errUnchanged
-	}
-	return a.apply(ctx, all, false, o, mark)
+	return &state.SetGlobalParameter{Name: importedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
+}
+
+func hasMark(s *state.State, mark *state.SetGlobalParameter) bool {
+	return slices.ContainsFunc(s.Globals(), func(g *state.Global) bool { return g.Name == mark.Name && g.Value == mark.Value })
 }
 
 // provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.

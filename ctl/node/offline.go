@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -42,9 +43,15 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 }
 
 // checkStart returns all faults that a start would find in the files that the configuration names.
-func checkStart(settings broker.Config) error {
-	_, ofDefinitions := definitionsToLoad(settings.Config)
-	faults := []error{ofDefinitions, broker.Check(settings), settings.SharedPorts(), checkWritable(settings.DataDir)}
+func checkStart(ctx context.Context, settings broker.Config, cookieFile string) error {
+	definitions, ofDefinitions := definitionsToLoad(settings.Config)
+	faults := []error{
+		ofDefinitions, broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config),
+		checkWritable("data directory", settings.DataDir), checkOwnFiles(settings.DataDir),
+	}
+	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
+		faults = append(faults, checkWritable("cookie file", cookieFile))
+	}
 	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)
@@ -56,7 +63,10 @@ func checkStart(settings broker.Config) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		faults = append(faults, err)
 	}
-	return errors.Join(faults...)
+	if err := errors.Join(faults...); err != nil {
+		return err
+	}
+	return rehearseStart(ctx, settings, definitions)
 }
 
 // checkValidity finds the node's own certificates with which it would start, and then be refused by clients or peers.
@@ -70,15 +80,15 @@ func checkValidity(certificates []admin.Certificate, now time.Time) error {
 	return nil
 }
 
-// checkWritable is an error if this user can neither write to the data directory nor create it.
-func checkWritable(dataDir string) error {
-	for dir := dataDir; ; dir = filepath.Dir(dir) {
+// checkWritable is an error if this user can neither write to a path nor create it.
+func checkWritable(what, path string) error {
+	for dir := path; ; dir = filepath.Dir(dir) {
 		err := unix.Access(dir, unix.W_OK)
 		if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("data directory %s: cannot write to %s: %w", dataDir, dir, err)
+			return fmt.Errorf("%s %s: cannot write to %s: %w", what, path, dir, err)
 		}
 		return nil
 	}

@@ -31,8 +31,10 @@ func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint6
 	if err != nil {
 		return 0, refusal(err)
 	}
-	n, err := sessions.DeleteQueue(ctx, q, d.IfUnused, d.IfEmpty)
+	n, counted, err := sessions.DeleteCounting(ctx, q, d.IfUnused, d.IfEmpty)
 	switch {
+	case err == nil && !counted && d.TellUncounted:
+		return admin.Uncounted, nil
 	case errors.Is(err, protocol.ErrInUse):
 		return 0, admin.Errorf(admin.CodeInUse, "%v", err)
 	case errors.Is(err, protocol.ErrNotEmpty):

@@ -37,7 +37,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	case cfg.Recover != nil:
 		return recoverNode(ctx, settings, cfg.Recover)
 	case cfg.Check:
-		return checkStart(settings)
+		return checkStart(ctx, settings, cfg.CookieFile)
 	}
 	definitions, err := definitionsToLoad(cfg.Config)
 	if err != nil {

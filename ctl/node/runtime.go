@@ -174,9 +174,9 @@ func (a *adapter) suspendListeners(context.Context, admin.None) error {
 }
 
 func (a *adapter) resumeListeners(context.Context, admin.None) error {
-	s := a.n.Clients.Server()
-	if s == nil {
-		return refusal(broker.ErrNotUp)
+	err := a.n.ResumeListeners()
+	if errors.Is(err, broker.ErrStaysClosed) {
+		return admin.Errorf(admin.CodeRefused, "%v", err)
 	}
-	return refusal(s.Resume())
+	return refusal(err)
 }

@@ -129,6 +129,9 @@ func (a *adapter) clusterStatus(context.Context, admin.None) (admin.Cluster, err
 			}
 			about := nodeInfo(n, m, leader)
 			about.Status = a.statusOf(n, knowledge)
+			if !ok && (m.Name == a.cfg.Node || a.n.Hears(m.Name)) { // it runs, but has no record yet
+				about.Status = "starting"
+			}
 			s.Nodes = append(s.Nodes, about)
 			if about.Running() && m.Name != a.cfg.Node {
 				s.Listeners = append(s.Listeners, remoteListeners(n)...)

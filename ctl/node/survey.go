@@ -12,16 +12,18 @@ import (
 // survey is what the members say of themselves just before a forecast.
 type survey struct {
 	closed []string    // those that do not confirm that they take clients
+	mute   []string    // those that are up by the metadata, and did not answer
 	cuts   [][2]string // two other nodes of which the first does not hear the second
 }
 
 // survey asks all members that this node hears. It waits for each as long as a silent node needs to count as
-// unreachable, so an outlook that is taken afterwards knows of a node that has fallen silent a moment ago.
+// unreachable, and a forecast does not count on one that has not answered by then.
 func (a *adapter) survey(ctx context.Context) (s survey) {
 	ctx, cancel := context.WithTimeout(ctx, a.n.HearingLimit())
 	defer cancel()
 	nodes := a.n.Masters.OutlookOf().Nodes
 	open, knows := make([]bool, len(nodes)), make([]admin.Knowledge, len(nodes))
+	mute := make([]bool, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
 		switch {
@@ -32,8 +34,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 				takes, err := admin.TakesClients.Ask(ctx, a.peer(n.Name), admin.None{})
 				open[i] = takes || admin.CodeOf(err) == admin.CodeUnsupported // of an older version, the metadata have to do
 				if err == nil {
-					knows[i], _ = admin.Freshness.Ask(ctx, a.peer(n.Name), admin.None{}) // without an answer it falls silent
+					knows[i], err = admin.Freshness.Ask(ctx, a.peer(n.Name), admin.None{})
 				}
+				mute[i] = err != nil && admin.CodeOf(err) != admin.CodeUnsupported
 			})
 		}
 	}
@@ -41,6 +44,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	for i, n := range nodes {
 		if !open[i] {
 			s.closed = append(s.closed, n.Name)
+		}
+		if mute[i] && n.Status.Up() {
+			s.mute = append(s.mute, n.Name)
 		}
 		for _, silence := range knows[i].Unreachable {
 			s.cuts = append(s.cuts, [2]string{n.Name, silence.Node})
@@ -59,6 +65,11 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // them counts as failed: the one that is to go anyway, or else another than this node.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed = s.closed
+	for _, node := range s.mute {
+		if !slices.Contains(c.Silent, node) {
+			c.Silent = append(c.Silent, node)
+		}
+	}
 	for _, cut := range s.cuts {
 		settled := func(node string) bool { return slices.Contains(c.Silent, node) || slices.Contains(going, node) }
 		if !slices.ContainsFunc(cut[:], settled) {

@@ -8,7 +8,6 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/session"
@@ -119,9 +118,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
-		Declare: declare.Node{
-			Name: inc.self.Name, Locator: cfg.QueueMasterLocator, Types: typeSettings(cfg.QueueTypes), QuorumAsMirrored: cfg.QuorumAsMirrored,
-		},
+		Declare: cfg.DeclareNode(),
 	}
 }
 
@@ -247,7 +244,7 @@ func (c clientNode) Closed() string {
 	switch why := n.Paused(); {
 	case why != "":
 		return "the node is paused: " + why
-	case n.Maintenance.Active():
+	case n.Maintenance.Active() && !c.inc.reopened.Load():
 		return maintenanceText
 	case n.cfg.Witness:
 		return witnessText

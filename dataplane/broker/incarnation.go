@@ -58,6 +58,8 @@ type incarnation struct {
 	assigning sync.Mutex // held by assignJobs
 
 	loaded atomic.Uint64 // changes up to this index are known from the state itself
+	// reopened: an operator has resumed the listeners during the present maintenance.
+	reopened atomic.Bool
 }
 
 var errLeapt = errors.New("this node was so far behind that it was given a snapshot of the metadata")
@@ -337,6 +339,9 @@ func (inc *incarnation) whyHandedOver(node string) (why string) {
 func (inc *incarnation) nodeChanged(n *state.Node) {
 	inc.queues.NodeChanged(n)
 	if n.Name == inc.self.Name {
+		if !n.Draining {
+			inc.reopened.Store(false)
+		}
 		inc.clients.Update()
 	}
 }

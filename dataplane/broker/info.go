@@ -37,10 +37,11 @@ func (n *Node) Uptime() time.Duration { return time.Since(n.began) }
 // CaughtUp says whether this node has had the cluster's current metadata since Start. Until then View may show an old state, or none.
 func (n *Node) CaughtUp() bool { return n.caughtUp.Load() }
 
-// Serving says whether this node serves clients at present.
+// Serving says whether this node serves clients at present. The server follows a pause or the end of an incarnation a moment
+// later, and this answer does not wait for it.
 func (n *Node) Serving() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.clients.Serving()
+	return inc != nil && inc.ctx.Err() == nil && n.Paused() == "" && inc.clients.Serving()
 }
 
 // Ready says whether this node does what it is there for: it serves clients or, a witness, is up and not paused.
@@ -49,7 +50,7 @@ func (n *Node) Ready() bool {
 		return n.Serving()
 	}
 	inc := n.current.Load()
-	return inc != nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started()
+	return inc != nil && inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started()
 }
 
 // Waiting says what keeps a node that starts from being up, if it knows: the text is for operators. "" otherwise.

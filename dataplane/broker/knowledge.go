@@ -79,32 +79,39 @@ func (n *Node) Votes() forecast.Votes {
 	return votes
 }
 
-// EmptyMembers are the members that this node does not hear, but that run and say that they have no metadata.
-func (n *Node) EmptyMembers(ctx context.Context) (names []string) {
+// UnheardMembers are the members that this node does not hear although they run: those that say that they have no metadata,
+// and those that have formed another cluster.
+func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
 	members, err := n.Members()
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	empty := make([]bool, len(members))
+	answers := make([]*raftstore.Answer, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
 		if m.Name == n.cfg.Node || n.Hears(m.Name) {
 			continue
 		}
 		asking.Go(func() {
-			answer, err := n.members.Standing(ctx, m.Peer)
-			empty[i] = err == nil && (answer.Standing == raftstore.Empty || answer.Standing == raftstore.Orphaned)
+			if answer, err := n.members.Standing(ctx, m.Peer); err == nil {
+				answers[i] = &answer
+			}
 		})
 	}
 	asking.Wait()
+	own := n.meta.Answer().Cluster
 	for i, m := range members {
-		if empty[i] {
-			names = append(names, m.Name)
+		switch answer := answers[i]; {
+		case answer == nil:
+		case answer.Standing == raftstore.Empty || answer.Standing == raftstore.Orphaned:
+			empty = append(empty, m.Name)
+		case own != "" && answer.Cluster != "" && answer.Cluster != own:
+			apart = append(apart, m.Name)
 		}
 	}
-	return names
+	return empty, apart
 }
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.

@@ -41,6 +41,7 @@ func (p present) relay() *relay.Local {
 // CloseClients implements maintenance.Node.
 func (p present) CloseClients() {
 	if inc := p.current.Load(); inc != nil {
+		inc.reopened.Store(false)
 		inc.clients.Follow()
 	}
 }

@@ -147,6 +147,11 @@ func (c Config) links() (out link.Config, err error) {
 	return out, err
 }
 
+// DeclareNode is what declarations need to know of the node.
+func (c Config) DeclareNode() declare.Node {
+	return declare.Node{Name: c.Node, Locator: c.QueueMasterLocator, Types: typeSettings(c.QueueTypes), QuorumAsMirrored: c.QuorumAsMirrored}
+}
+
 // typeSettings is what the configuration says about types of queues.
 func typeSettings(types config.QueueTypes) declare.TypeSettings {
 	usual, _ := state.ParseQueueType(types.Default)

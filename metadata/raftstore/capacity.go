@@ -30,17 +30,7 @@ func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state
 	c, created := &s.capacity, 0
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.View(func(st *state.State) {
-		for _, d := range declared {
-			if _, exists := st.Queue(d.Vhost, d.Name); exists {
-				continue
-			}
-			if created++; c.limit > 0 && st.QueueCount()+c.reserved+created > c.limit {
-				refused = state.QueueLimitError(d.Name, c.limit)
-				return
-			}
-		}
-	})
+	s.View(func(st *state.State) { created, refused = RoomForQueues(st, declared, c.reserved, c.limit) })
 	if refused != nil {
 		return nil, refused
 	}
@@ -50,4 +40,19 @@ func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state
 		defer c.mu.Unlock()
 		c.reserved -= created
 	}, nil
+}
+
+// RoomForQueues counts the queues that declarations create, or refuses them. reserved are those that are being created beside
+// them. A limit of 0 allows any number.
+func RoomForQueues(s *state.State, declared []*state.DeclareQueue, reserved, limit int) (created int, refused *state.Error) {
+	for _, d := range declared {
+		if _, exists := s.Queue(d.Vhost, d.Name); exists {
+			continue
+		}
+		created++
+		if limit > 0 && s.QueueCount()+reserved+created > limit {
+			return created, state.QueueLimitError(d.Name, limit)
+		}
+	}
+	return created, nil
 }

@@ -33,6 +33,8 @@ type Options struct {
 	Adopted bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
+	// Excused are the refusals by the metadata that do not count, since the cluster may differ from them in that respect.
+	Excused []state.Code
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
 	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
@@ -174,7 +176,7 @@ func (c *checker) unchanged() { c.out.Report.Unchanged++ }
 
 func (c *checker) refuse(subject string, err error) {
 	var refused *state.Error
-	if c.o.Alone && errors.As(err, &refused) {
+	if errors.As(err, &refused) && (c.o.Alone || slices.Contains(c.o.Excused, refused.Code)) {
 		return
 	}
 	if c.out.Fault == nil {

@@ -77,6 +77,7 @@ type serving struct {
 	amqp      *amqp.Server
 	listeners []net.Listener
 	suspended atomic.Bool // an operator had the listeners closed
+	closing   atomic.Bool // nobody is let in any more, but slow clients are still waited for
 	accepting sync.WaitGroup
 }
 
@@ -112,8 +113,11 @@ func (s *Server) Started() bool {
 	return s.started
 }
 
-// Serving says whether clients are served at present.
-func (s *Server) Serving() bool { return s.current() != nil }
+// Serving says whether clients are served at present. That ends when the closing of their connections begins.
+func (s *Server) Serving() bool {
+	v := s.current()
+	return v != nil && !v.closing.Load()
+}
 
 func (s *Server) current() *serving {
 	s.mu.Lock()
@@ -220,6 +224,7 @@ func (s *Server) close(text string) {
 	if s.serving == nil {
 		return
 	}
+	s.serving.closing.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := s.serving.amqp.Shutdown(ctx, text); err != nil {

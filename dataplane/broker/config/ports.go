@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 )
 
 // SharedPorts is an error for each two listeners of the node that cannot both be opened. Parse accepts them, since a
@@ -18,6 +19,9 @@ func (c *Config) SharedPorts() error {
 		{"management.tcp.port", c.Management.TCP}, {"management.ssl.port", c.Management.SSL},
 		{"prometheus.tcp.port", c.Prometheus.TCP}, {"prometheus.ssl.port", c.Prometheus.SSL},
 	}
+	if debug, err := netip.ParseAddrPort(strings.Replace(c.DebugListen, "localhost:", "127.0.0.1:", 1)); err == nil {
+		uses = append(uses, use{"warren.debug.listen", Listener{Host: debug.Addr().String(), Port: debug.Port()}})
+	}
 	if !c.Witness {
 		for _, at := range c.Listeners {
 			uses = append(uses, use{"listeners.tcp", at})
@@ -29,7 +33,11 @@ func (c *Config) SharedPorts() error {
 	var faults []error
 	for i, a := range uses {
 		for _, b := range uses[:i] {
-			if a.key != b.key && a.at.Port != 0 && a.at.Port == b.at.Port && overlap(a.at.Host, b.at.Host) {
+			ofClients := strings.HasPrefix(a.key, "listeners.") && strings.HasPrefix(b.key, "listeners.")
+			if hosts := a.at.Host + " " + b.at.Host; ofClients && (hosts == ":: 0.0.0.0" || hosts == "0.0.0.0 ::") {
+				continue // each takes its own family
+			}
+			if a.at.Port != 0 && a.at.Port == b.at.Port && overlap(a.at.Host, b.at.Host) {
 				faults = append(faults, fmt.Errorf("%s and %s both use port %d: give one of them another", b.key, a.key, a.at.Port))
 			}
 		}
@@ -43,5 +51,6 @@ func overlap(a, b string) bool {
 		address, err := netip.ParseAddr(host)
 		return host == "" || err == nil && address.IsUnspecified()
 	}
-	return a == b || everywhere(a) || everywhere(b)
+	numeric := strings.NewReplacer("localhost", "127.0.0.1").Replace
+	return numeric(a) == numeric(b) || everywhere(a) || everywhere(b)
 }

@@ -115,19 +115,23 @@ func (m *Members) newestOf(node string) (newest uint64) {
 }
 
 // CheckWitness refuses to make a witness of a node that has a place in a queue: what it holds, perhaps alone, could not be had any more.
-func (m *Members) CheckWitness() error {
+func (m *Members) CheckWitness() (err error) {
+	m.metadata.View(func(s *state.State) { err = RefuseWitness(s, m.cfg.Self, m.cfg.DataDir) })
+	return err
+}
+
+// RefuseWitness is CheckWitness for any metadata.
+func RefuseWitness(s *state.State, self, dataDir string) error {
 	places := 0
-	m.metadata.View(func(s *state.State) {
-		for _, q := range s.Queues() {
-			if _, ok := q.Member(m.cfg.Self); ok {
-				places++
-			}
+	for _, q := range s.Queues() {
+		if _, ok := q.Member(self); ok {
+			places++
 		}
-	})
+	}
 	if places == 0 {
 		return nil
 	}
 	return &UnwelcomeError{fmt.Sprintf("warren.witness: %s has copies of %d queues, so it cannot become a witness. Start it without the key, "+
 		"see that the queues have synchronised mirrors elsewhere, stop it, run forget_cluster_node %s on another node, move its data "+
-		"directory %s away, and start it as a witness", m.cfg.Self, places, m.cfg.Self, m.cfg.DataDir)}
+		"directory %s away, and start it as a witness", self, places, self, dataDir)}
 }

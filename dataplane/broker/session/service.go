@@ -120,6 +120,12 @@ func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error
 // DeleteQueue deletes a queue for an operator, or because it is not used any more, and returns how many ready messages it had. Errors:
 // protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *amqp.Error where a client would get one.
 func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
+	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
+	return messages, err
+}
+
+// DeleteCounting is DeleteQueue that also says whether the messages were counted; those of a queue that is down are not.
+func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (messages uint64, counted bool, err error) {
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
 	return s.deleteQueue(ctx, c, q, state.Owner{}, ifUnused, ifEmpty)
@@ -129,17 +135,17 @@ func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifE
 // deleted too, unless its being empty is a condition, which nobody can know.
 func (s *Service) deleteQueue(
 	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
-) (messages uint64, err error) {
+) (messages uint64, counted bool, err error) {
 	at, prepared := s.proxy(q), false
 	if q.Status != state.QueueDown {
 		messages, err = c.PrepareDelete(ctx, at, ifUnused, ifEmpty)
 		if err != nil && !errors.Is(err, protocol.ErrDown) {
-			return 0, err
+			return 0, false, err
 		}
 		prepared = err == nil
 	}
 	if !prepared && ifEmpty {
-		return 0, amqp.Errorf(amqp.PreconditionFailed,
+		return 0, false, amqp.Errorf(amqp.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
 	_, err = s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: owner})
@@ -147,9 +153,9 @@ func (s *Service) deleteQueue(
 		c.AbortDelete(at)
 	}
 	if errors.Is(err, state.ErrNotFound) {
-		return messages, nil
+		return messages, prepared, nil
 	}
-	return messages, refusal(err)
+	return messages, prepared, refusal(err)
 }
 
 func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {

@@ -268,7 +268,7 @@ func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32,
 		}
 		return 0, err
 	}
-	n, err := c.service.deleteQueue(ctx, c.queues, q, c.sess.owner(), d.IfUnused, d.IfEmpty)
+	n, _, err := c.service.deleteQueue(ctx, c.queues, q, c.sess.owner(), d.IfUnused, d.IfEmpty)
 	if errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed) {
 		return 0, nil // another client was faster
 	}

@@ -1,0 +1,135 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/offline"
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// The part of check-config that depends on the machine and on the data directory.
+
+// checkHosts finds listeners, of those that a start needs, whose hosts are not addresses of this machine.
+func checkHosts(cfg *config.Config) (faults error) {
+	needed := []config.Listener{cfg.Internode.Listen}
+	if !cfg.Witness {
+		needed = slices.Concat(needed, cfg.Listeners, cfg.SSLListeners)
+	}
+	for _, l := range needed {
+		// The kernel decides as for the listener, and nothing can connect to this socket.
+		socket, err := net.ListenPacket("udp", net.JoinHostPort(l.Host, "0"))
+		if err == nil {
+			err = socket.Close()
+		}
+		if err != nil {
+			faults = errors.Join(faults, fmt.Errorf("this machine cannot listen on %s: %w", l.Address(), err))
+		}
+	}
+	return faults
+}
+
+// checkOwnFiles finds the first file of the node that this user cannot use, such as one that root has left.
+func checkOwnFiles(dataDir string) error {
+	for _, name := range []string{"lock", "members", "raft", "queues"} {
+		err := filepath.WalkDir(filepath.Join(dataDir, name), func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.Name() == "aside" {
+				return fs.SkipDir // a start does not need what was set aside
+			}
+			if err == nil {
+				err = unix.Access(path, unix.R_OK|unix.W_OK)
+			}
+			if err == nil || errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			return fmt.Errorf("data directory %s: cannot use %s: %w", dataDir, path, err)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.
+func rehearseStart(ctx context.Context, settings broker.Config, definitions []admin.Definition) error {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return err
+	}
+	stored, unread := offline.Metadata(cfg)
+	if unread != nil {
+		settings.Log.Warn("the metadata in the data directory were not checked", "error", unread)
+	} else if stored == nil {
+		if err := checkListed(ctx, settings); err != nil {
+			return err
+		}
+	}
+	// A start waits for feature flags, and other nodes may be up by then.
+	excused := []state.Code{state.CodeFeature, state.CodeNoNode}
+	if stored == nil && (unread != nil || len(settings.Peers) > 1) { // it may join a cluster that has more
+		excused = append(excused, state.CodeNotFound)
+	}
+	s, err := broker.Rehearse(settings, stored)
+	if err != nil || len(definitions) == 0 || settings.Witness {
+		return err
+	}
+	if settings.DefinitionsOnce && hasMark(s, importMark(definitions, settings.Config)) {
+		return nil
+	}
+	return rehearseImport(settings, s, definitions, excused)
+}
+
+// checkListed refuses an empty node that is not in its own list of peers, unless there is a peer to join. Most often the list has
+// the node under another name, for which it would wait for ever.
+func checkListed(ctx context.Context, settings broker.Config) error {
+	if len(settings.Peers) == 0 || slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node == settings.Node }) {
+		return nil
+	}
+	for _, p := range settings.Peers {
+		if found, _ := link.Probe(ctx, p.Address); found == link.Alive {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s is not in its own list of peers (cluster_formation), and none of those answers, so it would wait for them: "+
+		"add it to the list, give --node the name that the list has, or start the cluster that it is to join", settings.Node)
+}
+
+// rehearseImport is loadDefinitions on metadata that no node serves.
+func rehearseImport(settings broker.Config, s *state.State, all []admin.Definition, excused []state.Code) error {
+	nodes, err := config.ParseNodeMap(settings.DefinitionsNodes)
+	if err != nil {
+		return err
+	}
+	r := check.File(all, s.Image(), check.Options{
+		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip, Hash: hasher(settings.Config), Excused: excused,
+	})
+	if r.Report.Refused > 0 && !settings.DefinitionsSkip {
+		return refusedDefinitions(&r.Report)
+	}
+	whole, err := state.NewImport(r.Commands)
+	if err != nil {
+		return err
+	}
+	refused := settings.Quotas.Check(s, whole)
+	if refused == nil {
+		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), 0, settings.Replication.MaxQueues())
+	}
+	if refused != nil {
+		return fmt.Errorf("import the definitions that load_definitions names: nothing was imported: %w", refused)
+	}
+	return nil
+}

@@ -24,6 +24,14 @@ type directory[T any] struct {
 	seen   map[string]stamp
 	byFile map[string][]T
 	items  []T
+	faults map[string]fault // by file; it is replaced, never changed
+}
+
+// fault is why a file cannot be used.
+type fault struct {
+	err error
+	// bridged: the file was whole earlier, and what it held then stays in effect.
+	bridged bool
 }
 
 // onFault says what becomes of the content of a file or directory that can no longer be read. The safe choice is to
@@ -57,6 +65,13 @@ func (d *directory[T]) current() []T {
 	return d.items
 }
 
+// currentFaults are those that current has found.
+func (d *directory[T]) currentFaults() map[string]fault {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.faults
+}
+
 func (d *directory[T]) reload() error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
@@ -76,7 +91,8 @@ func (d *directory[T]) reload() error {
 	if d.seen != nil && maps.Equal(seen, d.seen) {
 		return nil
 	}
-	last := d.byFile
+	last, lastFaults := d.byFile, d.faults
+	d.faults = map[string]fault{}
 	d.seen, d.byFile, d.items = seen, map[string][]T{}, nil
 	for name := range seen {
 		var items []T
@@ -87,6 +103,8 @@ func (d *directory[T]) reload() error {
 		d.byFile[name] = items
 		if err != nil && d.keep == keepLast {
 			d.log.Error("cannot use a file of revocation lists; what it last held stays in effect", "file", name, "error", err)
+			was, faulty := lastFaults[name]
+			d.faults[name] = fault{err: err, bridged: len(last[name]) > 0 && (!faulty || was.bridged)}
 			if len(last[name]) > 0 {
 				d.byFile[name] = last[name]
 				items = slices.Concat(items, last[name])

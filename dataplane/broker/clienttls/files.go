@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,7 @@ type Files struct {
 	log     *slog.Logger
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
+	shown   sync.Map // by the name of a stored certificate's issuer: the authorities that clients have sent with it
 
 	mu      sync.Mutex
 	current *tls.Config
@@ -123,19 +125,45 @@ func (f *Files) load() (*tls.Config, error) {
 	default:
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, pool
 	}
-	c.VerifyConnection = func(s tls.ConnectionState) (err error) {
-		chains, listed := s.VerifiedChains, false
-		if f.trusted != nil {
-			if chains, listed, err = verifyWithTrustStore(s.PeerCertificates, f.trusted.current(), pool); err != nil {
-				return err
-			}
+	inPool := authorityCertificates(o.CACertFile)
+	c.VerifyConnection = func(s tls.ConnectionState) error { return f.verify(s, pool, inPool) }
+	return c, nil
+}
+
+// verify checks a client. inPool are the certificates of pool.
+func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x509.Certificate) (err error) {
+	chains, presented, configured, listed := s.VerifiedChains, s.PeerCertificates, inPool, false
+	if f.trusted != nil {
+		stored := f.trusted.current()
+		if len(presented) > 0 && slices.ContainsFunc(stored, presented[0].Equal) {
+			presented = f.withShownIssuers(presented)
 		}
-		if err := checkDepth(listenerGroup, chains, o.Depth); err != nil && !listed {
+		if chains, listed, err = verifyWithTrustStore(presented, stored, pool); err != nil {
 			return err
 		}
-		return f.revoked.check(chains)
+		configured = slices.Concat(inPool, stored)
 	}
-	return c, nil
+	if listed && f.revoked != nil {
+		f.noteShownIssuers(chains[0])
+	}
+	if err := checkDepth(listenerGroup, chains, f.options.Depth); err != nil && !listed {
+		return err
+	}
+	if err := f.revoked.check(chains); err != nil {
+		return err
+	}
+	return f.revoked.checkAncestors(chains, presented, configured)
+}
+
+// authorityCertificates are those that authorities has put into its pool, which does not give them back.
+func authorityCertificates(file string) (all []*x509.Certificate) {
+	text, _ := os.ReadFile(file) // authorities has reported what is wrong with the file
+	for _, der := range derBlocks(text, "CERTIFICATE") {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			all = append(all, cert)
+		}
+	}
+	return all
 }
 
 // authorities is nil if no file is named.

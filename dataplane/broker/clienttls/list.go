@@ -6,9 +6,7 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/base64"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -36,53 +34,7 @@ type revocationList struct {
 	signers sync.Map
 }
 
-// parseLists reads lists of version 1 or 2, in PEM or DER, alone or within PKCS #7 or CMS. With an error it returns
-// those that it could read.
-func parseLists(content []byte) (all []*revocationList, err error) {
-	var faults []error
-	content = withoutMIME(bytes.TrimPrefix(content, []byte("\uFEFF")))
-	labels := []string{"X509 CRL", "PKCS7", "CMS"}
-	blocks, begun := derBlocks(content, labels...), 0
-	for _, label := range labels {
-		begun += bytes.Count(content, []byte("-----BEGIN "+label))
-	}
-	if begun > len(blocks) {
-		faults = append(faults, errors.New("a PEM block is damaged or cut off"))
-	}
-	for _, block := range blocks {
-		values, err := splitDER(block)
-		faults = append(faults, err)
-		for _, value := range values {
-			for _, der := range listsWithin(value.FullBytes) {
-				if l, err := parseList(der); err != nil {
-					faults = append(faults, err)
-				} else {
-					all = append(all, l)
-				}
-			}
-		}
-	}
-	if err := errors.Join(faults...); err != nil {
-		return all, fmt.Errorf("read a revocation list: %w", err)
-	}
-	if len(all) == 0 {
-		return nil, errors.New("it holds no revocation list")
-	}
-	return all, nil
-}
-
-// withoutMIME returns the body of an S/MIME message, and other content as it is.
-func withoutMIME(content []byte) []byte {
-	if !bytes.HasPrefix(content, []byte("MIME-Version:")) {
-		return content
-	}
-	_, body, _ := bytes.Cut(bytes.ReplaceAll(content, []byte("\r"), nil), []byte("\n\n"))
-	der, err := base64.StdEncoding.AppendDecode(nil, body)
-	if err != nil {
-		return content // parseLists refuses it
-	}
-	return der
-}
+var errNoList = errors.New("it is not a revocation list")
 
 // splitDER returns the values that follow each other, up to the first that is malformed.
 func splitDER(der []byte) (values []asn1.RawValue, err error) {
@@ -123,7 +75,7 @@ func listsWithin(der []byte) (lists [][]byte) {
 func parseList(der []byte) (*revocationList, error) {
 	var parts []asn1.RawValue // what is signed, the algorithm, the signature
 	if _, err := asn1.Unmarshal(der, &parts); err != nil || len(parts) != 3 || len(parts[0].Bytes) == 0 {
-		return nil, errors.New("it is not a revocation list")
+		return nil, errNoList
 	}
 	signed := parts[0].FullBytes
 	if parts[0].Bytes[0] != asn1.TagInteger { // version 1 has no version field, which package x509 insists on
@@ -155,7 +107,7 @@ type signature uint8
 
 const (
 	verified   signature = iota // the authority
-	unverified                  // the algorithm is unknown or weak, or the authority may not sign lists
+	unverified                  // the algorithm is unknown or weak, the list is damaged, or the authority may not sign lists
 	forged                      // another key
 )
 
@@ -179,6 +131,8 @@ func (l *revocationList) checkSignature(issuer *x509.Certificate) (signature, er
 	case err == nil, errors.Is(err, x509.ErrUnsupportedAlgorithm) && l.signedWithPSS(issuer):
 		return verified, nil
 	case errors.Is(err, x509.ErrUnsupportedAlgorithm), errors.As(err, &weak), errors.Is(err, x509.ConstraintViolationError{}):
+		return unverified, err
+	case len(l.AuthorityKeyId) > 0 && bytes.Equal(l.AuthorityKeyId, issuer.SubjectKeyId): // the authority's, but damaged
 		return unverified, err
 	}
 	return forged, err

@@ -32,15 +32,20 @@ type revocation struct {
 	directories []*directory[*revocationList]
 	client      *http.Client // nil: no list is downloaded
 
+	unknownIssuers sync.Map // the names that the log has told of
+
 	fetching singleflight.Group
 	mu       sync.Mutex
 	fetched  map[string]fetchedLists // by URL
 }
 
 type fetchedLists struct {
-	lists []*revocationList
-	until time.Time
+	lists   []*revocationList
+	partial []*revocationList // what could be read of a later answer
+	until   time.Time
 }
+
+func (f fetchedLists) all() []*revocationList { return slices.Concat(f.lists, f.partial) }
 
 func newRevocation(o config.ClientTLS, log *slog.Logger) (*revocation, error) {
 	if o.Revocation == "" {
@@ -94,6 +99,9 @@ func (r *revocation) checkChain(chain []*x509.Certificate) (missing error) {
 		if revoked {
 			return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
 		}
+		if file, _ := r.damagedFor(cert); missing == nil && file != "" && issuer != nil && r.mode != config.RevocationBestEffort {
+			missing = fmt.Errorf("a revocation list of %s in %s is damaged (crl_check)", nameOrRaw(cert.RawIssuer), file)
+		}
 		if missing == nil && !covered && issuer != nil && r.mode != config.RevocationBestEffort {
 			missing = fmt.Errorf("there is no current revocation list of %s (crl_check)", nameOrRaw(cert.RawIssuer))
 		}
@@ -116,7 +124,27 @@ func (r *revocation) lookUp(cert, issuer *x509.Certificate) (revoked, covered bo
 		revoked = revoked || signed != forged && l.revoked[cert.SerialNumber.String()]
 		covered = covered || signed == verified && l.covers(cert, time.Now())
 	}
-	return revoked, covered
+	_, named := r.damagedFor(cert)
+	return revoked || named, covered
+}
+
+// damagedFor finds a file with a damaged list of a certificate's issuer that the node has never seen whole, as after
+// a restart. That list may be the newest. named says whether the remains of any list name the certificate.
+func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool) {
+	for _, d := range r.directories {
+		for name, f := range d.currentFaults() {
+			var damaged *damage
+			if !errors.As(f.err, &damaged) {
+				continue
+			}
+			ofIssuer, names := damaged.concerns(cert)
+			named = named || names
+			if ofIssuer && !f.bridged {
+				file = name
+			}
+		}
+	}
+	return file, named
 }
 
 // listsFor downloads only from addresses in a certificate that is trusted, or that a trusted authority has signed.
@@ -139,12 +167,15 @@ func (r *revocation) cached(url string) []*revocationList {
 	f := r.fetched[url]
 	r.mu.Unlock()
 	if time.Now().Before(f.until) {
-		return f.lists
+		return f.all()
 	}
 	lists, err := r.download(url)
 	if f.until = time.Now().Add(retryAfter); err != nil {
 		r.log.Warn("cannot fetch a certificate revocation list", "url", url, "error", err)
-	} else if f.lists = lists; !slices.ContainsFunc(lists, expiresSoon) {
+		if len(lists) > 0 {
+			f.partial = lists
+		}
+	} else if f.lists, f.partial = lists, nil; !slices.ContainsFunc(lists, expiresSoon) {
 		f.until = time.Now().Add(refetchAfter)
 	}
 	r.mu.Lock()
@@ -152,7 +183,7 @@ func (r *revocation) cached(url string) []*revocationList {
 	if r.fetched[url] = f; len(r.fetched) > maxFetched {
 		delete(r.fetched, r.stalest(url))
 	}
-	return f.lists
+	return f.all()
 }
 
 // stalest is the address, other than except, whose lists are due first. mu is held.

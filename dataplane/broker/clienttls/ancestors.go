@@ -1,0 +1,98 @@
+package clienttls
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"slices"
+
+	"warren/dataplane/broker/config"
+)
+
+// mostAncestors bounds the work that a client's chain can cause.
+const mostAncestors = 16
+
+// checkAncestors refuses a client whose trusted certificate descends from a revoked authority. A verified chain ends at
+// the first certificate that is trusted, and the client chooses what it sends, so the way up is also sought among the
+// configured certificates.
+func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, configured []*x509.Certificate) error {
+	if r == nil || r.mode == config.RevocationPeer || len(chains) == 0 {
+		return nil
+	}
+	var found []*x509.Certificate
+	for _, chain := range chains {
+		found = append(found, chain[len(chain)-1])
+	}
+	candidates := slices.Concat(configured, presented[1:min(len(presented), mostAncestors)])
+	for i := 0; i < len(found); i++ {
+		for _, issuer := range issuersOf(found[i], candidates) {
+			if slices.ContainsFunc(found, issuer.Equal) {
+				continue
+			}
+			found = append(found, issuer)
+			if r.namedInDirectories(issuer, configured) {
+				return fmt.Errorf("the certificate of %s %w", nameOrRaw(issuer.RawSubject), errRevoked)
+			}
+		}
+	}
+	if len(chains[0]) == 1 {
+		return r.checkUnknownIssuer(chains[0][0], configured)
+	}
+	return nil
+}
+
+// issuersOf is empty for a certificate that signs itself.
+func issuersOf(cert *x509.Certificate, candidates []*x509.Certificate) (issuers []*x509.Certificate) {
+	for _, c := range candidates {
+		if bytes.Equal(c.RawSubject, cert.RawIssuer) && !c.Equal(cert) &&
+			c.CheckSignature(cert.SignatureAlgorithm, cert.RawTBSCertificate, cert.Signature) == nil {
+			issuers = append(issuers, c)
+		}
+	}
+	return issuers
+}
+
+// namedInDirectories downloads nothing, since nobody may have vouched for the addresses in the certificate.
+func (r *revocation) namedInDirectories(cert *x509.Certificate, configured []*x509.Certificate) bool {
+	var issuer *x509.Certificate
+	if issuers := issuersOf(cert, configured); len(issuers) > 0 {
+		issuer = issuers[0]
+	}
+	bare := *cert
+	bare.CRLDistributionPoints = nil
+	revoked, _ := r.lookUp(&bare, issuer)
+	return revoked
+}
+
+// checkUnknownIssuer is for a stored certificate without a way to an authority. Lists name an authority by its number,
+// which only its certificate tells, so without that nobody knows whether it is revoked.
+func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x509.Certificate) error {
+	if bytes.Equal(cert.RawIssuer, cert.RawSubject) || len(issuersOf(cert, configured)) > 0 {
+		return nil
+	}
+	issuer := cert.Issuer.String()
+	hasList := slices.ContainsFunc(r.listsFor(cert), func(l *revocationList) bool { return l.issuer == issuer })
+	if hasList && r.mode == config.RevocationChain {
+		return fmt.Errorf("neither %s nor its revocation list can be checked (crl_check): put its certificate into "+
+			"trust_store.directory", nameOrRaw(cert.RawIssuer))
+	}
+	if _, told := r.unknownIssuers.LoadOrStore(issuer, true); !told {
+		r.log.Warn("cannot tell whether the issuer of a stored certificate is revoked; put its certificate into "+
+			"trust_store.directory", "name", issuer)
+	}
+	return nil
+}
+
+// withShownIssuers adds to a stored client's certificates the authorities that it has shown before.
+func (f *Files) withShownIssuers(presented []*x509.Certificate) []*x509.Certificate {
+	shown, _ := f.shown.Load(string(presented[0].RawIssuer))
+	issuers, _ := shown.([]*x509.Certificate)
+	return slices.Concat(presented, issuers)
+}
+
+// noteShownIssuers remembers the way from a stored certificate to an authority.
+func (f *Files) noteShownIssuers(chain []*x509.Certificate) {
+	if len(chain) > 2 {
+		f.shown.Store(string(chain[0].RawIssuer), chain[1:len(chain)-1])
+	}
+}

@@ -96,6 +96,40 @@ func TestBufferIsGuardedByFormerAndLaterSources(t *testing.T) {
 	})
 }
 
+func TestBufferTakesMessagesOnlyByTheRightsOfItsSource(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		guest := n[0].client().declare("plain", nil)
+		check(t, guest.ExchangeDeclare("billing", "fanout", true, false, false, false, nil))
+		for _, buffer := range []string{shovel.BufferPrefix + "s -> (local):/", federation.BufferPrefix + "x -> site"} {
+			check(t, guest.declare(buffer, nil).QueueBind(buffer, "", "billing", false, nil))
+			n[0].permit(`^(amq\.|shovel|federation|plain|dying)`)
+			app := n[0].app()
+			ends := app.NotifyClose(make(chan *rabbit.Error, 1))
+			check(t, app.Publish("", buffer, false, false, rabbit.Publishing{Body: []byte("by name")}))
+			fails(t, next(t, ends), "write access to exchange 'billing'")
+
+			watcher := n[0].client()
+			plain := watcher.consume("plain")
+			for _, header := range []string{"CC", "BCC"} { // also of those who may: a shovel passes the header on
+				copied := rabbit.Publishing{Body: []byte(header), Headers: rabbit.Table{header: []any{buffer}}}
+				check(t, guest.Publish("", "plain", false, false, copied))
+				check(t, next(t, plain).Ack(false))
+			}
+			dying := "dying " + buffer
+			check(t, guest.declare(dying, rabbit.Table{"x-message-ttl": int32(0), "x-dead-letter-exchange": ""}).
+				QueueBind(dying, buffer, "amq.direct", false, nil))
+			letter := rabbit.Publishing{Body: []byte("dead"), Headers: rabbit.Table{"CC": []any{"plain"}}}
+			check(t, guest.Publish("amq.direct", buffer, false, false, letter))
+			check(t, next(t, plain).Ack(false))
+			check(t, watcher.Close())
+
+			n[0].permit(`^(amq\.|billing)`)
+			n[0].app().publish(buffer, "allowed")
+			guest.empties(buffer, "allowed")
+		}
+	})
+}
+
 func TestImpersonatorEndsWithItsTag(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].permit(".*")

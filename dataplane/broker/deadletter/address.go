@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -49,6 +50,9 @@ func (o *Outbox) address(l *queue.Letter, died time.Time) addressed {
 	headers, _ := amqp.HeadersOf(m.Properties)
 	a := addressed{message: m}
 	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
+		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
+			return
+		}
 		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
 			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: its x-death header shows a cycle without a rejection; "+
 				"a client that publishes a message again should remove that header", "reason", reason, "target", t.Name))

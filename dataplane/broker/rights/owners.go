@@ -24,7 +24,7 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 	if !state.IsBuffer(queue) {
 		return nil
 	}
-	for _, source := range p.sourcesOf(q.VHost, queue) { // the user of the shovel or link has bound them, and so may read them
+	for _, source := range p.SourcesOf(q.VHost, queue) { // the user of the shovel or link has bound them, and so may read them
 		q.Permission, q.Name = Read, source
 		if err := p.Check(q); err != nil {
 			return err
@@ -33,8 +33,8 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 	return nil
 }
 
-// sourcesOf are the exchanges that a queue is or was bound to.
-func (p *Principal) sourcesOf(vhost, queue string) (sources []string) {
+// SourcesOf are the exchanges that a queue is or was bound to.
+func (p *Principal) SourcesOf(vhost, queue string) (sources []string) {
 	p.meta.View(func(s *state.State) {
 		if q, ok := s.Queue(vhost, queue); ok {
 			sources = append(sources, q.Sources...)

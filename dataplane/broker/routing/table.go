@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -203,7 +205,17 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		}
 		return nil
 	}
-	return v.route(m, append(cc, bcc...), s, each)
+	more := append(cc, bcc...)
+	if m.Exchange == "" { // a shovel passes these headers on, and would feed its own queue without end
+		more = slices.DeleteFunc(more, IsBridgeQueue)
+	}
+	return v.route(m, more, s, each)
+}
+
+// IsBridgeQueue says whether a name has the form of a shovel's or link's queue. A long one may be cut before its arrow.
+func IsBridgeQueue(name string) bool {
+	const shortestCut = 230
+	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)
 }
 
 // route goes through exchanges and bindings; more are the keys of the message beside its routing key.

@@ -53,6 +53,23 @@ func (a *access) check(act string, kind state.Kind, name string) error {
 	return a.principal.Check(amqp.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
 }
 
+// buffer is whether the user may publish to a shovel's or link's queue by its name. The message goes on as if it had come
+// from the queue's exchange, so that needs the right to publish there.
+func (a *access) buffer(m *message.Message) error {
+	if m.Exchange != "" || !state.IsBuffer(m.RoutingKey) {
+		return nil
+	}
+	for _, source := range a.principal.SourcesOf(a.vhost, m.RoutingKey) {
+		if err := a.exchange(rights.Write, source); err != nil {
+			return err
+		}
+		if err := a.topic(rights.Write, source, m.RoutingKey); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // topics is whether the user may publish a message with its routing keys: its own, and those in the headers CC and BCC.
 func (a *access) topics(m *message.Message) error {
 	if !a.restricted(m.Exchange) {

@@ -255,6 +255,9 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	if err := c.access.exchange("write", m.Exchange); err != nil {
 		return nil, err
 	}
+	if err := c.access.buffer(m); err != nil {
+		return nil, err
+	}
 	if err := c.access.topics(m); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,12 @@ func capped(n int64) int64 { return min(n, maxFrames+1) }
 
 func (f frames) onName() int64 { return capped(f.fixed + f.perByte*longestName) }
 
+// Frames estimates how many positions to return to a match on a subject of some bytes keeps.
+func (t Translation) Frames(length int) int64 { return t.frames.fixed + t.frames.perByte*int64(length) }
+
+// Fits reports whether a match on a subject of some bytes stays within the bound on memory. Any name of a queue does.
+func (t Translation) Fits(length int) bool { return t.Frames(length) <= maxFrames }
+
 // then is for two parts in a row. Each byte is read by one of them.
 func (f frames) then(next frames) frames {
 	return frames{capped(f.fixed + next.fixed), max(f.perByte, next.perByte)}

@@ -26,6 +26,8 @@ type Translation struct {
 	Expression string
 	// Dialect reports that the pattern has a construct which regexp2 on its own reads in another way.
 	Dialect bool
+
+	frames frames
 }
 
 // Subject returns the characters of a name: one for each byte.
@@ -54,7 +56,7 @@ func Translate(pattern string) (Translation, error) {
 		return Translation{}, p.err
 	}
 	// .NET numbers named groups after all others.
-	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered}, nil
+	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered, p.last}, nil
 }
 
 // options are those that (?imsxU) sets.

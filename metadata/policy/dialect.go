@@ -17,7 +17,7 @@ func legacyMatcher(pattern string) *Matcher {
 		return nil
 	}
 	re.MatchTimeout = MatchTimeout
-	return &Matcher{pattern, re, false}
+	return &Matcher{pattern: pattern, re: re}
 }
 
 // StoredMatcher is NewMatcher for a pattern in the metadata. One that only an older version could have accepted keeps the meaning that it

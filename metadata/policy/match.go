@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/dlclark/regexp2"
 
@@ -15,6 +16,12 @@ const MatchTimeout = 50_000_000
 // matchTries is how often a match is tried. The limit is one of the clock: on a busy machine all of it may pass without a step.
 const matchTries = 3
 
+// keptFrames is the largest stack that stays with a pattern after a match.
+const keptFrames = 1 << 11
+
+// longestStored is the longest name in the metadata, in bytes. Every node must be able to match those.
+const longestStored = 1024
+
 // ErrTimeout: matching a name took longer than MatchTimeout, each time.
 var ErrTimeout = errors.New("policy: the pattern takes too long to match")
 
@@ -24,6 +31,11 @@ type Matcher struct {
 	re      *regexp2.Regexp
 	// onBytes: re matches the bytes of a name, not its characters.
 	onBytes bool
+	// translation is zero for a pattern in the older dialect.
+	translation pcre.Translation
+	// deep has copies of re for matches that need a large stack. A regexp2.Regexp keeps its stacks for ever, and the
+	// pool lets the garbage collector have them.
+	deep sync.Pool
 }
 
 // NewMatcher compiles a pattern with the meaning that it has in PCRE; it is searched in the name, not anchored. The error is a
@@ -46,18 +58,35 @@ func compilePattern(pattern string) (m *Matcher, dialect bool, fault *pcre.Error
 		return nil, false, &pcre.Error{Text: "the pattern is not supported"}
 	}
 	re.MatchTimeout = MatchTimeout
-	return &Matcher{pattern, re, true}, translation.Dialect, nil
+	return &Matcher{pattern: pattern, re: re, onBytes: true, translation: translation}, translation.Dialect, nil
 }
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long.
 func (m *Matcher) Match(name string) (bool, error) {
+	if len(name) > longestStored && !m.translation.Fits(len(name)) { // such as a key in the header CC
+		return false, fmt.Errorf("policy: the pattern %q takes too much memory on %d bytes", m.pattern, len(name))
+	}
+	re := m.re
+	if m.translation.Frames(len(name)) > keptFrames {
+		re = m.deepCopy()
+		defer m.deep.Put(re)
+	}
 	subject := m.subject(name)
 	for range matchTries {
-		if ok, err := m.re.MatchRunes(subject); err == nil {
+		if ok, err := re.MatchRunes(subject); err == nil {
 			return ok, nil
 		}
 	}
 	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.pattern, name)
+}
+
+func (m *Matcher) deepCopy() *regexp2.Regexp {
+	if re, ok := m.deep.Get().(*regexp2.Regexp); ok {
+		return re
+	}
+	re := regexp2.MustCompile(m.translation.Expression, regexp2.None) // it was compiled before
+	re.MatchTimeout = MatchTimeout
+	return re
 }
 
 const patternText = "pattern should be regular expression but is invalid: "

@@ -48,6 +48,15 @@ func TestDeploymentTools(t *testing.T) {
 			t.Errorf("%s: %+v", command, r)
 		}
 	}
+	for want, words := range map[string][]string{
+		"(RabbitMQ 3.13.7)":                            {"cluster_status"},
+		`"rabbitmq_version":"3.13.7","warren_version"`: {"cluster_status", "--formatter", "json"},
+		`"rabbit_version":"3.13.7"`:                    {"export_definitions", "-"},
+	} {
+		if r := c.Tool("rabbitmqctl", 1, words...); !strings.Contains(r.Stdout, want) {
+			t.Errorf("%v lacks %s: %+v", words, want, r)
+		}
+	}
 	c.Ctl(1, "enable_feature_flag", "message_containers")
 
 	const path = "bindings/%2F/e/amq.topic/q/bound"

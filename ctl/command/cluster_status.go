@@ -106,7 +106,7 @@ func (c *call) clusterText(cluster admin.Cluster) string {
 	s.title("Versions")
 	for _, n := range cluster.Nodes {
 		if n.Running() {
-			s.line("%s: Warren %s", n.Name, n.Version)
+			s.line("%s: Warren %s (RabbitMQ %s)", n.Name, n.Version, announcedRelease())
 		}
 	}
 	s.title("Maintenance status")
@@ -147,7 +147,9 @@ func clusterDocument(s admin.Cluster) map[string]any {
 	for _, n := range s.Nodes {
 		status[n.Name] = maintenance(n)
 		if n.Running() {
-			versions[n.Name] = map[string]any{"rabbitmq_name": "Warren", "rabbitmq_version": n.Version}
+			versions[n.Name] = map[string]any{
+				"rabbitmq_name": "Warren", "rabbitmq_version": announcedRelease(), "warren_version": n.Version,
+			}
 		}
 		var own []info.Listener
 		for _, l := range s.Listeners {

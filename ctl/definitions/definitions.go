@@ -17,7 +17,7 @@ import (
 )
 
 // rabbitVersion is the version of RabbitMQ whose files have the form that Write produces.
-const rabbitVersion = "3.10.8"
+const rabbitVersion = "3.13.7"
 
 // sections are the lists of a file in the order of an import. Exchanges come before queues, whose arguments may name them.
 func sections() []string {

@@ -23,7 +23,7 @@ func rules() []rule {
 		// Node names: the clusters are called differently.
 		{`rmq(\d)@localhost`, "rabbit$1@localhost"},
 		// The product and its version.
-		{`(RabbitMQ|Warren) [\w.+-]+( on Erlang [\d.]+)?`, "BROKER"},
+		{`(RabbitMQ|Warren) [\w.+-]+( on Erlang [\d.]+| \(RabbitMQ [\d.]+\))?`, "BROKER"},
 		{`\{"erlang_version":"[\d.]+","rabbitmq_name":"\w+",`, `{"rabbitmq_name":"X",`},
 		{`"(rabbitmq|warren)-cluster-id-[\w-]+`, `"CLUSTER-ID`},
 		{`\\"(rabbitmq|warren)-cluster-id-[\w-]+`, `\"CLUSTER-ID`},

@@ -89,12 +89,32 @@ func httpsConfig(h config.HTTP, log *slog.Logger) (*tls.Config, error) {
 	return files.ServerConfig(), nil
 }
 
+// withCertificateCheck checks a client's certificate at each request. Each request is a login, and a connection that is
+// kept alive would otherwise outlast the certificate's revocation.
+func withCertificateCheck(secure *tls.Config, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
+			now, err := secure.GetConfigForClient(nil)
+			if err == nil && now.VerifyConnection != nil {
+				err = now.VerifyConnection(*r.TLS)
+			}
+			if err != nil {
+				w.Header().Set("Connection", "close")
+				http.Error(w, err.Error(), http.StatusForbidden)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // serve serves handler on the configured listeners until close. names are those of the protocol without and with TLS.
 func (w *web) serve(h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
 	secure, err := httpsConfig(h, w.cfg.Log)
 	if err != nil {
 		return err
 	}
+	handler = withCertificateCheck(secure, handler)
 	for i, l := range []config.Listener{h.TCP, h.SSL} {
 		if l.Port == 0 {
 			continue

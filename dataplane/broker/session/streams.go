@@ -60,6 +60,10 @@ func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queue
 	if err != nil {
 		return err
 	}
+	if err := c.access.read(r.Queue); err != nil { // again: CheckConsumers may have run before the consumer was noted
+		c.forget(r.Tag)
+		return err
+	}
 	args.Exclusive = false // as in RabbitMQ: readers take nothing from each other
 	var reader StreamReader
 	if err = c.queues.Consume(ctx, from, args); err == nil {

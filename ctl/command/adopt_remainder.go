@@ -11,7 +11,7 @@ import (
 
 // A command without --vhost speaks for the whole old cluster, so it also looks at what is not being adopted.
 
-const remainderCure = "Adopt it with warren adopt start, delete it in the old cluster, or name the other virtual hosts with --vhost"
+const remainderCure = "Adopt it with warren adopt start --vhost, delete it in the old cluster, or name each of the others with --vhost"
 
 // remainder prints the notes on what the old cluster has beside the adoptions, and returns what would be lost with it.
 func (c *call) remainder(ctx context.Context, node Client) (faults []string) {

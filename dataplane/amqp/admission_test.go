@@ -42,7 +42,7 @@ func TestSilentConnectionsYield(t *testing.T) {
 	if before.IsClosed() {
 		t.Error("a connection that had logged in was closed")
 	}
-	if n, _ := s.lobby.count(""); n > 10 {
+	if n := s.Pending(); n > 10 {
 		t.Errorf("%d connections are in their handshake, more than 10", n)
 	}
 }

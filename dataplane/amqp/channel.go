@@ -7,11 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"warren/dataplane/door"
 	"warren/dataplane/logcategory"
 )
-
-// errGone is the cause of a channel's context when its connection is gone.
-var errGone = errors.New("the connection is gone")
 
 // channel is one open channel. Its goroutine, run, carries out the methods in order; the reader feeds its inbox.
 type channel struct {
@@ -19,7 +17,7 @@ type channel struct {
 	info    ChannelInfo
 	in      inbox
 	out     outbox
-	backend ChannelBackend
+	backend *door.Channel
 	done    chan struct{} // closed when run has returned
 
 	// ended is set before channel.close goes out, or the connection's end is begun by this channel: the reader then
@@ -35,7 +33,7 @@ type channel struct {
 	prefetch   uint16
 	lastQueue  string
 	tokens     []Token
-	entries    []unackedEntry
+	entries    []door.Unsettled
 
 	shown shown
 }
@@ -43,7 +41,7 @@ type channel struct {
 func newChannel(c *conn, info ChannelInfo) *channel {
 	ch := &channel{conn: c, info: info, in: newInbox(), done: make(chan struct{}), failed: make(chan struct{})}
 	ch.out = outbox{w: c.w, channel: info.Number, consumers: make(map[string]*consumer),
-		room: make(chan struct{}, 1), window: c.srv.cfg.WindowMessages}
+		room: make(chan struct{}, 1), window: c.limits.WindowMessages}
 	return ch
 }
 
@@ -55,14 +53,12 @@ func (ch *channel) run(ctx context.Context) {
 	}()
 	defer ch.out.shut()
 	defer ch.in.close()
-	backend, err := ch.conn.session.OpenChannel(ctx, ch.info, ch)
+	backend, err := ch.conn.client.OpenChannel(ctx, ch.info, ch)
 	if err != nil {
 		ch.exception(err)
 		return
 	}
 	ch.backend = backend
-	ch.conn.came(ch)
-	defer ch.conn.went(ch)
 	ch.out.drained = backend.Drained
 	ch.out.reply(&channelOpenOk{}, false)
 
@@ -72,9 +68,7 @@ func (ch *channel) run(ctx context.Context) {
 	}
 	backend.Flush()
 	ch.ended.Store(true)
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), ch.conn.srv.cfg.CloseTimeout)
-	backend.Close(closing)
-	cancel()
+	backend.Close()
 	switch {
 	case err != nil:
 		ch.exception(err)
@@ -119,19 +113,19 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 // exception answers an error: channel.close, or the end of the connection if it is hard.
 func (ch *channel) exception(err error) {
 	ch.ended.Store(true)
-	if errors.Is(err, errGone) || ch.conn.ctx.Err() != nil {
+	if errors.Is(err, door.ErrGone) || ch.conn.ctx.Err() != nil {
 		return // nobody is left to be told
 	}
-	e, internal := asError(err)
+	e, internal := door.AsError(err)
 	if internal {
 		ch.log(slog.LevelError, "channel failed", "error", err)
 	}
 	if e.Hard() {
-		ch.conn.fail(e)
+		ch.conn.Fail(e)
 		return
 	}
 	ch.log(slog.LevelDebug, "channel closed by the server", "reason", e.Error())
-	ch.out.reply(&channelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: e.class, MethodId: e.method}, true)
+	ch.out.reply(&channelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}, true)
 }
 
 func (ch *channel) log(level slog.Level, text string, args ...any) {
@@ -181,7 +175,7 @@ func withMethod(err error, id uint32) error {
 		return err
 	}
 	out := *e
-	out.class, out.method = uint16(id>>16), uint16(id)
+	out.Cause = id
 	return &out
 }
 
@@ -203,7 +197,7 @@ func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 		select {
 		case <-ch.out.room:
 		case <-ctx.Done():
-			return errGone
+			return door.ErrGone
 		case <-ch.failed:
 			return ch.failErr
 		}

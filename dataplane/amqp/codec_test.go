@@ -14,7 +14,7 @@ import (
 func everyType() Table {
 	return Table{
 		"t": true, "b": int8(-1), "B": uint8(200), "s": int16(-300), "u": uint16(60000), "I": int32(-70000), "i": uint32(4e9),
-		"l": int64(-5e12), "f": float32(1.5), "d": 2.25, "D": Decimal{2, 314}, "S": "string", "x": []byte{1, 2},
+		"l": int64(-5e12), "f": float32(1.5), "d": 2.25, "D": Decimal{Scale: 2, Value: 314}, "S": "string", "x": []byte{1, 2},
 		"T": Timestamp(1700000000), "A": []any{int32(1), "two", Table{"three": nil}}, "F": Table{"nested": Table{}}, "V": nil,
 	}
 }

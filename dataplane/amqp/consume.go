@@ -1,6 +1,10 @@
 package amqp
 
-import "context"
+import (
+	"context"
+
+	"warren/dataplane/door"
+)
 
 func (ch *channel) basicMethod(ctx context.Context, m method) error {
 	switch m := m.(type) {
@@ -44,19 +48,12 @@ func (ch *channel) qos(ctx context.Context, m *basicQos) error {
 	return nil
 }
 
-// defaultQos gives a client's new channel the configured prefetch. The node's own connections choose theirs.
 func (ch *channel) defaultQos(ctx context.Context) error {
-	cfg := &ch.conn.srv.cfg
-	if cfg.Prefetch == 0 || ch.conn.local != nil {
-		return nil
-	}
-	ch.prefetch = cfg.Prefetch
-	ch.shown.prefetch.Store(uint32(cfg.Prefetch))
-	if !cfg.GlobalPrefetch {
-		return nil
-	}
-	ch.shown.global.Store(uint32(cfg.Prefetch))
-	return ch.backend.Qos(ctx, cfg.Prefetch)
+	each, global, err := ch.backend.DefaultQos(ctx)
+	ch.prefetch = each
+	ch.shown.prefetch.Store(uint32(each))
+	ch.shown.global.Store(uint32(global))
+	return err
 }
 
 func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
@@ -65,25 +62,19 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 		return err
 	}
 	tag := consumerTag(m.ConsumerTag)
-	if ch.conn.ticket.withholds(queue) {
-		return ch.answer(nil, m.NoWait, &basicConsumeOk{ConsumerTag: tag})
-	}
 	c := &consumer{tag: tag, noAck: m.NoAck, waiting: true}
-	cfg, o := &ch.conn.srv.cfg, &ch.out
+	o := &ch.out
 	o.mu.Lock()
-	used, full := o.consumers[tag] != nil, cfg.MaxConsumers > 0 && len(o.consumers) >= cfg.MaxConsumers
-	if !used && !full {
+	used, others := o.consumers[tag] != nil, len(o.consumers)
+	if !used {
 		o.consumers[tag] = c
 	}
 	o.mu.Unlock()
 	if used {
 		return Errorf(NotAllowed, "attempt to reuse consumer tag '%s'", tag)
 	}
-	if full {
-		return Errorf(NotAllowed, "reached maximum (%d) of consumers per channel", cfg.MaxConsumers)
-	}
 	err = ch.backend.Consume(ctx, Consume{Queue: queue, Tag: tag, NoLocal: m.NoLocal, NoAck: m.NoAck, Exclusive: m.Exclusive,
-		Prefetch: ch.prefetch, Arguments: m.Arguments, WindowMessages: cfg.WindowMessages, WindowBytes: cfg.WindowBytes})
+		Prefetch: ch.prefetch, Arguments: m.Arguments}, others)
 	ch.consuming(c, err, m.NoWait)
 	return err
 }
@@ -91,7 +82,7 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 // consumerTag is the client's, or a new one if it gave none.
 func consumerTag(given string) string {
 	if given == "" {
-		return "amq.ctag-" + randomName()
+		return "amq.ctag-" + door.RandomName()
 	}
 	return given
 }
@@ -141,9 +132,6 @@ func (ch *channel) get(ctx context.Context, m *basicGet) error {
 	if err != nil {
 		return err
 	}
-	if ch.conn.ticket.withholds(queue) {
-		return ch.answer(nil, false, &basicGetEmpty{})
-	}
 	g, ok, err := ch.backend.Get(ctx, queue, m.NoAck)
 	if err != nil {
 		return err
@@ -156,7 +144,7 @@ func (ch *channel) get(ctx context.Context, m *basicGet) error {
 	o.mu.Lock()
 	o.nextTag++
 	if !m.NoAck {
-		o.unacked.add(o.nextTag, g.Token)
+		o.unacked.Add(o.nextTag, g.Token)
 	}
 	o.push(item{kind: itemGet, tag: o.nextTag, redelivered: g.Redelivered, count: g.Messages, msg: g.Message})
 	o.mu.Unlock()
@@ -170,7 +158,7 @@ func (ch *channel) recover(requeue bool) error {
 		return Errorf(NotImplemented, "requeue=false")
 	}
 	ch.out.mu.Lock()
-	entries, _ := ch.out.unacked.take(0, true, nil)
+	entries, _ := ch.out.unacked.Take(0, true, nil)
 	ch.out.mu.Unlock()
 	ch.settleNow(Requeued, entries)
 	return nil

@@ -1,11 +1,11 @@
-// Package amqp speaks AMQP 0-9-1 with clients as RabbitMQ does: the codec, connections and channels. What is behind them
-// is an interface, [Backend], which package broker implements; this package knows no queue, no exchange and no storage.
+// Package amqp speaks AMQP 0-9-1 with clients as RabbitMQ does: the codec, connections and channels. The rules that hold
+// for all protocols are in package door; this package knows no queue, no exchange and no storage.
 //
 // # Where to start
 //
-// [Server] accepts connections. [Backend], [Session], [ChannelBackend] and [Sink] (backend.go) are the whole boundary:
+// [Server] is a [door.Protocol]. [door.Client], [door.Channel] and [Sink] are the whole boundary:
 //
-//	client ── connection ── channel ──calls──▶ ChannelBackend    publish, consume, declare, settle, …
+//	client ── connection ── channel ──calls──▶ door.Channel      publish, consume, declare, settle, …
 //	                                ◀──calls── Sink              deliver, confirm, return, cancel, fail
 //
 // # Goroutines and limits

@@ -368,7 +368,7 @@ func (c *fakeChannel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueIn
 	if q.owner != nil && q.owner != c.s {
 		return QueueInfo{}, Errorf(ResourceLocked, "cannot obtain exclusive access to locked queue '%s' in vhost '/'", d.Name)
 	}
-	return QueueInfo{q.name, uint32(len(q.messages)), uint32(len(q.consumers))}, nil
+	return QueueInfo{Name: q.name, Messages: uint32(len(q.messages)), Consumers: uint32(len(q.consumers))}, nil
 }
 
 func (c *fakeChannel) QueueDelete(_ context.Context, d QueueDelete) (uint32, error) {

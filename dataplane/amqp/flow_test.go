@@ -17,6 +17,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/door"
+
 	"warren/dataplane/message"
 )
 
@@ -39,7 +41,7 @@ func pipe(t *testing.T, b *fakeBroker, cfg Config, tune connectionTuneOk) (*Serv
 func piped(t *testing.T, s *Server) *rawClient {
 	t.Helper()
 	client, server := net.Pipe()
-	s.start(server, nil)
+	s.Enter(server, s, nil)
 	t.Cleanup(func() { _ = client.Close() })
 	return &rawClient{t: t, nc: client, fr: frameReader{br: bufio.NewReader(client), max: 1 << 20}}
 }
@@ -93,7 +95,7 @@ func TestSilentHandshakeEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewServer(Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, newFakeBroker())
 		client, server := net.Pipe()
-		s.start(server, nil)
+		s.Enter(server, s, nil)
 		start := time.Now()
 		if b, err := io.ReadAll(client); len(b) > 0 || err != nil || time.Since(start) != 10*time.Second {
 			t.Errorf("% x, %v after %s", b, err, time.Since(start))
@@ -405,18 +407,38 @@ func TestManyClients(t *testing.T) {
 	}
 }
 
+// lastConn is a server that shows its newest connection.
+type lastConn struct {
+	*Server
+	conn *conn
+}
+
+func (l *lastConn) Attach(c *door.Client) door.Conn {
+	l.conn = newConn(l.Server, c)
+	return l.conn
+}
+
 // TestChannelsOpenedWithoutReading: a client that opens and closes channels and never reads the answers is held back.
 func TestChannelsOpenedWithoutReading(t *testing.T) {
-	s, addr := serve(t, newFakeBroker(), Config{CloseTimeout: 200 * time.Millisecond})
-	r := rawDial(t, addr)
+	s, _ := serve(t, newFakeBroker(), Config{CloseTimeout: 200 * time.Millisecond})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	r := rawDial(t, l.Addr().String())
+	nc, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	watched := &lastConn{Server: s}
+	s.Enter(nc, watched, nil)
 	r.begin(usualTune, nil)
 	r.openChannel(2) // so the writer is there
 	if err := r.nc.(*net.TCPConn).SetReadBuffer(4096); err != nil {
 		t.Fatal(err)
 	}
-	s.mu.Lock()
-	c := s.snapshot()[0]
-	s.mu.Unlock()
+	c := watched.conn
 	c.mu.Lock()
 	w := c.w
 	c.mu.Unlock()
@@ -477,10 +499,7 @@ func TestDeadClientThatDidNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; runtime.Gosched() {
-		s.mu.Lock()
-		n := len(s.snapshot())
-		s.mu.Unlock()
-		if n == 0 {
+		if len(s.Connections()) == 0 {
 			return
 		}
 		if time.Now().After(deadline) {

@@ -27,7 +27,7 @@ func FuzzConnection(f *testing.F) {
 		b := newFakeBroker()
 		s := NewServer(Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), CloseTimeout: 5 * time.Second}, b)
 		client, server := net.Pipe()
-		s.start(server, nil)
+		s.Enter(server, s, nil)
 		r := &rawClient{t: t, nc: client, fr: frameReader{max: 1 << 20, br: bufio.NewReader(client)}}
 		r.begin(usualTune, nil)
 		r.openChannel(1)

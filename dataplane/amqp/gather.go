@@ -59,14 +59,14 @@ func (ch *channel) depth(id uint32) int {
 	case idBasicPublish:
 		return ch.out.confirms.open
 	case idBasicAck:
-		return ch.out.unacked.len()
+		return ch.out.unacked.Len()
 	}
 	return 0
 }
 
 // gather is called before each read from the client.
 func (c *conn) gather() {
-	if g, ok := c.nc.data.(gatherer); ok && g.Drained() && c.gathering.due() {
+	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.due() {
 		g.Gather(gatherFor)
 	}
 }

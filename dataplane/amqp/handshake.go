@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"warren/dataplane/door"
 )
 
 // errQuiet ends a connection without connection.close: nobody would understand it.
@@ -17,11 +18,10 @@ var errQuiet = errors.New("closed without an answer")
 
 // handshake runs from the protocol header to connection.open-ok (AMQP 0-9-1 section 2.2.4). All of it has one limit in time.
 func (c *conn) handshake() error {
-	cfg := &c.srv.cfg
-	if err := c.handshakeTLS(); err != nil {
-		return err
+	if err := c.client.Handshake(); err != nil {
+		return fmt.Errorf("%w: %w", errQuiet, err)
 	}
-	if err := c.nc.SetDeadline(time.Now().Add(cfg.HandshakeTimeout)); err != nil {
+	if err := c.nc.SetDeadline(time.Now().Add(c.limits.HandshakeTimeout)); err != nil {
 		return fmt.Errorf("set the handshake deadline: %w", err)
 	}
 	if c.failed() != nil { // its deadline was just overwritten
@@ -70,15 +70,14 @@ func (c *conn) started() error {
 	c.passing = c.far != nil // heartbeats are then the other broker's matter
 	if failure == nil && !c.passing {
 		c.timeout = 2 * time.Duration(c.info.HeartbeatSeconds) * time.Second
-		c.w = newWriter(c.nc, c.info.FrameMax, &c.srv.bufs, func() { c.cancel(errGone) })
-		c.open.Store(true)
+		c.w = newWriter(c.nc, c.info.FrameMax, &c.srv.bufs, c.client.Cancel)
 	}
 	c.mu.Unlock()
-	c.srv.lobby.leave(c)
 	if failure != nil {
 		c.closeSession()
 		return failure
 	}
+	c.client.Established()
 	return nil
 }
 
@@ -87,9 +86,7 @@ func (c *conn) closeSession() {
 		_ = c.far.Close() // all is said
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.srv.cfg.CloseTimeout)
-	defer cancel()
-	c.session.Close(ctx)
+	c.client.Close()
 }
 
 func (c *conn) write(m method) error {
@@ -158,22 +155,18 @@ func (c *conn) authenticate() error {
 	caps, _ := ok.ClientProperties["capabilities"].(Table)
 	has := func(name string) bool { v, _ := caps[name].(bool); return v }
 	c.caps = capabilities{has("consumer_cancel_notify"), has("connection.blocked"), has("authentication_failure_close")}
-	c.info.ClientProperties, c.info.Mechanism = ok.ClientProperties, ok.Mechanism
+	c.info.ClientProperties = ok.ClientProperties
 	c.login = ok
 	cred, err := c.credentials(&ok)
-	switch {
-	case err != nil:
-	case c.local != nil:
-		c.info.User = *c.local
-	default:
-		c.info.User, err = c.srv.backend.Authenticate(c.ctx, cred)
+	if err == nil {
+		err = c.client.LogIn(cred)
 	}
 	if err == nil {
 		return nil
 	}
 	c.refused = true
 	c.log.Warn("login refused", "user", cred.Username, "mechanism", ok.Mechanism, "error", err)
-	if e, internal := asError(err); internal || e.Code != AccessRefused {
+	if e, internal := door.AsError(err); internal || e.Code != AccessRefused {
 		return e
 	}
 	if !c.caps.authenticationFailure {
@@ -247,33 +240,18 @@ func (c *conn) openVHost() error {
 	if err := c.receive(&open, "opening"); err != nil {
 		return err
 	}
-	c.info.VHost = open.VirtualHost
-	c.lookUpHosts()
-	err := c.takeTicket()
-	switch _, again := c.info.ClientProperties[ViaProperty]; {
-	case err != nil:
-	case again && c.ticket.Adopted: // a client would go round in a circle, and a mover would move each queue into itself
-		err = Errorf(NotAllowed, "the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", c.info.VHost)
-	case len(c.ticket.Elsewhere) > 0:
-		err = c.openFar()
-	default:
-		c.session, err = c.srv.backend.Open(c.ctx, c.info)
-	}
+	refusal := c.client.Open(open.VirtualHost, c.openFar)
 	c.login = connectionStartOk{} // it has the password
-	if err != nil {
-		e, internal := asError(err)
-		if internal {
-			c.log.Error("cannot open the vhost", "vhost", open.VirtualHost, "error", err)
-		}
-		return withMethod(e, idConnectionOpen)
+	if refusal != nil {
+		return withMethod(refusal, idConnectionOpen)
 	}
 	return nil
 }
 
 // refuse ends a connection whose handshake failed: with connection.close if the client can be expected to understand it.
 func (c *conn) refuse(err error) {
-	if c.crowdedOut.Load() {
-		return // Server.logCrowded counts it
+	if c.client.CrowdedOut() {
+		return
 	}
 	if failure := c.failed(); failure != nil {
 		err = failure
@@ -284,17 +262,17 @@ func (c *conn) refuse(err error) {
 	}
 	c.log.Log(c.ctx, level, "handshake failed", "error", err)
 	if c.refused {
-		defer c.penalise(time.Now().Add(c.srv.cfg.RefusalDelay))
+		defer c.penalise(time.Now().Add(c.limits.RefusalDelay))
 	}
 	var e *Error
 	if !errors.As(err, &e) {
 		if c.refused { // a reset is all that RabbitMQ tells a client that cannot read a refusal
-			resetOnClose(c.nc.Conn)
+			c.nc.ResetOnClose()
 		}
 		return
 	}
 	c.timeout = 0
-	_ = c.nc.SetDeadline(time.Now().Add(c.srv.cfg.CloseTimeout)) // if this fails, so does the write
+	_ = c.nc.SetDeadline(time.Now().Add(c.limits.CloseTimeout)) // if this fails, so does the write
 	if c.write(closeMethod(e)) == nil {
 		c.drain()
 	}

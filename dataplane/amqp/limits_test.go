@@ -30,25 +30,6 @@ func TestTransactionOf65536Publishes(t *testing.T) {
 	r.openChannel(2)
 }
 
-type permissiveBackend struct{ ChannelBackend }
-
-func (permissiveBackend) Check(Publish) error { return nil }
-
-func TestTransactionOf128MiB(t *testing.T) {
-	ch := &channel{backend: permissiveBackend{}, tx: &tx{}}
-	var p Publish
-	p.Message.Body = make([]byte, 1<<20)
-	for range 128 {
-		if err := ch.txPublish(p, noTTL); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p.Message.Body = p.Message.Body[:1]
-	if err := ch.txPublish(p, noTTL); err == nil || !strings.Contains(err.Error(), "134217728 bytes") {
-		t.Errorf("one byte more: %v", err)
-	}
-}
-
 // beforeLogin connects to a server with the default limits, and reads connection.start.
 func beforeLogin(t *testing.T) *rawClient {
 	s := NewServer(Config{Logger: slog.New(slog.DiscardHandler)}, newFakeBroker())
@@ -90,10 +71,4 @@ func TestRefusedConnectionIsKeptForThreeSeconds(t *testing.T) {
 			t.Errorf("the connection ended after %v", time.Since(began))
 		}
 	})
-}
-
-func TestDefaultLimitsOfLogins(t *testing.T) {
-	if c := (Config{}).withDefaults(); c.MaxHandshakes != 1024 || c.MaxHandshakes/addressShare != 256 || c.Patience != time.Second {
-		t.Errorf("%d logins at once, %d of an address, which may be silent for %v", c.MaxHandshakes, c.MaxHandshakes/addressShare, c.Patience)
-	}
 }

@@ -2,10 +2,8 @@ package amqp
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
-	"errors"
-	"strings"
+
+	"warren/dataplane/door"
 )
 
 // method handles everything but basic.publish, ack, nack and reject.
@@ -63,71 +61,26 @@ func (ch *channel) answer(err error, noWait bool, ok method) error {
 func (ch *channel) exchangeMethod(ctx context.Context, m method) error {
 	switch m := m.(type) {
 	case *exchangeDeclare:
-		d := ExchangeDeclare{Name: clean(m.Exchange), Type: m.Type, Passive: m.Passive, Durable: m.Durable,
+		d := ExchangeDeclare{Name: m.Exchange, Type: m.Type, Passive: m.Passive, Durable: m.Durable,
 			AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: m.Arguments}
-		if err := notDefault(d.Name); err != nil {
-			return err
-		}
-		if !d.Passive && strings.HasPrefix(d.Name, "amq.") {
-			d.Passive = true // what the prefix is reserved for may be declared again, nothing else
-			err := ch.backend.ExchangeDeclare(ctx, d)
-			var e *Error
-			if errors.As(err, &e) && e.Code == NotFound {
-				return Errorf(AccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
-			}
-			if err != nil {
-				return err
-			}
-			d.Passive = false
-		}
 		return ch.answer(ch.backend.ExchangeDeclare(ctx, d), m.NoWait, &exchangeDeclareOk{})
 	case *exchangeDelete:
-		name := clean(m.Exchange)
-		if err := notDefault(name); err != nil {
-			return err
-		}
-		if strings.HasPrefix(name, "amq.") {
-			return Errorf(AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, ch.conn.info.VHost)
-		}
-		err := ch.backend.ExchangeDelete(ctx, ExchangeDelete{Name: name, IfUnused: m.IfUnused})
+		err := ch.backend.ExchangeDelete(ctx, ExchangeDelete{Name: m.Exchange, IfUnused: m.IfUnused})
 		return ch.answer(err, m.NoWait, &exchangeDeleteOk{})
 	case *exchangeBind:
-		b := Binding{clean(m.Destination), clean(m.Source), m.RoutingKey, m.Arguments}
-		if err := notDefault(b.Destination, b.Source); err != nil {
-			return err
-		}
+		b := Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
 		return ch.answer(ch.backend.ExchangeBind(ctx, b), m.NoWait, &exchangeBindOk{})
 	case *exchangeUnbind:
-		b := Binding{clean(m.Destination), clean(m.Source), m.RoutingKey, m.Arguments}
-		if err := notDefault(b.Destination, b.Source); err != nil {
-			return err
-		}
+		b := Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
 		return ch.answer(ch.backend.ExchangeUnbind(ctx, b), m.NoWait, &exchangeUnbindOk{})
 	}
 	return Errorf(CommandInvalid, "unimplemented method")
 }
 
-func notDefault(names ...string) error {
-	for _, name := range names {
-		if name == "" {
-			return Errorf(AccessRefused, "operation not permitted on the default exchange")
-		}
-	}
-	return nil
-}
-
-// clean drops line ends from a name, as RabbitMQ does (strip_cr_lf).
-func clean(name string) string {
-	if !strings.ContainsAny(name, "\r\n") {
-		return name
-	}
-	return strings.NewReplacer("\r", "", "\n", "").Replace(name)
-}
-
 // queueName resolves "", which means the queue that the channel declared last.
 func (ch *channel) queueName(name string) (string, error) {
 	if name != "" {
-		return clean(name), nil
+		return door.CleanName(name), nil
 	}
 	if ch.lastQueue == "" {
 		return "", Errorf(NotFound, "no previously declared queue")
@@ -178,31 +131,16 @@ func (ch *channel) queueBinding(queue, exchange, key string, args Table) (Bindin
 	if queue == "" && key == "" {
 		key = name
 	}
-	b := Binding{name, clean(exchange), key, args}
-	return b, notDefault(b.Source)
+	return Binding{Destination: name, Source: exchange, RoutingKey: key, Arguments: args}, nil
 }
 
 func (ch *channel) queueDeclare(ctx context.Context, m *queueDeclare) error {
-	d := QueueDeclare{Name: clean(m.Queue), Passive: m.Passive, Durable: m.Durable, Exclusive: m.Exclusive,
-		AutoDelete: m.AutoDelete, Arguments: m.Arguments}
-	switch {
-	case d.Name == "" && d.Passive: // names no queue, also not the one declared last
-	case d.Name == "":
-		d.Name, d.ServerNamed = "amq.gen-"+randomName(), true
-	case !d.Passive && strings.HasPrefix(d.Name, "amq.") && !strings.HasPrefix(d.Name, "amq.rabbitmq.reply-to"):
-		return Errorf(AccessRefused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
-	}
-	info, err := ch.backend.QueueDeclare(ctx, d)
+	// A passive declaration without a name means no queue, also not the one declared last.
+	info, err := ch.backend.QueueDeclare(ctx, QueueDeclare{Name: m.Queue, Passive: m.Passive, Durable: m.Durable,
+		Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments})
 	if err != nil {
 		return err
 	}
 	ch.lastQueue = info.Name
 	return ch.answer(nil, m.NoWait, &queueDeclareOk{Queue: info.Name, MessageCount: info.Messages, ConsumerCount: info.Consumers})
-}
-
-// randomName is 16 random octets in the URL-safe base64 form, as RabbitMQ makes names.
-func randomName() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return base64.RawURLEncoding.EncodeToString(b[:])
 }

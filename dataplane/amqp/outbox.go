@@ -2,8 +2,8 @@ package amqp
 
 import (
 	"sync"
-	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 )
 
@@ -58,9 +58,7 @@ type outbox struct {
 	queued    bool
 	closed    bool
 	confirms  confirms
-	unacked   unacked
-	marks     []mark    // by ascending time and tag; see overdue.go
-	nextLook  time.Time // for overdue deliveries; of the goroutine that watches them
+	unacked   door.Deliveries
 	nextTag   uint64
 	consumers map[string]*consumer
 	calling   bool          // the channel carries out a method that has a reply
@@ -158,7 +156,7 @@ func (o *outbox) sent(c *consumer, messages int, bytes int64) {
 func (o *outbox) deliver(c *consumer, d *Delivery) {
 	o.nextTag++
 	if !c.noAck {
-		o.unacked.add(o.nextTag, d.Token)
+		o.unacked.Add(o.nextTag, d.Token)
 	}
 	o.push(item{kind: itemDeliver, tag: o.nextTag, consumer: c, redelivered: d.Redelivered, msg: d.Message})
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"warren/dataplane/door"
 )
 
 // A connection that is passed through to another broker (adoption.md, Passing through).
@@ -91,7 +93,7 @@ type passage struct {
 // pass carries frames both ways until either end closes, or the connection is failed. If the other broker answers, it has carried out all
 // that it was sent when pass returns.
 func (c *conn) pass() {
-	c.note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
+	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
 	p := &passage{conn: c, declared: map[uint16]string{}}
 	p.toClient.w, p.toFar.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
 	var both sync.WaitGroup
@@ -107,8 +109,8 @@ func (c *conn) pass() {
 	case <-c.stopping:
 	}
 	// These fail only on connections that are closed anyway.
-	_ = c.far.SetDeadline(time.Now().Add(c.srv.cfg.CloseTimeout))
-	_ = c.nc.SetWriteDeadline(time.Now().Add(c.srv.cfg.CloseTimeout))
+	_ = c.far.SetDeadline(time.Now().Add(c.limits.CloseTimeout))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout))
 	_ = c.nc.SetReadDeadline(time.Now().Add(passGrace))
 	if failure := c.failed(); failure != nil {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(passGrace))
@@ -120,7 +122,7 @@ func (c *conn) pass() {
 func (p *passage) fromClient() {
 	for {
 		next, err := readPacket(&p.fr)
-		if err == nil && len(p.ticket.Withheld) > 0 {
+		if err == nil && len(p.client.Ticket.Withheld) > 0 {
 			next, err = p.withhold(next)
 		}
 		if err != nil || next.method() == idConnectionCloseOk && p.failed() != nil {
@@ -157,7 +159,7 @@ func (p *passage) withhold(next packet) (packet, error) {
 		if queue == "" {
 			queue = p.declared[next.channel]
 		}
-		return p.ticket.withholds(clean(queue))
+		return p.client.Ticket.Withholds(door.CleanName(queue))
 	}
 	switch next.method() {
 	case idQueueDeclare:

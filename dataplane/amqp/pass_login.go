@@ -28,10 +28,10 @@ func (c *conn) openFar() (err error) {
 		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}
 	answered := true
-	if c.ticket.Passed != nil {
-		defer func() { c.ticket.Passed(answered) }()
+	if c.client.Ticket.Passed != nil {
+		defer func() { c.client.Ticket.Passed(answered) }()
 	}
-	for _, dial := range c.ticket.Elsewhere {
+	for _, dial := range c.client.Ticket.Elsewhere {
 		var refused *Error
 		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != InternalError && refused.Code != ConnectionForced {
 			return err
@@ -51,7 +51,7 @@ func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // also after a failure, by cancel
 	f := &far{nc, frameReader{br: bufio.NewReaderSize(nc, readSize), max: max(c.info.FrameMax, initialFrameMax)}}
-	if err := f.logIn(c.login, &c.info); err != nil {
+	if err := f.logIn(c.login, c.info); err != nil {
 		return err
 	}
 	if !stop() {

@@ -3,15 +3,14 @@ package amqp
 import (
 	"context"
 	"errors"
+
+	"warren/dataplane/door"
 )
 
 // publish handles basic.publish: it completes the message from its properties and hands it over.
 func (ch *channel) publish(ctx context.Context, c *command) error {
 	if c.immediate {
 		return Errorf(NotImplemented, "immediate=true")
-	}
-	if limit := ch.conn.srv.cfg.MaxMessageSize; int64(len(c.msg.Body)) > limit {
-		return Errorf(PreconditionFailed, "message size %d is larger than configured max size %d", len(c.msg.Body), limit)
 	}
 	scan, err := ScanProperties(c.msg.Properties)
 	if err != nil {
@@ -20,55 +19,30 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 	p := Publish{Mandatory: c.mandatory, Message: c.msg}
 	p.Message.Persistent = scan.DeliveryMode == 2
 	p.Message.Priority = scan.Priority
-	ttl, err := ch.checkProperties(&scan)
+	accepted, err := ch.backend.Accept(p, door.Claims{UserID: scan.UserID, Expiration: scan.Expiration})
 	if err != nil {
-		// RabbitMQ tells of a missing exchange or permission first.
-		if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
-			return first
-		}
 		return err
 	}
 	if ch.tx != nil {
-		return ch.txPublish(p, ttl)
+		return ch.txPublish(accepted)
 	}
-	return ch.publishNow(ctx, p, ttl)
+	return ch.publishNow(ctx, &accepted)
 }
 
-// checkProperties refuses another user's name and a malformed expiration, and returns the time to live.
-func (ch *channel) checkProperties(scan *Scan) (ttl int64, err error) {
-	user := &ch.conn.info.User
-	if scan.Present&PropUserID != 0 && string(scan.UserID) != user.Name && !user.MayImpersonate() {
-		return 0, Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", scan.UserID, user.Name)
-	}
-	if scan.Present&PropExpiration == 0 {
-		return noTTL, nil
-	}
-	if ttl, err = ParseExpiration(scan.Expiration); err != nil {
-		return 0, Errorf(PreconditionFailed, "invalid expiration '%s': %v", scan.Expiration, err)
-	}
-	return ttl, nil
-}
-
-// noTTL is the time to live of a message whose publisher set no expiration.
-const noTTL = int64(-1)
-
-// publishNow starts the message's time to live (milliseconds), numbers the publish if it is to be confirmed, and gives it to the
-// backend, whose back-pressure it obeys.
-func (ch *channel) publishNow(ctx context.Context, p Publish, ttl int64) error {
-	if ttl != noTTL {
-		p.Message.Expiry = ch.conn.srv.cfg.Now() + ttl
-	}
-	limit := ch.conn.srv.cfg.MaxUnconfirmed
+// publishNow numbers the publish if it is to be confirmed, and gives it to the backend, whose back-pressure it obeys.
+func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) error {
+	limit := ch.conn.limits.MaxUnconfirmed
 	err := ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight && o.confirms.open < limit })
-	if err != nil && !errors.Is(err, errGone) {
+	if err != nil && !errors.Is(err, door.ErrGone) {
 		return err
 	}
+	var seq uint64
 	if ch.confirming || ch.tx != nil {
 		ch.out.mu.Lock()
-		p.Seq = ch.out.confirms.add()
+		seq = ch.out.confirms.add()
 		ch.out.mu.Unlock()
 	}
-	gate, err := ch.backend.Publish(p)
+	gate, err := ch.backend.Publish(accepted, seq)
 	if err != nil || gate == nil {
 		return err
 	}
@@ -89,7 +63,7 @@ func (ch *channel) settle(o Outcome, tag uint64, multiple bool) error {
 		entries = nil // they are kept
 	}
 	ch.out.mu.Lock()
-	entries, ok := ch.out.unacked.take(tag, multiple, entries)
+	entries, ok := ch.out.unacked.Take(tag, multiple, entries)
 	ch.out.mu.Unlock()
 	if !ok {
 		return Errorf(PreconditionFailed, "unknown delivery tag %d", tag)
@@ -107,13 +81,13 @@ func (ch *channel) settle(o Outcome, tag uint64, multiple bool) error {
 	return nil
 }
 
-func (ch *channel) settleNow(o Outcome, entries []unackedEntry) {
+func (ch *channel) settleNow(o Outcome, entries []door.Unsettled) {
 	if len(entries) == 0 {
 		return
 	}
 	tokens := ch.tokens[:0]
 	for i := range entries {
-		tokens = append(tokens, entries[i].token)
+		tokens = append(tokens, entries[i].Token)
 	}
 	ch.backend.Settle(o, tokens)
 	clear(tokens)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"warren/dataplane/door"
 	"warren/dataplane/large"
 	"warren/dataplane/message"
 )
@@ -23,7 +24,7 @@ type assembly struct {
 	cmd       command
 	remaining int64
 	props     []byte // of the content whose body begins with the next frame
-	claimed   int64  // see bodies.go
+	claimed   int64  // of the door's memory for unfinished bodies
 }
 
 // read handles frames until the client closes the connection (errClosed) or it breaks. After a failure it discards all
@@ -41,7 +42,7 @@ func (c *conn) read() error {
 		if !errors.As(err, &e) {
 			return err
 		}
-		c.fail(e)
+		c.Fail(e)
 		if e.Code == FrameError {
 			c.timeout = 0
 			c.drain() // until the linger timer cuts: frames can no longer be told apart
@@ -120,11 +121,11 @@ func (c *conn) control(f frame) error {
 
 // updateSecret: a channel's error would have no channel to close, so a refusal closes the connection in any case.
 func (c *conn) updateSecret(m *connectionUpdateSecret) error {
-	err := c.session.UpdateSecret(c.ctx, m.NewSecret, m.Reason)
+	err := c.client.Session.UpdateSecret(c.ctx, m.NewSecret, m.Reason)
 	if err == nil {
 		return nil
 	}
-	e, internal := asError(err)
+	e, internal := door.AsError(err)
 	if internal {
 		c.log.Error("cannot update the secret", "error", err)
 	}
@@ -333,15 +334,14 @@ func (c *conn) headerFrame(f frame, s *slot) error {
 		return withMethod(Errorf(UnexpectedFrame, "expected content header for class 60, got one for class %d instead", class), a.cmd.id)
 	}
 	size := binary.BigEndian.Uint64(b[4:])
-	limit := uint64(c.srv.cfg.MaxMessageSize)
-	if size > limit {
-		s.ch.Fail(withMethod(Errorf(PreconditionFailed, "message size %d is larger than configured max size %d", size, limit), a.cmd.id))
+	if err := c.client.CheckSize(size); err != nil {
+		s.ch.Fail(withMethod(err, a.cmd.id))
 		a.state, a.remaining = skipBody, int64(min(size, 1<<62))
 		return nil
 	}
 	a.state, a.remaining = wantBody, int64(size)
 	if size > 0 { // what is not read yet takes no memory
-		c.waitAlarm()
+		c.client.AwaitAlarm()
 	}
 	a.props = append(a.props[:0], b[headerFixed:]...)
 	if size == 0 {
@@ -414,11 +414,11 @@ func (c *conn) makeRoom(a *assembly, n int) bool {
 	body := a.cmd.msg.Body
 	if body == nil {
 		room := min(a.remaining, 2*int64(n))
-		if room > firstPart && !c.claimBody(a, room) {
+		if room > door.FirstPart && !c.claimBody(a, room) {
 			return false
 		}
-		if room <= firstPart && int64(n) < a.remaining { // else it is complete with this frame
-			c.srv.bodies.add(c, room)
+		if room <= door.FirstPart && int64(n) < a.remaining { // else it is complete with this frame
+			c.client.CountBody(room)
 			a.claimed += room
 		}
 		a.allocate(n)
@@ -433,6 +433,23 @@ func (c *conn) makeRoom(a *assembly, n int) bool {
 	}
 	a.grow(need)
 	return true
+}
+
+// claimBody is Client.ClaimBody for an assembly.
+func (c *conn) claimBody(a *assembly, n int64) bool {
+	if !c.client.ClaimBody(n) {
+		return false
+	}
+	a.claimed += n
+	return true
+}
+
+// freeBody gives back what the assembly has claimed: its message is complete or given up.
+func (c *conn) freeBody(a *assembly) {
+	if a.claimed > 0 {
+		c.client.FreeBody(a.claimed)
+		a.claimed = 0
+	}
 }
 
 // strayBody handles a body frame that is not part of a content, or of one that is skipped.
@@ -454,37 +471,8 @@ func (c *conn) strayBody(f frame, s *slot) error {
 // publish hands a complete publish to its channel, after the wait that an alarm imposes.
 func (c *conn) publish(s *slot) {
 	s.asm.state = wantMethod
-	c.waitAlarm()
+	c.client.AwaitAlarm()
 	c.deliver(s)
-}
-
-// waitAlarm holds the reader while publishers are blocked.
-func (c *conn) waitAlarm() {
-	for a := c.srv.alarm.Load(); a != nil && c.ctx.Err() == nil; a = c.srv.alarm.Load() {
-		c.block(a.reason)
-		select {
-		case <-a.over:
-		case <-c.ctx.Done():
-		}
-		if c.srv.alarm.Load() == nil {
-			c.unblock()
-		}
-	}
-}
-
-// block notes that the client is not read, and tells it if it can take that; unblock ends it.
-func (c *conn) block(reason string) {
-	c.held.Store(true)
-	if c.caps.connectionBlocked {
-		c.w.send(&connectionBlocked{Reason: reason}, false)
-	}
-}
-
-func (c *conn) unblock() {
-	c.held.Store(false)
-	if c.caps.connectionBlocked {
-		c.w.send(&connectionUnblocked{}, false)
-	}
 }
 
 // deliver puts the assembled command into its channel's inbox; while that is full, the client is not read.

@@ -3,16 +3,15 @@ package amqp
 import (
 	"context"
 	"crypto/x509"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"warren/dataplane/door"
 )
 
-// Config of a [Server]. The zero value of a field means its default.
+// Config of a [Server] and of its door. The zero value of a field means its default.
 type Config struct {
 	FrameMax         uint32        // octets; 131072, at least 8192
 	ChannelMax       uint16        // 2047
@@ -81,279 +80,56 @@ func (c Config) withDefaults() Config {
 	if c.Heartbeat == 0 {
 		c.Heartbeat = 60 * time.Second
 	}
-	if c.MaxMessageSize <= 0 {
-		c.MaxMessageSize = 134217728
-	}
-	if c.HandshakeTimeout <= 0 {
-		c.HandshakeTimeout = 10 * time.Second
-	}
-	if c.TLSTimeout <= 0 {
-		c.TLSTimeout = 5 * time.Second
-	}
 	if len(c.Mechanisms) == 0 {
 		c.Mechanisms = []string{plain, amqPlain}
-	}
-	if c.Now == nil {
-		c.Now = func() int64 { return time.Now().UnixMilli() }
-	}
-	if c.CloseTimeout <= 0 {
-		c.CloseTimeout = 5 * time.Second
-	}
-	if c.WindowMessages <= 0 {
-		c.WindowMessages = 256
-	}
-	if c.WindowBytes <= 0 {
-		c.WindowBytes = 1 << 20
-	}
-	if c.UnfinishedBytes <= 0 {
-		c.UnfinishedBytes = defaultUnfinished
-	}
-	if c.MaxHandshakes <= 0 {
-		c.MaxHandshakes = defaultHandshakes
-	}
-	if c.Patience <= 0 {
-		c.Patience = defaultPatience
-	}
-	if c.RefusalDelay <= 0 {
-		c.RefusalDelay = defaultRefusalDelay
-	}
-	if c.MaxUnconfirmed <= 0 {
-		c.MaxUnconfirmed = 65536
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
 	}
 	return c
 }
 
-// ErrServerClosed is what Serve returns after Shutdown.
-var ErrServerClosed = errors.New("amqp: the server is closed")
+// Door is the part of the configuration that holds for all protocols.
+func (c Config) Door() door.Config {
+	return door.Config{
+		MaxMessageSize: c.MaxMessageSize, UnfinishedBytes: c.UnfinishedBytes, ConsumerTimeout: c.ConsumerTimeout,
+		HandshakeTimeout: c.HandshakeTimeout, TLSTimeout: c.TLSTimeout, CloseTimeout: c.CloseTimeout,
+		WindowMessages: c.WindowMessages, WindowBytes: c.WindowBytes, MaxUnconfirmed: c.MaxUnconfirmed,
+		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
+		MaxHandshakes: c.MaxHandshakes, Patience: c.Patience, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
+		Logger: c.Logger, Now: c.Now, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
+	}
+}
 
-// Server accepts AMQP 0-9-1 connections and serves a Backend over them. Its methods may be called from any goroutine.
+// Server serves AMQP 0-9-1 at a door. Its methods may be called from any goroutine.
 type Server struct {
-	cfg     Config
-	backend Backend
-	bufs    sync.Pool
-	nextID  atomic.Uint64
-	alarm   atomic.Pointer[alarm]
-	wg      sync.WaitGroup // connections and watchDeliveries
-	over    chan struct{}  // closed by Shutdown
-	lobby   lobby
-	bodies  bodies
-	ended   atomic.Uint64 // connections
-
-	crowdedOut atomic.Int64 // connections, since it was logged
-	crowdedLog atomic.Int64 // when, ns since 1970
-
-	mu        sync.Mutex
-	closed    bool
-	watching  bool
-	listeners map[net.Listener]struct{}
-	conns     map[*conn]struct{}
+	*door.Door
+	cfg  Config // of AMQP 0-9-1 alone; the door has the rest
+	bufs sync.Pool
 }
 
-// alarm is why publishers are blocked.
-type alarm struct {
-	reason string
-	over   chan struct{}
-}
+// NewServer makes a server with a door of its own; Serve gives it listeners.
+func NewServer(cfg Config, b Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
 
-// NewServer makes a server; Serve gives it listeners.
-func NewServer(cfg Config, b Backend) *Server {
-	cfg = cfg.withDefaults()
+// ServerAt makes a server at a door that other protocols may share.
+func ServerAt(d *door.Door, cfg Config) *Server {
 	return &Server{
-		cfg: cfg, backend: b,
-		bufs:      sync.Pool{New: func() any { b := make([]byte, 0, writeSize+directSize); return &b }},
-		over:      make(chan struct{}),
-		lobby:     newLobby(),
-		bodies:    newBodies(cfg.UnfinishedBytes, cfg.MaxMessageSize),
-		listeners: make(map[net.Listener]struct{}),
-		conns:     make(map[*conn]struct{}),
+		Door: d, cfg: cfg.withDefaults(),
+		bufs: sync.Pool{New: func() any { b := make([]byte, 0, writeSize+directSize); return &b }},
 	}
 }
 
-// Serve accepts connections from l, which may also be a TLS listener, until Shutdown (ErrServerClosed) or until l fails for
-// good. It closes l. Several Serves may run at once.
-func (s *Server) Serve(l net.Listener) error {
-	defer func() { _ = l.Close() }() // nothing is written through a listener
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return ErrServerClosed
-	}
-	s.listeners[l] = struct{}{}
-	if (s.cfg.ConsumerTimeout > 0 || s.cfg.QueueTimeout != nil) && !s.watching {
-		s.watching = true
-		s.wg.Go(func() { s.watchDeliveries(s.over) })
-	}
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		delete(s.listeners, l)
-		s.mu.Unlock()
-	}()
-	const maxPause = time.Second
-	pause := 5 * time.Millisecond
-	for {
-		nc, err := l.Accept()
-		if err == nil {
-			pause = 5 * time.Millisecond
-			s.start(nc, nil)
-			continue
-		}
-		if s.isClosed() {
-			return ErrServerClosed
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return fmt.Errorf("accept AMQP connections on %s: %w", l.Addr(), err)
-		}
-		// Such as too many open files: it passes when connections close.
-		s.cfg.Logger.Warn("cannot accept a connection", "address", l.Addr().String(), "error", err)
-		time.Sleep(pause)
-		pause = min(2*pause, maxPause)
-	}
-}
+// Attach implements door.Protocol.
+func (s *Server) Attach(c *door.Client) door.Conn { return newConn(s, c) }
 
-func (s *Server) isClosed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.closed
-}
+// Serve is Door.Serve for AMQP 0-9-1.
+func (s *Server) Serve(l net.Listener) error { return s.Door.Serve(l, s) }
 
 // ServeLocal serves a connection from within this process that acts for a user who is logged in already. Its client offers the
 // mechanism EXTERNAL. Such connections are not listed, and are logged at the level debug only.
-func (s *Server) ServeLocal(nc net.Conn, user User) { s.start(nc, &user) }
+func (s *Server) ServeLocal(nc net.Conn, user User) { s.Enter(nc, s, &user) }
 
 // SystemUser is the name of the broker itself where users are named.
 const SystemUser = "none"
 
 // ServeSystem is ServeLocal for the broker itself, which may do everything: shovels, for example.
 func (s *Server) ServeSystem(nc net.Conn) {
-	s.start(nc, &User{Name: SystemUser, Impersonator: true, System: true})
-}
-
-// start serves nc on a goroutine of its own as soon as there is a place for it. local is the user of ServeLocal, or nil.
-func (s *Server) start(nc net.Conn, local *User) {
-	c := newConn(s, nc, s.nextID.Add(1))
-	c.local = local
-	if err := s.admit(c); err != nil {
-		_ = nc.Close() // nothing was said yet
-		if !errors.Is(err, ErrServerClosed) {
-			s.cfg.Logger.Warn("connection refused", "remote", nc.RemoteAddr().String(), "reason", err)
-		}
-		return
-	}
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		_ = nc.Close() // nothing was said yet
-		return
-	}
-	s.lobby.enter(c)
-	s.conns[c] = struct{}{}
-	s.wg.Add(1)
-	s.mu.Unlock()
-	go func() {
-		defer s.wg.Done()
-		c.serve()
-		s.mu.Lock()
-		delete(s.conns, c)
-		s.mu.Unlock()
-		if !c.crowdedOut.Load() { // else its descriptor was passed on already
-			s.ended.Add(1)
-		}
-		s.lobby.leave(c)
-		s.bodies.drop(c)
-	}()
-}
-
-// Shutdown stops accepting, closes every connection with 320 CONNECTION_FORCED and the text, and waits until all are gone
-// and their sessions closed. When ctx ends, connections that are still there are cut off, and ctx's error is returned.
-func (s *Server) Shutdown(ctx context.Context, text string) error {
-	s.mu.Lock()
-	if !s.closed {
-		s.closed = true
-		close(s.over)
-	}
-	for l := range s.listeners {
-		_ = l.Close() // Serve returns
-	}
-	conns := s.snapshot()
-	s.mu.Unlock()
-	for _, c := range conns {
-		c.fail(Errorf(ConnectionForced, "%s", text))
-	}
-	done := make(chan struct{})
-	go func() {
-		s.wg.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-	}
-	for _, c := range conns {
-		c.cut()
-	}
-	<-done
-	return fmt.Errorf("close AMQP connections: %w", ctx.Err())
-}
-
-func (s *Server) snapshot() []*conn {
-	conns := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		conns = append(conns, c)
-	}
-	return conns
-}
-
-// Block stops taking publishes: a connection that publishes is not read any more, and is told so (connection.blocked with
-// the reason) if it can take it. Unblock ends that. Connections that only consume go on.
-func (s *Server) Block(reason string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	over := make(chan struct{})
-	if old := s.alarm.Load(); old != nil {
-		over = old.over
-	}
-	s.alarm.Store(&alarm{reason: reason, over: over})
-}
-
-// Unblock ends what Block began; without Block it does nothing.
-func (s *Server) Unblock() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if old := s.alarm.Swap(nil); old != nil {
-		close(old.over)
-	}
-}
-
-// SetUnfinished changes Config.UnfinishedBytes.
-func (s *Server) SetUnfinished(bytes int64) { s.bodies.setLimit(bytes) }
-
-// Connections describes the connections that have opened a vhost, in no order.
-func (s *Server) Connections() []ConnectionInfo {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	infos := make([]ConnectionInfo, 0, len(s.conns))
-	for c := range s.conns {
-		if c.open.Load() {
-			infos = append(infos, c.info)
-		}
-	}
-	return infos
-}
-
-// CloseConnection closes one connection with 320 CONNECTION_FORCED and the text; false if there is none with the id.
-func (s *Server) CloseConnection(id uint64, text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.conns {
-		if c.info.ID == id {
-			c.fail(Errorf(ConnectionForced, "%s", text))
-			return true
-		}
-	}
-	return false
+	s.ServeLocal(nc, User{Name: SystemUser, Impersonator: true, System: true})
 }

@@ -2,12 +2,14 @@ package amqp
 
 import (
 	"context"
+	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 )
 
-// The channel is its backend's Sink.
-var _ Sink = (*channel)(nil)
+// The channel is the front of a door.Channel.
+var _ door.Front = (*channel)(nil)
 
 // Deliver implements Sink.
 func (ch *channel) Deliver(ds []Delivery) {
@@ -47,7 +49,7 @@ func (ch *channel) Confirm(seqs []uint64, ok bool) {
 		}
 	}
 	o.tx.check(&o.confirms)
-	limit := ch.conn.srv.cfg.MaxUnconfirmed
+	limit := ch.conn.limits.MaxUnconfirmed
 	fell := before >= limit && o.confirms.open < limit
 	o.mu.Unlock()
 	if fell {
@@ -116,6 +118,13 @@ func (ch *channel) cancelled(c *consumer) {
 	if ch.conn.caps.consumerCancelNotify {
 		ch.out.push(item{kind: itemReply, m: &basicCancel{ConsumerTag: c.tag, NoWait: true}})
 	}
+}
+
+// Waiting implements door.Front.
+func (ch *channel) Waiting(now time.Time) door.Ages {
+	ch.out.mu.Lock()
+	defer ch.out.mu.Unlock()
+	return ch.out.unacked.Look(now, nil)
 }
 
 // Fail implements Sink.

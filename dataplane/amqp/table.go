@@ -5,25 +5,9 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"warren/dataplane/info"
 )
-
-// Table is an AMQP field table as RabbitMQ encodes it. Values have these types, by tag:
-//
-//	t bool      b int8       B uint8     s int16    u uint16    I int32   i uint32   l int64
-//	L int64     f float32    d float64   D Decimal  S string    x []byte  T Timestamp
-//	A []any     F Table      V nil
-//
-// For encoding int is taken as l, and uint64 as L.
-type Table map[string]any
-
-// Decimal is a field value of type D.
-type Decimal struct {
-	Scale uint8
-	Value uint32
-}
-
-// Timestamp is a field value of type T: seconds since 1970.
-type Timestamp uint64
 
 // DecodeTable reads a table with its length in front, as AppendTable writes it. All of b must be used.
 func DecodeTable(b []byte) (Table, error) {
@@ -36,6 +20,18 @@ func DecodeTable(b []byte) (Table, error) {
 		return nil, fmt.Errorf("decode a field table: %w", d.err)
 	}
 	return t, nil
+}
+
+// DescribeTable returns a table that AppendTable wrote, for operators. No bytes are an empty table.
+func DescribeTable(b []byte) info.Arguments {
+	if len(b) == 0 {
+		return nil
+	}
+	t, err := DecodeTable(b)
+	if err != nil {
+		return info.Arguments{{Name: "unreadable", Value: info.Value{Kind: info.KindLongStr, Text: err.Error()}}}
+	}
+	return t.Describe()
 }
 
 // AppendTable encodes t, its length in front, keys in order. It fails on a value of a type that Table does not list, and

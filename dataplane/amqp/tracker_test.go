@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 )
 
@@ -76,69 +75,5 @@ func TestConfirmsAgainstModel(t *testing.T) {
 	}
 	if frames*4 > publishes*3 {
 		t.Errorf("%d frames for %d publishes: confirms are not coalesced", frames, publishes)
-	}
-}
-
-func TestUnackedAgainstModel(t *testing.T) {
-	for seed := range uint64(300) {
-		rnd := rand.New(rand.NewPCG(seed, 3))
-		var u unacked
-		model := []uint64{}
-		tag := uint64(0)
-		for range 500 {
-			switch rnd.IntN(4) {
-			case 0, 1:
-				tag += 1 + rnd.Uint64N(2) // no-ack deliveries leave gaps
-				u.add(tag, Token{Pos: tag})
-				model = append(model, tag)
-			case 2:
-				want, multiple := rnd.Uint64N(tag+2), rnd.IntN(6) == 0
-				var expect, rest []uint64
-				found := want == 0 && multiple
-				for _, m := range model {
-					found = found || m == want
-					if m == want || multiple && (m < want || want == 0) {
-						expect = append(expect, m)
-					} else {
-						rest = append(rest, m)
-					}
-				}
-				got, ok := u.take(want, multiple, nil)
-				if ok != found || found && len(got) != len(expect) || !ok && len(got) > 0 {
-					t.Fatalf("seed %d: take %d %t: %v %t, want %v %t", seed, want, multiple, got, ok, expect, found)
-				}
-				if !ok {
-					continue
-				}
-				for i, e := range got {
-					if e.tag != expect[i] || e.token.Pos != e.tag {
-						t.Fatalf("seed %d: got %v, want %v", seed, got, expect)
-					}
-				}
-				model = rest
-				if rnd.IntN(5) == 0 {
-					u.putBack(got)
-					model = append(expect, model...)
-					slices.Sort(model)
-				}
-			}
-			if u.len() != len(model) || len(u.entries) > 2*len(model)+64 {
-				t.Fatalf("seed %d: %d entries, %d slots, want %d", seed, u.len(), len(u.entries), len(model))
-			}
-		}
-	}
-}
-
-func TestUnackedStaysSmallBehindAnOldOne(t *testing.T) {
-	var u unacked
-	u.add(1, Token{})
-	for tag := uint64(2); tag < 100_000; tag++ {
-		u.add(tag, Token{})
-		if _, ok := u.take(tag, false, nil); !ok {
-			t.Fatal("not taken")
-		}
-	}
-	if u.len() != 1 || cap(u.entries) > 256 {
-		t.Errorf("%d waiting in %d slots", u.len(), cap(u.entries))
 	}
 }

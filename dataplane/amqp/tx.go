@@ -2,31 +2,22 @@ package amqp
 
 import (
 	"context"
-)
 
-// maxTxEntries and maxTxBytes bound what an open transaction holds.
-const (
-	maxTxEntries = 65536
-	maxTxBytes   = 128 << 20
+	"warren/dataplane/door"
 )
 
 // tx is an open transaction of a channel: as in RabbitMQ, publishes are kept until the commit, and so is the fate of
 // deliveries. The commit is atomic for each publish, not over several queues, and is answered when all publishes are as safe
 // as confirmed ones.
 type tx struct {
-	publishes []txPublish
-	bytes     int64
+	publishes []door.Accepted
+	size      door.Uncommitted
 	settled   []txSettled
-}
-
-type txPublish struct {
-	Publish
-	ttl int64 // milliseconds from the commit, or noTTL
 }
 
 type txSettled struct {
 	outcome Outcome
-	entries []unackedEntry
+	entries []door.Unsettled
 }
 
 // txWait waits for the answers to a commit's publishes; it is used under the outbox's lock.
@@ -61,16 +52,14 @@ func (ch *channel) txSelect() error {
 }
 
 // txPublish keeps a publish for the commit.
-func (ch *channel) txPublish(p Publish, ttl int64) error {
-	if err := ch.backend.Check(p); err != nil {
+func (ch *channel) txPublish(accepted door.Accepted) error {
+	if err := ch.backend.Check(&accepted); err != nil {
 		return err
 	}
-	t := ch.tx
-	t.bytes += int64(len(p.Message.Body) + len(p.Message.Properties))
-	if len(t.publishes) >= maxTxEntries || t.bytes > maxTxBytes {
-		return Errorf(PreconditionFailed, "the transaction holds more than %d messages or %d bytes; commit more often", maxTxEntries, maxTxBytes)
+	if err := ch.tx.size.Add(accepted.Size()); err != nil {
+		return err
 	}
-	t.publishes = append(t.publishes, txPublish{p, ttl})
+	ch.tx.publishes = append(ch.tx.publishes, accepted)
 	ch.shown.publishes.Add(1)
 	return nil
 }
@@ -82,8 +71,8 @@ func (ch *channel) txCommit(ctx context.Context) error {
 	}
 	ch.tx = &tx{}
 	ch.shown.transaction(ch.tx)
-	for _, p := range t.publishes {
-		if err := ch.publishNow(ctx, p.Publish, p.ttl); err != nil {
+	for i := range t.publishes {
+		if err := ch.publishNow(ctx, &t.publishes[i]); err != nil {
 			return err
 		}
 	}
@@ -122,12 +111,12 @@ func (ch *channel) txRollback() error {
 	}
 	ch.tx = &tx{}
 	ch.shown.transaction(ch.tx)
-	var back []unackedEntry
+	var back []door.Unsettled
 	for _, s := range t.settled {
 		back = append(back, s.entries...)
 	}
 	ch.out.mu.Lock()
-	ch.out.unacked.putBack(back)
+	ch.out.unacked.PutBack(back)
 	ch.out.mu.Unlock()
 	ch.out.reply(&txRollbackOk{}, false)
 	return nil

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 )
 
@@ -22,7 +23,7 @@ const (
 // writer owns the sending side of a connection once the handshake is done. Channels that have something to say queue up;
 // the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
 type writer struct {
-	nc       *meter
+	nc       *door.Meter
 	frameMax int
 	bufs     *sync.Pool // of *[]byte; a connection holds a buffer only while it writes
 
@@ -45,7 +46,7 @@ type writer struct {
 }
 
 // newWriter makes a writer; broken is called when a write failed.
-func newWriter(nc *meter, frameMax uint32, bufs *sync.Pool, broken func()) *writer {
+func newWriter(nc *door.Meter, frameMax uint32, bufs *sync.Pool, broken func()) *writer {
 	return &writer{
 		nc: nc, frameMax: int(frameMax), bufs: bufs, broken: broken,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
@@ -263,7 +264,7 @@ func (w *writer) content(channel uint16, m *message.Message) {
 		n := uint32(len(part))
 		w.buf[start+3], w.buf[start+4], w.buf[start+5], w.buf[start+6] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
 		if w.err == nil {
-			w.err = w.nc.writeParts(net.Buffers{w.buf, part})
+			w.err = w.nc.WriteParts(net.Buffers{w.buf, part})
 		}
 		w.buf, w.wrote = append(w.buf[:0], frameEnd), true
 	}

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package amqp
+package door
 
 // unacknowledged is not known here.
 func unacknowledged(int) uint64 { return 0 }

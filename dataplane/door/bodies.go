@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import (
 	"slices"
@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Bodies that have not come whole take memory before anyone has looked at their messages. A server counts them over all its
+// Bodies that have not come whole take memory before anyone has looked at their messages. A door counts them over all its
 // connections. Beyond Config.UnfinishedBytes their connections are not read until others are complete; so that they cannot wait for each
 // other for ever, one connection at a time goes on beyond the limit. The first part of a body never waits: ordinary messages pass
 // whatever large ones do.
 const (
 	// defaultUnfinished is the limit where the configuration has none.
 	defaultUnfinished = 128 << 20
-	// firstPart is how much of a body is taken without waiting.
-	firstPart = 256 << 10
+	// FirstPart is how much of a body is taken without waiting.
+	FirstPart = 256 << 10
 	// standstill is how long no unfinished body may grow by at least leastGrowth while others wait, before the connection that holds
 	// the most is closed.
 	standstill  = 10 * time.Second
@@ -27,8 +27,8 @@ type bodies struct {
 	limit   int64
 	largest int64 // message: what the exempt connection may have beyond the limit
 	used    int64
-	holders map[*conn]*holder
-	exempt  *conn // goes on beyond the limit
+	holders map[*Client]*holder
+	exempt  *Client // goes on beyond the limit
 	line    []*bodyWait
 	moved   time.Time // when a holder had grown last, as far as anyone has looked
 }
@@ -41,13 +41,13 @@ type holder struct {
 
 // bodyWait is a connection that is not read because its next part has no room.
 type bodyWait struct {
-	c       *conn
+	c       *Client
 	n       int64
 	granted chan struct{}
 }
 
 func newBodies(limit, largest int64) bodies {
-	return bodies{limit: limit, largest: largest, holders: map[*conn]*holder{}}
+	return bodies{limit: limit, largest: largest, holders: map[*Client]*holder{}}
 }
 
 func (b *bodies) setLimit(limit int64) {
@@ -58,7 +58,7 @@ func (b *bodies) setLimit(limit int64) {
 }
 
 // take counts n octets more that c holds.
-func (b *bodies) take(c *conn, n int64) {
+func (b *bodies) take(c *Client, n int64) {
 	h := b.holders[c]
 	if h == nil {
 		h = &holder{}
@@ -69,14 +69,14 @@ func (b *bodies) take(c *conn, n int64) {
 }
 
 // add counts what need not wait.
-func (b *bodies) add(c *conn, n int64) {
+func (b *bodies) add(c *Client, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.take(c, n)
 }
 
 // free gives back what add and claim have counted.
-func (b *bodies) free(c *conn, n int64) {
+func (b *bodies) free(c *Client, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := b.holders[c]
@@ -94,7 +94,7 @@ func (b *bodies) free(c *conn, n int64) {
 }
 
 // drop forgets a connection that has ended.
-func (b *bodies) drop(c *conn) {
+func (b *bodies) drop(c *Client) {
 	b.mu.Lock()
 	n := int64(0)
 	if h := b.holders[c]; h != nil {
@@ -107,7 +107,7 @@ func (b *bodies) drop(c *conn) {
 
 // claim counts n octets more if there is room for them, or if c may exceed the limit; else it returns a wait whose channel is closed
 // when they were counted.
-func (b *bodies) claim(c *conn, n int64) *bodyWait {
+func (b *bodies) claim(c *Client, n int64) *bodyWait {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.line) == 0 && b.fits(c, n) || b.exempt == c && b.fits(c, n) {
@@ -123,7 +123,7 @@ func (b *bodies) claim(c *conn, n int64) *bodyWait {
 	return w
 }
 
-func (b *bodies) fits(c *conn, n int64) bool {
+func (b *bodies) fits(c *Client, n int64) bool {
 	return b.used+n <= b.limit || b.exempt == c && b.used+n <= b.limit+b.largest
 }
 
@@ -157,11 +157,11 @@ func (b *bodies) stuck() bool {
 
 // victim is called by those that wait, now and then. It returns the connection that has to end, where no unfinished body has grown for
 // too long: one that sends nothing before one that waits, and of those the one that holds the most.
-func (b *bodies) victim(now time.Time) (victim *conn, holds int64) {
+func (b *bodies) victim(now time.Time) (victim *Client, holds int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for c, h := range b.holders {
-		if received := c.nc.received.Load(); received >= h.received+leastGrowth {
+		if received := c.Socket.received.Load(); received >= h.received+leastGrowth {
 			h.received, b.moved = received, now
 		}
 	}
@@ -179,40 +179,45 @@ func (b *bodies) victim(now time.Time) (victim *conn, holds int64) {
 	return victim, holds
 }
 
-// claimBody has the connection wait until n octets more of an unfinished body have room. It reports false if the connection ends.
-func (c *conn) claimBody(a *assembly, n int64) bool {
-	b := &c.srv.bodies
-	w := b.claim(c, n)
-	if w != nil && !c.awaitBody(w) {
-		return false
-	}
-	a.claimed += n
-	return true
+// CountBody counts n octets more of an unfinished body that is within its FirstPart.
+func (c *Client) CountBody(n int64) { c.door.bodies.add(c, n) }
+
+// ClaimBody has the connection wait until n octets more of an unfinished body have room. It reports false if the
+// connection ends.
+func (c *Client) ClaimBody(n int64) bool {
+	w := c.door.bodies.claim(c, n)
+	return w == nil || c.awaitBody(w)
 }
 
-func (c *conn) awaitBody(w *bodyWait) bool {
+func (c *Client) awaitBody(w *bodyWait) bool {
 	c.block("low on memory")
-	defer c.unblock()
+	defer c.block("")
 	tick := time.NewTicker(standstill / 10)
 	defer tick.Stop()
 	for {
 		select {
 		case <-w.granted:
 			return true
-		case <-c.ctx.Done():
+		case <-c.Context.Done():
 			return false
 		case <-tick.C:
 		}
-		if v, holds := c.srv.bodies.victim(time.Now()); v != nil {
-			v.fail(Errorf(ResourceError, "publish stalled: unfinished messages of this connection hold %d bytes that other publishers need", holds))
+		if v, holds := c.door.bodies.victim(time.Now()); v != nil {
+			v.conn.Fail(Errorf(ResourceError,
+				"publish stalled: unfinished messages of this connection hold %d bytes that other publishers need", holds))
 		}
 	}
 }
 
-// freeBody gives back what the assembly has claimed: its message is complete or given up.
-func (c *conn) freeBody(a *assembly) {
-	if a.claimed > 0 {
-		c.srv.bodies.free(c, a.claimed)
-		a.claimed = 0
-	}
+// FreeBody gives back what CountBody and ClaimBody have counted: the message is complete or given up.
+func (c *Client) FreeBody(n int64) { c.door.bodies.free(c, n) }
+
+// Unfinished is how many octets unfinished bodies hold.
+func (d *Door) Unfinished() int64 {
+	d.bodies.mu.Lock()
+	defer d.bodies.mu.Unlock()
+	return d.bodies.used
 }
+
+// SetUnfinished changes Config.UnfinishedBytes.
+func (d *Door) SetUnfinished(bytes int64) { d.bodies.setLimit(bytes) }

@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import (
 	"errors"
@@ -24,24 +24,24 @@ const (
 // lobby holds the connections that have not opened a vhost yet.
 type lobby struct {
 	mu     sync.Mutex
-	conns  map[*conn]string // by address, without the port
+	conns  map[*Client]string // by address, without the port
 	byHost map[string]int
 	left   chan struct{} // signalled when a connection logged in or ended
 }
 
 func newLobby() lobby {
-	return lobby{conns: map[*conn]string{}, byHost: map[string]int{}, left: make(chan struct{}, 1)}
+	return lobby{conns: map[*Client]string{}, byHost: map[string]int{}, left: make(chan struct{}, 1)}
 }
 
-func (l *lobby) enter(c *conn) {
-	host := hostOf(c.nc.RemoteAddr())
+func (l *lobby) enter(c *Client) {
+	host := hostOf(c.Info.Remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns[c] = host
 	l.byHost[host]++
 }
 
-func (l *lobby) leave(c *conn) {
+func (l *lobby) leave(c *Client) {
 	l.mu.Lock()
 	host, there := l.conns[c]
 	if there {
@@ -81,7 +81,7 @@ func (l *lobby) evict(host string, patience time.Duration) bool {
 			}
 		}
 	}
-	var oldest *conn
+	var oldest *Client
 	var longest time.Duration
 	for c, h := range l.conns {
 		if silent := c.silent(now); h == host && silent >= patience && silent > longest {
@@ -96,7 +96,7 @@ func (l *lobby) evict(host string, patience time.Duration) bool {
 		delete(l.byHost, host)
 	}
 	oldest.crowdedOut.Store(true)
-	oldest.cut()
+	oldest.Cut()
 	return true
 }
 
@@ -108,7 +108,7 @@ func hostOf(a net.Addr) string {
 }
 
 // silent is how long the node has waited for the client to say something, during the handshake.
-func (c *conn) silent(now time.Time) time.Duration {
+func (c *Client) silent(now time.Time) time.Duration {
 	since := c.waiting.Load()
 	if since == 0 {
 		return 0
@@ -125,72 +125,72 @@ var (
 // admit waits until there is a place for c, which was just accepted: connections that have not logged in and say nothing yield to it.
 // It returns why there is no place, nil if there is one. Meanwhile no other connection is accepted, so that clients wait in the
 // system's line instead of being turned away.
-func (s *Server) admit(c *conn) error {
-	host := hostOf(c.nc.RemoteAddr())
-	if _, n := s.lobby.count(host); n >= max(1, s.cfg.MaxHandshakes/addressShare) {
-		s.lobby.evict(host, s.cfg.Patience)
+func (d *Door) admit(c *Client) error {
+	host := hostOf(c.Info.Remote)
+	if _, n := d.lobby.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
+		d.lobby.evict(host, d.cfg.Patience)
 	}
-	why := s.crowded(c)
+	why := d.crowded(c)
 	if why == nil {
 		return nil
 	}
-	ended := s.ended.Load()
-	deadline := time.NewTimer(s.cfg.HandshakeTimeout)
+	ended := d.ended.Load()
+	deadline := time.NewTimer(d.cfg.HandshakeTimeout)
 	defer deadline.Stop()
-	tick := time.NewTicker(s.cfg.Patience / 10)
+	tick := time.NewTicker(d.cfg.Patience / 10)
 	defer tick.Stop()
 	for {
-		if s.lobby.evict("", s.cfg.Patience) {
-			s.logCrowded(why)
+		if d.lobby.evict("", d.cfg.Patience) {
+			d.logCrowded(why)
 			return nil
 		}
 		if errors.Is(why, errConnectionMax) {
 			return why
 		}
 		select {
-		case <-s.lobby.left:
+		case <-d.lobby.left:
 		case <-tick.C: // somebody may have been silent for long enough
 		case <-deadline.C:
 			return why
-		case <-s.over:
-			return ErrServerClosed
+		case <-d.over:
+			return ErrClosed
 		}
-		if errors.Is(why, errDescriptors) && s.ended.Load() != ended {
+		if errors.Is(why, errDescriptors) && d.ended.Load() != ended {
 			return nil // c keeps its high number, and the one that became free is the next to be given
 		}
-		if !errors.Is(why, errDescriptors) && s.crowded(c) == nil {
+		if !errors.Is(why, errDescriptors) && d.crowded(c) == nil {
 			return nil
 		}
 	}
 }
 
 // crowded says why there is no place for c, which is not counted yet.
-func (s *Server) crowded(c *conn) error {
+func (d *Door) crowded(c *Client) error {
 	// The system gives the lowest free number, so all below it are in use: by clients, by other nodes, or by files.
-	if s.cfg.MaxDescriptor > 0 && descriptor(c.nc.Conn) > s.cfg.MaxDescriptor {
+	if d.cfg.MaxDescriptor > 0 && descriptor(c.Socket.Conn) > d.cfg.MaxDescriptor {
 		return errDescriptors
 	}
-	if n, _ := s.lobby.count(""); n >= s.cfg.MaxHandshakes {
+	if n, _ := d.lobby.count(""); n >= d.cfg.MaxHandshakes {
 		return errManyHandshakes
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cfg.MaxConnections > 0 && len(s.conns) >= s.cfg.MaxConnections {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.cfg.MaxConnections > 0 && len(d.clients) >= d.cfg.MaxConnections {
 		return errConnectionMax
 	}
 	return nil
 }
 
 // logCrowded tells operators that silent connections are being closed, at most every logInterval.
-func (s *Server) logCrowded(why error) {
-	s.crowdedOut.Add(1)
+func (d *Door) logCrowded(why error) {
+	d.crowdedOut.Add(1)
 	now := time.Now().UnixNano()
-	last := s.crowdedLog.Load()
-	if now-last < int64(logInterval) && last != 0 || !s.crowdedLog.CompareAndSwap(last, now) {
+	last := d.crowdedLog.Load()
+	if now-last < int64(logInterval) && last != 0 || !d.crowdedLog.CompareAndSwap(last, now) {
 		return
 	}
-	s.cfg.Logger.Warn("too many pending logins; closing idle connections", "reason", why,
-		"closed", s.crowdedOut.Swap(0))
+	d.cfg.Logger.Warn("too many pending logins; closing idle connections", "reason", why,
+		"closed", d.crowdedOut.Swap(0))
 }
 
 const logInterval = 10 * time.Second

@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import "golang.org/x/sys/unix"
 

@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import (
 	"errors"
@@ -35,7 +35,7 @@ type Error struct {
 	// "NOT_FOUND - no queue 'q' in vhost '/'". The whole is cut at 255 octets.
 	Text string
 
-	class, method uint16 // what caused it, 0 if unknown
+	Cause uint32 // the request that caused it, as its protocol numbers them; 0 if unknown
 }
 
 // Errorf makes an Error.
@@ -103,8 +103,8 @@ func CodeName(code uint16) string {
 	return "INTERNAL_ERROR"
 }
 
-// asError finds the AMQP exception in err; any other error becomes 541, and internal is then true.
-func asError(err error) (e *Error, internal bool) {
+// AsError finds the AMQP exception in err; any other error becomes 541, and internal is then true.
+func AsError(err error) (e *Error, internal bool) {
 	if errors.As(err, &e) {
 		return e, false
 	}

@@ -1,7 +1,6 @@
-package amqp
+package door
 
 import (
-	"crypto/tls"
 	"net"
 	"sync/atomic"
 	"syscall"
@@ -17,17 +16,17 @@ type Traffic struct {
 	Pending         uint64
 }
 
-// meter counts what a connection carries.
-type meter struct {
+// Meter counts what a connection carries.
+type Meter struct {
 	net.Conn
 	data                          net.Conn // the same, for reading and writing
 	received, reads, sent, writes atomic.Uint64
 }
 
-func newMeter(nc net.Conn) *meter { return &meter{Conn: nc, data: socket.Wrap(nc)} }
+func newMeter(nc net.Conn) *Meter { return &Meter{Conn: nc, data: socket.Wrap(nc)} }
 
 // Read implements net.Conn.
-func (m *meter) Read(b []byte) (int, error) {
+func (m *Meter) Read(b []byte) (int, error) {
 	n, err := m.data.Read(b)
 	if n > 0 {
 		m.received.Add(uint64(n))
@@ -37,7 +36,7 @@ func (m *meter) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (m *meter) Write(b []byte) (int, error) {
+func (m *Meter) Write(b []byte) (int, error) {
 	n, err := m.data.Write(b)
 	if n > 0 {
 		m.sent.Add(uint64(n))
@@ -46,8 +45,8 @@ func (m *meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// writeParts writes parts one after the other, with one system call where the connection can do that.
-func (m *meter) writeParts(parts net.Buffers) (err error) {
+// WriteParts writes parts one after the other, with one system call where the connection can do that.
+func (m *Meter) WriteParts(parts net.Buffers) (err error) {
 	var n int64
 	if c, ok := m.data.(interface {
 		WriteBuffers(*net.Buffers) (int64, error)
@@ -63,7 +62,7 @@ func (m *meter) writeParts(parts net.Buffers) (err error) {
 	return err
 }
 
-func (m *meter) traffic() Traffic {
+func (m *Meter) traffic() Traffic {
 	return Traffic{
 		Received: m.received.Load(), Reads: m.reads.Load(), Sent: m.sent.Load(), Writes: m.writes.Load(), Pending: pending(m.Conn),
 	}
@@ -83,17 +82,23 @@ func descriptor(nc net.Conn) (number int) {
 	return number
 }
 
-// resetOnClose has the connection end with a reset instead of the end of its stream.
-func resetOnClose(nc net.Conn) {
-	control(nc, func(fd int) {
+// Data is the connection through which the meter reads and writes.
+func (m *Meter) Data() net.Conn { return m.data }
+
+// ResetOnClose has the connection end with a reset instead of the end of its stream.
+func (m *Meter) ResetOnClose() {
+	control(m.Conn, func(fd int) {
 		_ = syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // it ends either way
 	})
 }
 
+// layer is a connection on top of another one, such as TLS or a WebSocket.
+type layer interface{ NetConn() net.Conn }
+
 // control calls f with the connection's file descriptor, unless it has none or is closed.
 func control(nc net.Conn, f func(fd int)) {
-	if tc, ok := nc.(*tls.Conn); ok {
-		nc = tc.NetConn()
+	for upper, ok := nc.(layer); ok; upper, ok = nc.(layer) {
+		nc = upper.NetConn()
 	}
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

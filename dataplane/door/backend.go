@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/message"
 )
 
-// Backend is the broker that a [Server] serves. Its methods may be called from any goroutine.
+// Backend is the broker behind a [Door]. Its methods may be called from any goroutine.
 //
 // An error that a method of Backend, Session or ChannelBackend returns is answered to the client: an [*Error] (found by
 // errors.As) with its code and text, anything else as 541 INTERNAL_ERROR and logged. Whether it closes the channel or the
@@ -111,7 +111,8 @@ type Pass interface {
 
 // ConnectionInfo describes a connection. It does not change once the vhost is open. TLS is nil without it.
 type ConnectionInfo struct {
-	ID               uint64 // unique in the life of the server, from 1
+	ID               uint64 // unique in the life of the door, from 1
+	Protocol         string // with its version, as operators see it; "" is AMQP 0-9-1
 	Remote, Local    net.Addr
 	User             User
 	VHost            string

@@ -1,4 +1,4 @@
-package amqp
+package door
 
 import (
 	"fmt"
@@ -9,17 +9,23 @@ import (
 	"warren/dataplane/info"
 )
 
-// DescribeTable returns a table that AppendTable wrote, for operators. No bytes are an empty table.
-func DescribeTable(b []byte) info.Arguments {
-	if len(b) == 0 {
-		return nil
-	}
-	t, err := DecodeTable(b)
-	if err != nil {
-		return info.Arguments{{Name: "unreadable", Value: info.Value{Kind: info.KindLongStr, Text: err.Error()}}}
-	}
-	return t.Describe()
+// Table is an AMQP field table as RabbitMQ encodes it. Values have these types, by tag:
+//
+//	t bool      b int8       B uint8     s int16    u uint16    I int32   i uint32   l int64
+//	L int64     f float32    d float64   D Decimal  S string    x []byte  T Timestamp
+//	A []any     F Table      V nil
+//
+// For encoding int is taken as l, and uint64 as L.
+type Table map[string]any
+
+// Decimal is a field value of type D.
+type Decimal struct {
+	Scale uint8
+	Value uint32
 }
+
+// Timestamp is a field value of type T: seconds since 1970.
+type Timestamp uint64
 
 // Describe returns the table for operators, sorted by name.
 func (t Table) Describe() info.Arguments {

@@ -1,8 +1,7 @@
-package amqp
+package door
 
 import (
 	"context"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -14,6 +13,14 @@ const (
 	ViaProperty = "warren.via"
 	ViaMover    = "mover"
 )
+
+// Resends is the client property of shovels, links and movers, and the capability of brokers that heed it. Such a client keeps a message that
+// is refused, and publishes it again on the same channel. So a refusal makes no dead letter, and the queues that took the message the first
+// time do not get it again.
+const Resends = "warren.resends"
+
+// Resends reports whether the client has the property Resends.
+func (c *ConnectionInfo) Resends() bool { return c.ClientProperties[Resends] == true }
 
 // Mover says whether the connection is the node's own that moves a virtual host's messages.
 func (c *ConnectionInfo) Mover() bool {
@@ -36,44 +43,42 @@ type Ticket struct {
 	Return func()
 }
 
-func (t *Ticket) withholds(queue string) bool {
+// Withholds reports whether the client gets nothing from a queue.
+func (t *Ticket) Withholds(queue string) bool {
 	_, found := slices.BinarySearch(t.Withheld, queue)
 	return found
 }
 
 // takeTicket asks Config.Admit, and has the connection closed when the ticket is revoked.
-func (c *conn) takeTicket() (err error) {
-	if c.srv.cfg.Admit == nil || c.info.Mover() {
+func (c *Client) takeTicket() (err error) {
+	if c.door.cfg.Admit == nil || c.Info.Mover() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.srv.cfg.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(c.Context, c.door.cfg.HandshakeTimeout)
 	defer cancel()
-	if c.ticket, err = c.srv.cfg.Admit(ctx, c.info.VHost); err != nil || c.ticket.Revoked == nil {
+	if c.Ticket, err = c.door.cfg.Admit(ctx, c.Info.VHost); err != nil || c.Ticket.Revoked == nil {
 		return err
 	}
-	giveBack, revoked := sync.OnceFunc(c.ticket.Return), make(chan struct{})
-	stop := context.AfterFunc(c.ticket.Revoked, func() {
+	giveBack, revoked := sync.OnceFunc(c.Ticket.Return), make(chan struct{})
+	stop := context.AfterFunc(c.Ticket.Revoked, func() {
 		defer close(revoked)
-		c.fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.info.VHost))
-		if len(c.ticket.Elsewhere) == 0 { // a client that is slow to answer must not hold up the others
+		c.conn.Fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.Info.VHost))
+		if len(c.Ticket.Elsewhere) == 0 { // a client that is slow to answer must not hold up the others
 			c.awaitChannels()
 			giveBack()
 		}
 	})
-	c.returnTicket = func() {
+	c.returnTicket = sync.OnceFunc(func() {
 		if !stop() {
 			<-revoked
 		}
 		giveBack()
-	}
+	})
 	return nil
 }
 
-func (c *conn) awaitChannels() {
-	c.mu.Lock()
-	channels := slices.Collect(maps.Keys(c.present))
-	c.mu.Unlock()
-	for _, ch := range channels {
-		<-ch.done
+func (c *Client) awaitChannels() {
+	for _, ch := range c.openChannels() {
+		<-ch.closed
 	}
 }

@@ -1,0 +1,250 @@
+package door
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ErrGone is the cause of a client's Context when its connection is gone or failing.
+var ErrGone = errors.New("the connection is gone")
+
+// MechanismExternal is the mechanism of a login by certificate.
+const MechanismExternal = "EXTERNAL"
+
+// Client is the door's side of one connection. Its protocol calls, in this order, Handshake, LogIn, Open, Established,
+// OpenChannel, and in the end Close. Unless a method says otherwise, it is called on the goroutine of Conn.Serve.
+type Client struct {
+	Socket *Meter
+	Log    *slog.Logger
+	// Info is completed by the protocol and by the methods here. It does not change after Open.
+	Info ConnectionInfo
+	// Local is the user of a connection from within this process; see Door.Enter.
+	Local *User
+	// Context ends with Cancel.
+	Context context.Context
+	// Ticket and Session are set by Open. A connection that is passed through has no session.
+	Ticket  Ticket
+	Session Session
+
+	door         *Door
+	conn         Conn
+	cancel       context.CancelCauseFunc
+	returnTicket func()
+	began        time.Time
+	open         atomic.Bool
+	waiting      atomic.Int64 // before the login: since when the client has been silent, ms since 1970; 0: it is the node's turn
+	crowdedOut   atomic.Bool  // closed by lobby.evict
+	held         atomic.Bool  // it is not read, as it publishes while memory or disk are short
+
+	mu       sync.Mutex
+	channels map[*Channel]struct{}
+}
+
+func newClient(d *Door, nc net.Conn, local *User) *Client {
+	id := d.nextID.Add(1)
+	c := &Client{
+		Socket: newMeter(nc), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
+		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, Local: local,
+		door: d, began: time.Now(), returnTicket: func() {},
+	}
+	c.Context, c.cancel = context.WithCancelCause(context.Background())
+	return c
+}
+
+// Limits is Door.Limits.
+func (c *Client) Limits() *Config { return &c.door.cfg }
+
+// Cancel ends Context. Like Cut, it may be called from any goroutine.
+func (c *Client) Cancel() { c.cancel(ErrGone) }
+
+// Cut ends the connection without a word.
+func (c *Client) Cut() { _ = c.Socket.Close() } // both directions fail from now on, which is the point
+
+// CrowdedOut reports whether the connection was cut in favour of another. The door has logged that.
+func (c *Client) CrowdedOut() bool { return c.crowdedOut.Load() }
+
+// Read reads the socket. Until the login, it notes for how long the client is silent.
+func (c *Client) Read(b []byte) (int, error) {
+	if !c.open.Load() {
+		c.waiting.Store(time.Now().UnixMilli())
+		defer c.waiting.Store(0)
+	}
+	return c.Socket.Read(b)
+}
+
+// Handshake is TLS's own handshake, if the connection came through a TLS listener.
+func (c *Client) Handshake() error {
+	nc := c.Socket.Conn
+	tc, secure := nc.(*tls.Conn)
+	if upper, ok := nc.(layer); ok && !secure {
+		tc, secure = upper.NetConn().(*tls.Conn)
+	}
+	if !secure {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.door.cfg.TLSTimeout)
+	defer cancel()
+	c.waiting.Store(time.Now().UnixMilli())
+	defer c.waiting.Store(0)
+	err := tc.HandshakeContext(ctx)
+	var plainText tls.RecordHeaderError
+	switch {
+	case errors.As(err, &plainText):
+		return fmt.Errorf("the client does not speak TLS, and this listener (%v) does: %w", c.Info.Local, err)
+	case ctx.Err() != nil:
+		return fmt.Errorf("TLS handshake: timed out after %v", c.door.cfg.TLSTimeout)
+	case err != nil:
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	state := tc.ConnectionState()
+	c.Info.TLS = &state
+	return nil
+}
+
+// Certified is the user that the client's certificate stands for. The error is an *Error.
+func (c *Client) Certified() (string, error) {
+	if c.Local != nil {
+		return c.Local.Name, nil
+	}
+	if c.Info.TLS == nil || len(c.Info.TLS.PeerCertificates) == 0 || c.door.cfg.CertUser == nil {
+		return "", Errorf(AccessRefused, "connection peer presented no TLS (x.509) certificate")
+	}
+	name, err := c.door.cfg.CertUser(c.Info.TLS.PeerCertificates[0])
+	if err != nil {
+		return "", Errorf(AccessRefused, "the client's certificate names no user: %v", err)
+	}
+	return name, nil
+}
+
+// LogIn is Backend.Authenticate. After a refusal the protocol keeps the connection for Config.RefusalDelay.
+func (c *Client) LogIn(cred Credentials) (err error) {
+	cred.Remote, c.Info.Mechanism = c.Info.Remote, cred.Mechanism
+	if c.Local != nil {
+		c.Info.User = *c.Local
+		return nil
+	}
+	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
+	return err
+}
+
+// Open begins the use of a virtual host. If another cluster serves that, it calls passThrough; a protocol that cannot be
+// passed through gives nil.
+func (c *Client) Open(vhost string, passThrough func() error) *Error {
+	c.Info.VHost = vhost
+	c.lookUpHosts()
+	err := c.takeTicket()
+	switch _, again := c.Info.ClientProperties[ViaProperty]; {
+	case err != nil:
+	case again && c.Ticket.Adopted: // a client would go round in a circle, and a mover would move each queue into itself
+		err = Errorf(NotAllowed,
+			"the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
+	case len(c.Ticket.Elsewhere) == 0:
+		c.Session, err = c.door.backend.Open(c.Context, c.Info)
+	case passThrough == nil:
+		err = Errorf(NotAllowed, "vhost '%s' is served by the old cluster until warren adopt switch, and only AMQP 0-9-1 is "+
+			"passed through to it: connect to the old cluster", vhost)
+	default:
+		err = passThrough()
+	}
+	if err == nil {
+		return nil
+	}
+	e, internal := AsError(err)
+	if internal {
+		c.Log.Error("cannot open the vhost", "vhost", vhost, "error", err)
+	}
+	return e
+}
+
+// lookUpHosts finds the names of both ends, if the door shows names.
+func (c *Client) lookUpHosts() {
+	name := c.door.cfg.HostName
+	if name == nil || c.Local != nil {
+		return
+	}
+	peer, _ := hostPort(c.Info.Remote)
+	own, _ := hostPort(c.Info.Local)
+	c.Info.RemoteName, c.Info.LocalName = name(c.Context, peer), name(c.Context, own)
+}
+
+// Established ends the login. From now on a connection with a session is listed.
+func (c *Client) Established() {
+	c.door.lobby.leave(c)
+	if c.Session == nil {
+		return
+	}
+	c.open.Store(true)
+	about := []any{"user", c.Info.User.Name, "vhost", c.Info.VHost}
+	if c.Info.RemoteName != "" {
+		about = append(about, "host", c.Info.RemoteName)
+	}
+	if c.Info.Protocol != "" {
+		about = append(about, "protocol", c.Info.Protocol)
+	}
+	c.Note("connection opened", about...)
+}
+
+// Close ends the session that Open has begun, once all channels are closed.
+func (c *Client) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), c.door.cfg.CloseTimeout)
+	defer cancel()
+	c.Session.Close(ctx)
+	c.open.Store(false)
+}
+
+// ReturnTicket says that the connection can do nothing to any queue any more. The end of Conn.Serve says so, too.
+func (c *Client) ReturnTicket() { c.returnTicket() }
+
+// Note logs what is usual.
+func (c *Client) Note(text string, args ...any) {
+	level := slog.LevelInfo
+	if c.Local != nil {
+		level = slog.LevelDebug
+	}
+	c.Log.Log(c.Context, level, text, args...)
+}
+
+// LogEnd logs why an established connection has ended: for a failure, else for the reader's error; with neither, the
+// client has said goodbye.
+func (c *Client) LogEnd(failure *Error, err error) {
+	switch {
+	case failure != nil && failure.Code == ConnectionForced:
+		c.Note("connection closed by the server", "reason", failure.Error())
+	case failure != nil:
+		c.Log.Warn("connection closed by the server", "error", failure)
+	case err == nil:
+		c.Note("connection closed")
+	case errors.Is(err, io.EOF):
+		c.Log.Warn("client closed the connection unexpectedly")
+	default:
+		c.Log.Warn("connection lost", "error", err)
+	}
+}
+
+// AwaitAlarm holds the reader of a publish while publishers are blocked.
+func (c *Client) AwaitAlarm() {
+	for a := c.door.alarm.Load(); a != nil && c.Context.Err() == nil; a = c.door.alarm.Load() {
+		c.block(a.reason)
+		select {
+		case <-a.over:
+		case <-c.Context.Done():
+		}
+		if c.door.alarm.Load() == nil {
+			c.block("")
+		}
+	}
+}
+
+// block notes why the client is not read; "": it is read again.
+func (c *Client) block(reason string) {
+	c.held.Store(reason != "")
+	c.conn.Blocked(reason)
+}

@@ -1,0 +1,82 @@
+package door
+
+import "sort"
+
+// Unsettled is a delivery that waits for its acknowledgement.
+type Unsettled struct {
+	Tag     uint64
+	Token   Token
+	settled bool
+}
+
+// Deliveries are a channel's deliveries that wait for their acknowledgement, in the order of their tags. Settled entries in
+// the middle stay as holes until they are the majority, so memory is proportional to what waits. Their owner locks them.
+type Deliveries struct {
+	entries []Unsettled
+	holes   int
+	last    uint64 // the highest tag
+	marks   []mark // by ascending time and tag; see overdue.go
+}
+
+// Add notes a delivery, whose tag is higher than all before.
+func (u *Deliveries) Add(tag uint64, t Token) {
+	u.entries = append(u.entries, Unsettled{Tag: tag, Token: t})
+	u.last = tag
+}
+
+// Len counts those that wait.
+func (u *Deliveries) Len() int { return len(u.entries) - u.holes }
+
+// Take removes the entry with the tag, or with multiple all entries up to it (tag 0: all), and appends them to out. It
+// reports false, and removes nothing, if no entry has the tag (RabbitMQ: "unknown delivery tag").
+func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettled, bool) {
+	last := len(u.entries) - 1
+	if tag != 0 || !multiple {
+		last = sort.Search(len(u.entries), func(i int) bool { return u.entries[i].Tag >= tag })
+		if last == len(u.entries) || u.entries[last].Tag != tag || u.entries[last].settled {
+			return out, false
+		}
+	}
+	first := last
+	if multiple {
+		first = 0
+	}
+	for i := first; i <= last; i++ {
+		if e := &u.entries[i]; !e.settled {
+			out = append(out, *e)
+			e.settled, e.Token = true, Token{}
+			u.holes++
+		}
+	}
+	u.compact()
+	return out, true
+}
+
+// PutBack adds entries that Take removed (tx.rollback).
+func (u *Deliveries) PutBack(es []Unsettled) {
+	for _, e := range u.entries {
+		if !e.settled {
+			es = append(es, e)
+		}
+	}
+	sort.Slice(es, func(i, j int) bool { return es[i].Tag < es[j].Tag })
+	u.entries, u.holes = es, 0
+}
+
+func (u *Deliveries) compact() {
+	if u.holes == len(u.entries) {
+		u.entries, u.holes = u.entries[:0], 0
+		return
+	}
+	if u.holes < 32 || u.holes*2 < len(u.entries) {
+		return
+	}
+	kept := u.entries[:0]
+	for _, e := range u.entries {
+		if !e.settled {
+			kept = append(kept, e)
+		}
+	}
+	clear(u.entries[len(kept):])
+	u.entries, u.holes = kept, 0
+}

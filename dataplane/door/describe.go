@@ -1,0 +1,72 @@
+package door
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+
+	"warren/dataplane/info"
+)
+
+// Description describes a connection at this moment. The figures are not taken at exactly the same time.
+type Description struct {
+	ConnectionInfo
+	Session Session // that Backend.Open returned
+	// Info and Channels, by ascending number, lack what the door does not know: of the PIDs they have the Serial of channels, and TLS is
+	// nil.
+	Info     info.Connection
+	Channels []info.Channel
+}
+
+// Describe describes all connections that have opened a vhost, in no order.
+func (d *Door) Describe() []Description {
+	clients := d.snapshot()
+	all := make([]Description, 0, len(clients))
+	for _, c := range clients {
+		if c.open.Load() && c.Local == nil {
+			all = append(all, c.describe())
+		}
+	}
+	return all
+}
+
+func (c *Client) describe() Description {
+	traffic := c.Socket.traffic()
+	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
+		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
+		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: c.began.UnixMilli(),
+		Properties: c.Info.ClientProperties.Describe(), Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
+		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol,
+	}}
+	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
+	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)
+	d.Info.PeerHost, d.Info.Host = cmp.Or(c.Info.RemoteName, d.Info.PeerHost), cmp.Or(c.Info.LocalName, d.Info.Host)
+	switch {
+	case c.conn.Closing():
+		d.Info.State = "closing"
+	case c.held.Load():
+		d.Info.State = "blocked"
+	}
+	for _, ch := range c.openChannels() {
+		shown := ch.front.Describe()
+		shown.PID, shown.Number = info.PID{Serial: ch.info.ID}, ch.info.Number
+		d.Channels = append(d.Channels, shown)
+	}
+	d.Info.Channels = uint64(len(d.Channels))
+	slices.SortFunc(d.Channels, func(a, b info.Channel) int { return int(a.Number) - int(b.Number) })
+	return d
+}
+
+// hostPort splits an address; a pipe has neither.
+func hostPort(a net.Addr) (host string, port uint16) {
+	if a == nil {
+		return "", 0
+	}
+	host, text, err := net.SplitHostPort(a.String())
+	if err != nil {
+		return a.String(), 0
+	}
+	n, _ := strconv.ParseUint(text, 10, 16)
+	return host, uint16(n)
+}

@@ -1,0 +1,253 @@
+package door
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Protocol serves the connections that come through a listener.
+type Protocol interface {
+	// Attach makes the protocol's side of a connection. It does not read or write yet.
+	Attach(*Client) Conn
+}
+
+// Conn is a protocol's side of one connection.
+type Conn interface {
+	// Serve is the connection's life. When it returns, the channels and the session that it has opened are closed.
+	Serve()
+	// Fail tells the client why the connection ends, and ends it within Config.CloseTimeout. The first failure counts.
+	// It may be called from any goroutine, and does not wait.
+	Fail(*Error)
+	// Closing reports whether Fail was called.
+	Closing() bool
+	// Blocked is called on Serve's goroutine when the client is not read any more for a reason, and with "" afterwards.
+	Blocked(reason string)
+}
+
+// ErrClosed is what Serve returns after Shutdown.
+var ErrClosed = errors.New("the server is closed")
+
+// Door accepts connections and serves a Backend over them. Its methods may be called from any goroutine.
+type Door struct {
+	cfg     Config
+	backend Backend
+	nextID  atomic.Uint64
+	alarm   atomic.Pointer[alarm]
+	wg      sync.WaitGroup // connections and watchDeliveries
+	over    chan struct{}  // closed by Shutdown
+	lobby   lobby
+	bodies  bodies
+	ended   atomic.Uint64 // connections
+
+	crowdedOut atomic.Int64 // connections, since it was logged
+	crowdedLog atomic.Int64 // when, ns since 1970
+
+	mu        sync.Mutex
+	closed    bool
+	watching  bool
+	listeners map[net.Listener]struct{}
+	clients   map[uint64]*Client // by ConnectionInfo.ID
+}
+
+// alarm is why publishers are blocked.
+type alarm struct {
+	reason string
+	over   chan struct{}
+}
+
+// New makes a door; Serve gives it listeners.
+func New(cfg Config, b Backend) *Door {
+	cfg = cfg.withDefaults()
+	return &Door{
+		cfg: cfg, backend: b,
+		over:      make(chan struct{}),
+		lobby:     newLobby(),
+		bodies:    newBodies(cfg.UnfinishedBytes, cfg.MaxMessageSize),
+		listeners: make(map[net.Listener]struct{}),
+		clients:   make(map[uint64]*Client),
+	}
+}
+
+// Limits is the door's configuration with its defaults. It must not be changed.
+func (d *Door) Limits() *Config { return &d.cfg }
+
+// Serve accepts connections from l, which may also be a TLS listener, until Shutdown (ErrClosed) or until l fails for
+// good. It closes l. Several Serves may run at once.
+func (d *Door) Serve(l net.Listener, p Protocol) error {
+	defer func() { _ = l.Close() }() // nothing is written through a listener
+	d.mu.Lock()
+	if d.closed {
+		d.mu.Unlock()
+		return ErrClosed
+	}
+	d.listeners[l] = struct{}{}
+	if (d.cfg.ConsumerTimeout > 0 || d.cfg.QueueTimeout != nil) && !d.watching {
+		d.watching = true
+		d.wg.Go(func() { d.watchDeliveries(d.over) })
+	}
+	d.mu.Unlock()
+	defer func() {
+		d.mu.Lock()
+		delete(d.listeners, l)
+		d.mu.Unlock()
+	}()
+	const maxPause = time.Second
+	pause := 5 * time.Millisecond
+	for {
+		nc, err := l.Accept()
+		if err == nil {
+			pause = 5 * time.Millisecond
+			d.Enter(nc, p, nil)
+			continue
+		}
+		if d.isClosed() {
+			return ErrClosed
+		}
+		if errors.Is(err, net.ErrClosed) {
+			return fmt.Errorf("accept connections on %s: %w", l.Addr(), err)
+		}
+		// Such as too many open files: it passes when connections close.
+		d.cfg.Logger.Warn("cannot accept a connection", "address", l.Addr().String(), "error", err)
+		time.Sleep(pause)
+		pause = min(2*pause, maxPause)
+	}
+}
+
+func (d *Door) isClosed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.closed
+}
+
+// Enter serves nc on a goroutine of its own as soon as there is a place for it. local, if not nil, makes it a connection
+// from within this process that acts for a user who is logged in already. Those are not listed, and are logged at the
+// level debug only.
+func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
+	c := newClient(d, nc, local)
+	c.conn = p.Attach(c)
+	if err := d.admit(c); err != nil {
+		_ = nc.Close() // nothing was said yet
+		if !errors.Is(err, ErrClosed) {
+			d.cfg.Logger.Warn("connection refused", "remote", nc.RemoteAddr().String(), "reason", err)
+		}
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		_ = nc.Close() // nothing was said yet
+		return
+	}
+	d.lobby.enter(c)
+	d.clients[c.Info.ID] = c
+	d.wg.Go(func() {
+		c.conn.Serve()
+		c.ReturnTicket()
+		c.Cancel()
+		c.Cut()
+		d.mu.Lock()
+		delete(d.clients, c.Info.ID)
+		d.mu.Unlock()
+		if !c.crowdedOut.Load() { // else its descriptor was passed on already
+			d.ended.Add(1)
+		}
+		d.lobby.leave(c)
+		d.bodies.drop(c)
+	})
+}
+
+// Shutdown stops accepting, closes every connection with 320 CONNECTION_FORCED and the text, and waits until all are gone
+// and their sessions closed. When ctx ends, connections that are still there are cut off, and ctx's error is returned.
+func (d *Door) Shutdown(ctx context.Context, text string) error {
+	d.mu.Lock()
+	if !d.closed {
+		d.closed = true
+		close(d.over)
+	}
+	for l := range d.listeners {
+		_ = l.Close() // Serve returns
+	}
+	d.mu.Unlock()
+	clients := d.snapshot()
+	for _, c := range clients {
+		c.conn.Fail(Errorf(ConnectionForced, "%s", text))
+	}
+	done := make(chan struct{})
+	go func() {
+		d.wg.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	for _, c := range clients {
+		c.Cut()
+	}
+	<-done
+	return fmt.Errorf("close the clients' connections: %w", ctx.Err())
+}
+
+func (d *Door) snapshot() []*Client {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.clients))
+}
+
+// Block stops taking publishes: a connection that publishes is not read any more, and is told the reason if it can take
+// it. Unblock ends that. Connections that only consume go on.
+func (d *Door) Block(reason string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	over := make(chan struct{})
+	if old := d.alarm.Load(); old != nil {
+		over = old.over
+	}
+	d.alarm.Store(&alarm{reason: reason, over: over})
+}
+
+// Unblock ends what Block began; without Block it does nothing.
+func (d *Door) Unblock() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if old := d.alarm.Swap(nil); old != nil {
+		close(old.over)
+	}
+}
+
+// Connections describes the connections that have opened a vhost, in no order.
+func (d *Door) Connections() []ConnectionInfo {
+	clients := d.snapshot()
+	infos := make([]ConnectionInfo, 0, len(clients))
+	for _, c := range clients {
+		if c.open.Load() {
+			infos = append(infos, c.Info)
+		}
+	}
+	return infos
+}
+
+// Pending counts the connections that have not opened a vhost yet.
+func (d *Door) Pending() int {
+	n, _ := d.lobby.count("")
+	return n
+}
+
+// CloseConnection closes one connection with 320 CONNECTION_FORCED and the text; false if there is none with the id.
+func (d *Door) CloseConnection(id uint64, text string) bool {
+	d.mu.Lock()
+	c := d.clients[id]
+	d.mu.Unlock()
+	if c != nil {
+		c.conn.Fail(Errorf(ConnectionForced, "%s", text))
+	}
+	return c != nil
+}

@@ -1,0 +1,121 @@
+package door
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
+type Claims struct{ UserID, Expiration []byte }
+
+// Accepted is a message that Accept has let through.
+type Accepted struct {
+	publish Publish
+	ttl     int64 // milliseconds from Channel.Publish on, or noTTL
+}
+
+// noTTL is the time to live of a message whose publisher set no expiration.
+const noTTL = int64(-1)
+
+// CheckSize refuses a body that is too large. A protocol that learns the size first need not read the body.
+func (c *Client) CheckSize(size uint64) error {
+	if limit := uint64(c.door.cfg.MaxMessageSize); size > limit {
+		return Errorf(PreconditionFailed, "message size %d is larger than configured max size %d", size, limit)
+	}
+	return nil
+}
+
+// Accept refuses a message that is too large, or that has another user's name or a malformed expiration.
+func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
+	if err := ch.client.CheckSize(uint64(len(p.Message.Body))); err != nil {
+		return Accepted{}, err
+	}
+	ttl, err := ch.checkClaims(claims)
+	if err == nil {
+		return Accepted{p, ttl}, nil
+	}
+	// RabbitMQ tells of a missing exchange or permission first.
+	if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
+		return Accepted{}, first
+	}
+	return Accepted{}, err
+}
+
+func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
+	user := &ch.client.Info.User
+	if c.UserID != nil && string(c.UserID) != user.Name && !user.MayImpersonate() {
+		return 0, Errorf(PreconditionFailed, "user_id property set to '%s' but authenticated user was '%s'", c.UserID, user.Name)
+	}
+	if c.Expiration == nil {
+		return noTTL, nil
+	}
+	if ttl, err = ParseExpiration(c.Expiration); err != nil {
+		return 0, Errorf(PreconditionFailed, "invalid expiration '%s': %v", c.Expiration, err)
+	}
+	return ttl, nil
+}
+
+// Publish starts the message's time to live, and is ChannelBackend.Publish with seq as Publish.Seq. The protocol keeps
+// to Config.MaxUnconfirmed.
+func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err error) {
+	a.publish.Seq = seq
+	if a.ttl != noTTL {
+		a.publish.Message.Expiry = ch.client.door.cfg.Now() + a.ttl
+	}
+	return ch.backend.Publish(a.publish)
+}
+
+// maxTxEntries and maxTxBytes bound what the open transactions of a channel hold.
+const (
+	maxTxEntries = 65536
+	maxTxBytes   = 128 << 20
+)
+
+// Uncommitted is the size of what the open transactions of a channel hold.
+type Uncommitted struct{ Entries, Bytes int64 }
+
+// Add counts one more entry of a transaction, and refuses it beyond the limits.
+func (u *Uncommitted) Add(bytes int) error {
+	u.Entries++
+	if u.Bytes += int64(bytes); u.Entries > maxTxEntries || u.Bytes > maxTxBytes {
+		return Errorf(PreconditionFailed, "the transaction holds more than %d messages or %d bytes; commit more often",
+			maxTxEntries, maxTxBytes)
+	}
+	return nil
+}
+
+// Size is what a message counts in Uncommitted.
+func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publish.Message.Properties) }
+
+// Check returns the error that Publish would return now. It is asked when a message joins a transaction.
+func (ch *Channel) Check(a *Accepted) error { return ch.backend.Check(a.publish) }
+
+// maxExpiration is RabbitMQ's limit of an expiration in milliseconds (?MAX_EXPIRY_TIMER: ten years and a little).
+const maxExpiration = 315360000000
+
+// ParseExpiration reads the property expiration: a decimal number of milliseconds. The error is RabbitMQ's text.
+func ParseExpiration(b []byte) (ms int64, err error) {
+	digits := 0
+	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
+		digits = 1
+	}
+	end := digits
+	for end < len(b) && b[end] >= '0' && b[end] <= '9' {
+		end++
+	}
+	if end == digits {
+		return 0, errors.New("no_integer")
+	}
+	if end < len(b) {
+		return 0, fmt.Errorf("{leftover_string,%q}", b[end:])
+	}
+	n, err := strconv.ParseInt(string(b), 10, 64)
+	switch {
+	case b[0] == '-' && (err != nil || n != 0):
+		return 0, fmt.Errorf("{value_negative,%s}", b)
+	case err != nil || n > maxExpiration:
+		return 0, fmt.Errorf("{value_too_large,%s}", b)
+	}
+	return n, nil
+}

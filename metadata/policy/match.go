@@ -3,7 +3,6 @@ package policy
 import (
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/dlclark/regexp2"
 
@@ -17,7 +16,7 @@ const MatchTimeout = 50_000_000
 const matchTries = 3
 
 // keptFrames is the largest stack that stays with a pattern after a match.
-const keptFrames = 1 << 11
+const keptFrames = 1 << 12
 
 // longestStored is the longest name in the metadata, in bytes. Every node must be able to match those.
 const longestStored = 1024
@@ -33,9 +32,6 @@ type Matcher struct {
 	onBytes bool
 	// translation is zero for a pattern in the older dialect.
 	translation pcre.Translation
-	// deep has copies of re for matches that need a large stack. A regexp2.Regexp keeps its stacks for ever, and the
-	// pool lets the garbage collector have them.
-	deep sync.Pool
 }
 
 // NewMatcher compiles a pattern with the meaning that it has in PCRE; it is searched in the name, not anchored. The error is a
@@ -68,8 +64,7 @@ func (m *Matcher) Match(name string) (bool, error) {
 	}
 	re := m.re
 	if m.translation.Frames(len(name)) > keptFrames {
-		re = m.deepCopy()
-		defer m.deep.Put(re)
+		re = m.disposable()
 	}
 	subject := m.subject(name)
 	for range matchTries {
@@ -80,10 +75,8 @@ func (m *Matcher) Match(name string) (bool, error) {
 	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.pattern, name)
 }
 
-func (m *Matcher) deepCopy() *regexp2.Regexp {
-	if re, ok := m.deep.Get().(*regexp2.Regexp); ok {
-		return re
-	}
+// disposable is for one match that needs a large stack. A regexp2.Regexp keeps its stacks as long as it lives.
+func (m *Matcher) disposable() *regexp2.Regexp {
 	re := regexp2.MustCompile(m.translation.Expression, regexp2.None) // it was compiled before
 	re.MatchTimeout = MatchTimeout
 	return re

@@ -10,7 +10,6 @@ import (
 func TestPatternsKeepNoLargeStacks(t *testing.T) {
 	live := func() int64 {
 		runtime.GC()
-		runtime.GC() // the second empties pools
 		var stats runtime.MemStats
 		runtime.ReadMemStats(&stats)
 		return int64(stats.HeapAlloc)

@@ -117,6 +117,24 @@ func filesBelow(t *testing.T, dir string, owner int) map[string][2]int64 {
 	return files
 }
 
+// checkAddresses has check-config refuse ports and peers with which a node cannot serve.
+func checkAddresses(t *testing.T, h *cluster.Hosts, run func(command, data string) (int, string)) {
+	const listener = "listeners.tcp.2 = 127.0.0.1:5999\n"
+	for lines, want := range map[string]string{
+		listener + "management.tcp.port = 5999":           "both use port 5999",
+		listener + "warren.debug.listen = localhost:5999": "both use port 5999",
+		listener + "listeners.tcp.3 = 0.0.0.0:5999":       "both use port 5999",
+		"listeners.tcp.2 = 192.0.2.1:5999":                "cannot listen on 192.0.2.1:5999",
+		"cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = other@localhost\n" +
+			"warren.cluster_formation.address.1 = " + freeAddress(t): "none of those answers",
+	} {
+		h.SetConfig(1, lines)
+		if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, want) {
+			t.Errorf("%s\nexit %d: %s", lines, code, said)
+		}
+	}
+}
+
 // check-config refuses what a start refuses, in the same words, and writes nothing.
 func TestCheckConfig(t *testing.T) {
 	t.Parallel()
@@ -168,20 +186,7 @@ func TestCheckConfig(t *testing.T) {
 			t.Errorf("%s\nexit %d: %s\nthe start: %s", lines, code, said, atStart)
 		}
 	}
-	const listener = "listeners.tcp.2 = 127.0.0.1:5999\n"
-	for lines, want := range map[string]string{
-		listener + "management.tcp.port = 5999":           "both use port 5999",
-		listener + "warren.debug.listen = localhost:5999": "both use port 5999",
-		listener + "listeners.tcp.3 = 0.0.0.0:5999":       "both use port 5999",
-		"listeners.tcp.2 = 192.0.2.1:5999":                "cannot listen on 192.0.2.1:5999",
-		"cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = other@localhost\n" +
-			"warren.cluster_formation.address.1 = " + freeAddress(t): "none of those answers",
-	} {
-		h.SetConfig(1, lines)
-		if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, want) {
-			t.Errorf("%s\nexit %d: %s", lines, code, said)
-		}
-	}
+	checkAddresses(t, h, run)
 	h.SetConfig(1, loading(queues)+"log.dir = "+filepath.Join(h.Dir, "logs"))
 	before := filesBelow(t, h.Dir, os.Geteuid())
 	if code, said := run("check-config", h.DataDir(1)); code != 0 || !strings.Contains(said, h.ConfigFile(1)) {

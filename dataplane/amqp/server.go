@@ -116,6 +116,9 @@ func ServerAt(d *door.Door, cfg Config) *Server {
 	}
 }
 
+// Product is what clients are told that they talk to.
+func (s *Server) Product() Product { return s.cfg.Product }
+
 // Attach implements door.Protocol.
 func (s *Server) Attach(c *door.Client) door.Conn { return newConn(s, c) }
 

@@ -122,6 +122,8 @@ type ConnectionInfo struct {
 	ChannelMax       uint16 // negotiated
 	HeartbeatSeconds uint16 // negotiated, 0: off
 	TLS              *tls.ConnectionState
+	// Details are what only the protocol's own listing shows.
+	Details Table
 	// RemoteName and LocalName are shown instead of the IP addresses, unless they are empty.
 	RemoteName, LocalName string
 }

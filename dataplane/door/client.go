@@ -80,8 +80,24 @@ func (c *Client) Read(b []byte) (int, error) {
 	return c.Socket.Read(b)
 }
 
-// Handshake is TLS's own handshake, if the connection came through a TLS listener.
+// Handshake runs the handshakes below the protocol, as far as the listener has them: that of TLS, and that of a WebSocket.
 func (c *Client) Handshake() error {
+	c.waiting.Store(time.Now().UnixMilli())
+	defer c.waiting.Store(0)
+	web, ok := c.Socket.Conn.(interface{ Upgrade() error })
+	if err := c.handshakeTLS(); err != nil || !ok {
+		return err
+	}
+	if err := c.Socket.SetDeadline(time.Now().Add(c.door.cfg.HandshakeTimeout)); err != nil {
+		return fmt.Errorf("set the handshake deadline: %w", err)
+	}
+	if err := web.Upgrade(); err != nil {
+		return fmt.Errorf("open a WebSocket: %w", err)
+	}
+	return c.Socket.SetDeadline(time.Time{})
+}
+
+func (c *Client) handshakeTLS() error {
 	nc := c.Socket.Conn
 	tc, secure := nc.(*tls.Conn)
 	if upper, ok := nc.(layer); ok && !secure {
@@ -92,8 +108,6 @@ func (c *Client) Handshake() error {
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.door.cfg.TLSTimeout)
 	defer cancel()
-	c.waiting.Store(time.Now().UnixMilli())
-	defer c.waiting.Store(0)
 	err := tc.HandshakeContext(ctx)
 	var plainText tls.RecordHeaderError
 	switch {

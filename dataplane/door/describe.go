@@ -37,7 +37,7 @@ func (c *Client) describe() Description {
 		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
 		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: c.began.UnixMilli(),
 		Properties: c.Info.ClientProperties.Describe(), Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
-		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol,
+		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol, Details: c.Info.Details.Describe(),
 	}}
 	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
 	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)

@@ -1,6 +1,9 @@
 package info
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Connection is a client's connection. Counts are since it was opened.
 type Connection struct {
@@ -27,6 +30,36 @@ type Connection struct {
 	Properties  Arguments `json:"client_properties" msgpack:"properties"`
 	// Protocol is empty for AMQP 0-9-1.
 	Protocol string `json:"-" msgpack:"protocol,omitempty"`
+	// Details are what only the protocol's own listing shows.
+	Details Arguments `json:"-" msgpack:"details,omitempty"`
+}
+
+// A STOMP connection's Protocol is one of these, a space, and the version.
+const (
+	ProtocolSTOMP    = "STOMP"
+	ProtocolWebSTOMP = "Web STOMP"
+)
+
+// ProtocolLabel is the name of a connection's protocol in metrics, without the version.
+func ProtocolLabel(protocol string) string {
+	switch {
+	case protocol == "":
+		return "amqp091"
+	case strings.HasPrefix(protocol, ProtocolSTOMP):
+		return "stomp"
+	case strings.HasPrefix(protocol, ProtocolWebSTOMP):
+		return "web_stomp"
+	}
+	return strings.ToLower(protocol)
+}
+
+// ProtocolLabels are those of the protocols in which clients publish and consume.
+func ProtocolLabels() []string { return []string{"amqp091", "stomp", "web_stomp"} }
+
+// ProtocolTraffic is what the clients of one protocol have done on a node.
+type ProtocolTraffic struct {
+	Protocol string   `json:"protocol"` // see ProtocolLabel
+	Messages Messages `json:"messages"`
 }
 
 // ProtocolHTTP marks a request to the HTTP API that goes on until its client leaves.

@@ -10,3 +10,12 @@ func Plugins() []string {
 		"rabbitmq_recent_history_exchange", "rabbitmq_shovel", "rabbitmq_shovel_management", "rabbitmq_web_dispatch",
 	}
 }
+
+// The plugins that open ports for clients of other protocols. They are built in, too, and off until they are enabled.
+const (
+	PluginSTOMP    = "rabbitmq_stomp"
+	PluginWebSTOMP = "rabbitmq_web_stomp"
+)
+
+// ProtocolPlugins returns those names.
+func ProtocolPlugins() []string { return []string{PluginSTOMP, PluginWebSTOMP} }

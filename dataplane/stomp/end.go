@@ -1,0 +1,125 @@
+package stomp
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"strings"
+	"time"
+
+	"warren/dataplane/door"
+)
+
+// disconnectWait is how long the receipt of a DISCONNECT waits for the confirms of the messages before it.
+const disconnectWait = 30 * time.Second
+
+// disconnect sends its receipt last: every message is confirmed or refused by then, and exclusive queues are gone.
+func (c *conn) disconnect(f *frame) error {
+	var last *frame
+	if r := receiptOf(f); r.wanted {
+		err := c.await((*outbox).allAnswered, time.After(disconnectWait))
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = door.Errorf(door.ResourceError, "some messages were not confirmed within %v; they may be lost", disconnectWait)
+		}
+		if err != nil {
+			return err
+		}
+		last = receiptFrame(r.id)
+	}
+	c.readErr = errDisconnect
+	c.release()
+	c.hangUp(last)
+	return errDisconnect
+}
+
+// Fail implements door.Conn.
+func (c *conn) Fail(e *door.Error) { c.failWith(e) }
+
+// failWith ends the connection for an error of the broker, which it names as RabbitMQ does.
+func (c *conn) failWith(err error, more ...header) {
+	e, internal := door.AsError(err)
+	if internal {
+		c.client.Log.Error("channel failed", "error", err)
+	}
+	c.end(e, errorFrame(strings.ToLower(door.CodeName(e.Code)), e.Error(), more...))
+}
+
+// refuse ends a connection that has not logged in.
+func (c *conn) refuse(why *complaint) {
+	last := errorFrame(why.message, why.detail)
+	if why.reason != "" {
+		last.headers = append(last.headers, header{"reason", why.reason})
+	}
+	c.end(door.Errorf(door.AccessRefused, "%v", why), last)
+}
+
+func (c *conn) end(failure *door.Error, last *frame) {
+	c.mu.Lock()
+	if c.failure == nil {
+		c.failure = failure
+	}
+	speaking := c.speaking
+	c.mu.Unlock()
+	if speaking {
+		c.hangUp(last)
+	} else {
+		c.client.Cut()
+	}
+	c.client.Cancel()
+}
+
+// hangUp has the writer end after what waits and after last, which may be nil. Only the first call counts.
+func (c *conn) hangUp(last *frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.linger == nil {
+		c.linger = time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
+		c.out.close(last)
+	}
+}
+
+// Closing implements door.Conn.
+func (c *conn) Closing() bool { return c.failed() != nil }
+
+func (c *conn) failed() *door.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failure
+}
+
+// release closes the channel and the session, once. The caller holds busy.
+func (c *conn) release() {
+	if c.released {
+		return
+	}
+	c.released, c.transactions = true, nil
+	if c.channel != nil {
+		c.channel.Flush()
+		c.channel.Close()
+	}
+	if c.client.Session != nil {
+		c.client.Close()
+	}
+	c.client.ReturnTicket()
+	switch failure := c.failed(); {
+	case c.channel == nil && failure != nil:
+		c.logRefusal(failure)
+	case c.channel == nil:
+		c.logRefusal(c.readErr)
+	case errors.Is(c.readErr, errDisconnect):
+		c.client.LogEnd(failure, nil)
+	case c.readErr == nil: // the writer has failed
+		c.client.LogEnd(failure, door.ErrGone)
+	default:
+		c.client.LogEnd(failure, c.readErr)
+	}
+}
+
+func (c *conn) logRefusal(err error) {
+	level := slog.LevelWarn
+	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // a health check that only connects, every few seconds
+		level = slog.LevelDebug
+	}
+	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "error", err)
+}

@@ -1,0 +1,141 @@
+package stomp
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+)
+
+// textProperty finds the property that a header of text stands for; nil if there is none.
+func textProperty(p *amqp.Properties, name string) (field *string, flag uint16) {
+	switch name {
+	case "content-type":
+		return &p.ContentType, amqp.PropContentType
+	case "content-encoding":
+		return &p.ContentEncoding, amqp.PropContentEncoding
+	case "correlation-id":
+		return &p.CorrelationID, amqp.PropCorrelationID
+	case "reply-to":
+		return &p.ReplyTo, amqp.PropReplyTo
+	case "expiration":
+		return &p.Expiration, amqp.PropExpiration
+	case "amqp-message-id":
+		return &p.MessageID, amqp.PropMessageID
+	case "type":
+		return &p.Type, amqp.PropType
+	case "user-id":
+		return &p.UserID, amqp.PropUserID
+	case "app-id":
+		return &p.AppID, amqp.PropAppID
+	}
+	return nil, 0
+}
+
+// propertiesOf translates the headers of a SEND. Those that are no property become headers of text, as in RabbitMQ,
+// receipt and content-length among them.
+func propertiesOf(f *frame) (amqp.Properties, error) {
+	p := amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{}}
+	persistent, err := f.flag("persistent", false)
+	if persistent {
+		p.DeliveryMode, p.Present = 2, p.Present|amqp.PropDeliveryMode
+	}
+	for _, h := range f.headers {
+		if err != nil {
+			break
+		}
+		var n int64
+		switch field, flag := textProperty(&p, h.name); {
+		case field != nil && len(h.value) > maxName:
+			err = invalidHeader(h.name, h.value, "at most 255 bytes long")
+		case field != nil:
+			*field, p.Present = h.value, p.Present|flag
+		case h.name == "priority":
+			n, err = number(h.name, h.value, 0, math.MaxUint8)
+			p.Priority, p.Present = uint8(n), p.Present|amqp.PropPriority
+		case h.name == "timestamp":
+			n, err = number(h.name, h.value, 0, math.MaxInt64)
+			p.Timestamp, p.Present = amqp.Timestamp(n), p.Present|amqp.PropTimestamp
+		case h.name == "message-id":
+			err = complain("Invalid header", "'message-id' is not allowed on 'SEND'.\n")
+		case len(h.name) > maxName:
+			err = complain("Invalid header", "The name of a header has more than %d bytes\n", maxName)
+		case h.name != "persistent" && h.name != "destination":
+			p.Headers[h.name] = h.value
+		}
+	}
+	return p, err
+}
+
+// publishOf makes the message of a SEND, and names what the door has to check.
+func publishOf(to destination, p amqp.Properties, body []byte) (door.Publish, door.Claims, error) {
+	var claims door.Claims
+	if p.Present&amqp.PropUserID != 0 {
+		claims.UserID = []byte(p.UserID)
+	}
+	if p.Present&amqp.PropExpiration != 0 {
+		claims.Expiration = []byte(p.Expiration)
+	}
+	encoded, err := amqp.AppendProperties(make([]byte, 0, 64), p)
+	return door.Publish{Message: message.Message{
+		Exchange: to.exchange, RoutingKey: to.key, Persistent: p.DeliveryMode == 2, Priority: p.Priority,
+		Properties: encoded, Body: body,
+	}}, claims, err
+}
+
+// addProperties gives a MESSAGE the headers of a message's properties, in RabbitMQ's order. Only texts and integers of
+// 32 and 64 bits have a form in STOMP. No header replaces one that the frame has, so a publisher cannot forge those.
+func (f *frame) addProperties(encoded []byte) {
+	p, _ := amqp.DecodeProperties(encoded) // they were checked when the message was published
+	own := frame{headers: f.headers}
+	add := func(name, value string) {
+		if name == "reply-to" {
+			value = replyDestination(value)
+		}
+		if _, taken := own.header(name); !taken && name != "content-length" && name != "" {
+			f.headers = append(f.headers, header{name, value})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Headers)) {
+		if name == "user-id" { // the broker has checked the property of that name, and not this
+			continue
+		}
+		switch value := p.Headers[name].(type) {
+		case string:
+			add(name, value)
+		case int32:
+			add(name, strconv.Itoa(int(value)))
+		case int64:
+			add(name, strconv.FormatInt(value, 10))
+		}
+	}
+	own.headers = f.headers
+	for _, name := range [...]string{
+		"app-id", "user-id", "type", "timestamp", "amqp-message-id", "expiration", "reply-to", "correlation-id", "priority",
+		"persistent", "content-encoding", "content-type",
+	} {
+		if value, present := propertyText(&p, name); present {
+			add(name, value)
+		}
+	}
+}
+
+func propertyText(p *amqp.Properties, name string) (value string, present bool) {
+	switch name {
+	case "timestamp":
+		return strconv.FormatUint(uint64(p.Timestamp), 10), p.Present&amqp.PropTimestamp != 0
+	case "priority":
+		return strconv.Itoa(int(p.Priority)), p.Present&amqp.PropPriority != 0
+	case "persistent":
+		if p.DeliveryMode == 2 {
+			return "true", true
+		}
+		return strconv.Itoa(int(p.DeliveryMode)), p.Present&amqp.PropDeliveryMode != 0
+	}
+	field, flag := textProperty(p, name)
+	return *field, p.Present&flag != 0
+}

@@ -1,0 +1,152 @@
+package stomp
+
+import (
+	"strings"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+)
+
+// maxDeclared is how many queues of /queue a connection remembers. It declares the others again.
+const maxDeclared = 1024
+
+// receipt is what a frame's header receipt asks for.
+type receipt struct {
+	id     string
+	wanted bool
+}
+
+func receiptOf(f *frame) receipt {
+	id, wanted := f.header("receipt")
+	return receipt{strings.Clone(id), wanted}
+}
+
+// header names the frame that an ERROR is about.
+func (r receipt) header() []header {
+	if !r.wanted {
+		return nil
+	}
+	return []header{{"receipt-id", r.id}}
+}
+
+// destination reads the header of a SEND or a SUBSCRIBE.
+func (c *conn) destination(f *frame) (destination, error) {
+	text, present := f.header("destination")
+	if !present {
+		return destination{}, complain("Missing destination", "%q must include a 'destination' header\n", f.command)
+	}
+	if text == c.last.text && text != "" {
+		return c.last.destination, nil
+	}
+	d, err := parseDestination(text, c.cfg.TopicExchange)
+	switch {
+	case err != nil:
+		return d, err
+	case d.kind == toTempQueue:
+		return d, complain("Invalid destination", "'%s' is not a valid destination for '%s'\n", text, f.command)
+	}
+	c.last.text, c.last.destination = strings.Clone(text), d
+	return d, nil
+}
+
+// ensureQueue declares the queue of /queue, unless the connection has done so. Later frames need not repeat its settings.
+func (c *conn) ensureQueue(name string, f *frame) error {
+	if c.declared[name] {
+		return nil
+	}
+	d, err := declarationOf(toQueue, f)
+	if err != nil {
+		return err
+	}
+	d.Name = name
+	c.channel.Flush()
+	if _, err := c.channel.QueueDeclare(c.ctx, d); err != nil {
+		return err
+	}
+	if c.declared == nil || len(c.declared) == maxDeclared {
+		c.declared = map[string]bool{}
+	}
+	c.declared[name] = true
+	return nil
+}
+
+func (c *conn) send(f *frame) error {
+	properties, err := propertiesOf(f)
+	if err != nil {
+		return err
+	}
+	to, err := c.destination(f)
+	if err != nil {
+		return err
+	}
+	tx, err := c.transactionOf(f)
+	if err == nil && to.kind == toQueue {
+		err = c.ensureQueue(to.key, f)
+	}
+	if err == nil {
+		err = c.resolveReplyTo(&properties)
+	}
+	if err != nil {
+		return err
+	}
+	publish, claims, err := publishOf(to, properties, f.body)
+	if err != nil {
+		return err
+	}
+	accepted, err := c.channel.Accept(publish, claims)
+	if err != nil {
+		return err
+	}
+	m := outgoing{accepted, unconfirmed{receipt: receiptOf(f), destination: c.last.text}}
+	if tx != nil {
+		return c.postponeSend(tx, m)
+	}
+	return c.publish(&m)
+}
+
+// outgoing is a message on its way to the broker.
+type outgoing struct {
+	door.Accepted
+	unconfirmed
+}
+
+// publish asks for a confirm also without a receipt, so that the client learns of a refusal.
+func (c *conn) publish(m *outgoing) error {
+	if err := c.await((*outbox).mayPublish, nil); err != nil {
+		return err
+	}
+	wait, err := c.channel.Publish(&m.Accepted, c.out.expect(m.unconfirmed))
+	if err != nil || wait == nil {
+		return err
+	}
+	c.channel.Flush()
+	select {
+	case <-wait:
+		return nil
+	case <-c.ctx.Done():
+		return door.ErrGone
+	}
+}
+
+// resolveReplyTo replaces a /temp-queue by a queue of this connection, to which it subscribes the client.
+func (c *conn) resolveReplyTo(p *amqp.Properties) error {
+	if !strings.HasPrefix(p.ReplyTo, toTempQueue+"/") {
+		return nil
+	}
+	to, err := parseDestination(p.ReplyTo, c.cfg.TopicExchange)
+	if err != nil {
+		return err
+	}
+	id := toTempQueue + "/" + to.key
+	if s := c.out.subscription(namedTag + id); s != nil {
+		p.ReplyTo = s.queue
+		return nil
+	}
+	c.channel.Flush()
+	q, err := c.channel.QueueDeclare(c.ctx, door.QueueDeclare{Exclusive: true, AutoDelete: true})
+	if err != nil {
+		return err
+	}
+	p.ReplyTo = q.Name
+	return c.consume(&subscription{tag: namedTag + id, queue: q.Name, mode: ackAuto}, nil, receipt{})
+}

@@ -1,0 +1,126 @@
+package stomp
+
+import (
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/info"
+)
+
+// transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
+// message, not for all together.
+type transaction struct {
+	messages    []outgoing
+	settlements []settlement
+	size        door.Uncommitted
+}
+
+// transactionOf is nil for a frame outside any transaction.
+func (c *conn) transactionOf(f *frame) (*transaction, error) {
+	name, present := f.header("transaction")
+	tx := c.transactions[name]
+	if !present {
+		return nil, nil
+	}
+	if tx == nil {
+		return nil, complain("Bad transaction", "Invalid transaction identifier: %q\n", name)
+	}
+	return tx, nil
+}
+
+func transactionName(f *frame) (string, error) {
+	name, present := f.header("transaction")
+	if !present {
+		return "", complain("Missing transaction", "%q must include a 'transaction' header\n", f.command)
+	}
+	return name, nil
+}
+
+func (c *conn) begin(f *frame) error {
+	name, err := transactionName(f)
+	if err != nil {
+		return err
+	}
+	if c.transactions[name] != nil {
+		return complain("Bad transaction", "Transaction %q has begun already\n", name)
+	}
+	if c.transactions == nil {
+		c.transactions = map[string]*transaction{}
+	}
+	tx := &transaction{}
+	c.transactions[strings.Clone(name)] = tx
+	return c.count(tx, len(name))
+}
+
+// count adds an entry to a transaction. The limit holds for all open transactions of the connection together.
+func (c *conn) count(tx *transaction, bytes int) error {
+	tx.size.Entries++
+	tx.size.Bytes += int64(bytes)
+	return c.uncommitted.Add(bytes)
+}
+
+func (c *conn) postponeSend(tx *transaction, m outgoing) error {
+	if err := c.channel.Check(&m.Accepted); err != nil {
+		return err
+	}
+	tx.messages = append(tx.messages, m)
+	c.out.show(func(shown *info.Channel) { shown.Uncommitted++ })
+	return c.count(tx, m.Size()+len(m.destination))
+}
+
+func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
+	s.tag = strings.Clone(s.tag)
+	tx.settlements = append(tx.settlements, s)
+	c.out.show(func(shown *info.Channel) { shown.AcksOpen++ })
+	return c.count(tx, len(s.tag))
+}
+
+// endTransaction takes the transaction of a COMMIT or an ABORT from those that are open.
+func (c *conn) endTransaction(f *frame) (*transaction, error) {
+	name, err := transactionName(f)
+	if err != nil {
+		return nil, err
+	}
+	tx, err := c.transactionOf(f)
+	if err != nil {
+		return nil, err
+	}
+	delete(c.transactions, name)
+	c.uncommitted.Entries -= tx.size.Entries
+	c.uncommitted.Bytes -= tx.size.Bytes
+	c.out.show(func(shown *info.Channel) {
+		shown.Uncommitted -= uint64(len(tx.messages))
+		shown.AcksOpen -= uint64(len(tx.settlements))
+	})
+	return tx, nil
+}
+
+// commit settles only when the transaction's messages are confirmed. A worker that sends its result and acknowledges its
+// task in one transaction thus keeps the task if the result is refused or lost.
+func (c *conn) commit(f *frame) error {
+	tx, err := c.endTransaction(f)
+	if err != nil {
+		return err
+	}
+	var result outcome
+	for i := range tx.messages {
+		tx.messages[i].commit = &result
+		c.client.AwaitAlarm()
+		if err := c.publish(&tx.messages[i]); err != nil {
+			return err
+		}
+	}
+	if err := c.await(func(*outbox) bool { return result.open == 0 }, nil); err != nil {
+		return err
+	}
+	if result.refused > 0 {
+		return complain("Transaction failed", "%d of its %d messages were refused. Its ACK and NACK frames were not carried out.\n",
+			result.refused, len(tx.messages))
+	}
+	for _, s := range tx.settlements {
+		if err := c.settle(s); err != nil {
+			return err
+		}
+	}
+	return c.receipted(f, nil)
+}

@@ -1,0 +1,98 @@
+package websocket
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	library "github.com/coder/websocket"
+)
+
+// MaxRequest bounds the HTTP request that opens a WebSocket, in bytes.
+const MaxRequest = 64 << 10
+
+// Upgrade reads the client's HTTP request and answers it. The caller has set a deadline.
+func (c *Conn) Upgrade() error {
+	limited := &io.LimitedReader{R: c.Conn, N: MaxRequest}
+	w := &response{conn: c.Conn, reader: bufio.NewReader(limited), header: http.Header{}}
+	request, err := http.ReadRequest(w.reader)
+	switch {
+	case errors.Is(err, io.EOF):
+		return err
+	case err != nil && limited.N == 0:
+		return w.refuse(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request has more than %d bytes", MaxRequest))
+	case err != nil: // its text may quote a password
+		return w.refuse(http.StatusBadRequest, "this port serves WebSockets, and the client has sent no whole HTTP request")
+	case request.URL.Path != c.options.Path:
+		return w.refuse(http.StatusNotFound, "the path of the WebSocket is "+c.options.Path)
+	case !c.options.allows(request.Header.Get("Origin")):
+		return w.refuse(http.StatusForbidden, fmt.Sprintf("the origin %.200q is not allowed", request.Header.Get("Origin")))
+	}
+	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin is checked
+	if c.options.Compress {
+		accept.CompressionMode = library.CompressionNoContextTakeover // which keeps no memory between messages
+	}
+	if c.socket, err = library.Accept(w, request, &accept); err != nil {
+		return errors.Join(err, w.send())
+	}
+	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
+	c.authorization = request.Header.Get("Authorization")
+	return nil
+}
+
+func (o *Options) allows(origin string) bool {
+	return origin == "" || len(o.Origins) == 0 || slices.ContainsFunc(o.Origins, func(pattern string) bool {
+		matches, _ := path.Match(strings.ToLower(pattern), strings.ToLower(origin)) // a bad pattern matches nothing
+		return matches || pattern == "*" || strings.EqualFold(pattern, origin)
+	})
+}
+
+// response is the one answer of a connection, for a library that expects an HTTP server.
+type response struct {
+	conn   net.Conn
+	reader *bufio.Reader
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+// Header implements http.ResponseWriter.
+func (r *response) Header() http.Header { return r.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (r *response) WriteHeader(status int) { r.status = status }
+
+// Write implements http.ResponseWriter.
+func (r *response) Write(b []byte) (int, error) { return r.body.Write(b) }
+
+// Hijack implements http.Hijacker.
+func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.conn)), r.send()
+}
+
+func (r *response) send() error {
+	answer := http.Response{
+		StatusCode: r.status, ProtoMajor: 1, ProtoMinor: 1, Header: r.header, Close: r.status != http.StatusSwitchingProtocols,
+	}
+	if r.body.Len() > 0 {
+		answer.Body, answer.ContentLength = io.NopCloser(&r.body), int64(r.body.Len())
+	}
+	out := bufio.NewWriter(r.conn)
+	if err := errors.Join(answer.Write(out), out.Flush()); err != nil {
+		return fmt.Errorf("answer the request for a WebSocket: %w", err)
+	}
+	return nil
+}
+
+func (r *response) refuse(status int, why string) error {
+	http.Error(r, why, status)
+	return errors.Join(errors.New(why), r.send())
+}

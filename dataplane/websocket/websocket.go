@@ -1,0 +1,97 @@
+// Package websocket makes WebSockets look like streams, so that any protocol can be served over them.
+//
+// As with TLS, a listener hands out connections before their handshake. The door then bounds silent clients as it does
+// on every other port.
+package websocket
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"unicode/utf8"
+
+	library "github.com/coder/websocket"
+)
+
+// Options of a listener.
+type Options struct {
+	Path string
+	// Subprotocols are those that a client may choose from, the best first. It need not name any.
+	Subprotocols []string
+	// Origins are the pages that may connect, such as https://*.example.com; empty: all. Clients that are not
+	// browsers name no origin, and are always let in.
+	Origins []string
+	// Binary sends every message as binary. Otherwise only those are that are not UTF-8.
+	Binary   bool
+	Compress bool
+	// MaxMessage bounds a message of the client, in bytes; 0: the protocol has its own bounds.
+	MaxMessage int64
+}
+
+type listener struct {
+	net.Listener
+	options *Options
+}
+
+// NewListener accepts WebSockets on a listener, which may have TLS. Its connections are of type *Conn.
+func NewListener(inner net.Listener, o Options) net.Listener { return listener{inner, &o} }
+
+// Accept implements net.Listener.
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &Conn{Conn: nc, options: l.options}, nil
+}
+
+// Conn is the server's end of a WebSocket. Upgrade comes before Read and Write. A deadline that passes ends it.
+type Conn struct {
+	net.Conn
+	options       *Options
+	authorization string
+	socket        *library.Conn
+	message       io.Reader // that is being read
+}
+
+// NetConn is the connection below the WebSocket.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// BasicAuth is the login that came with the HTTP request.
+func (c *Conn) BasicAuth() (user, password string, ok bool) {
+	return (&http.Request{Header: http.Header{"Authorization": {c.authorization}}}).BasicAuth()
+}
+
+// Read reads the client's messages, text and binary alike, as one stream.
+func (c *Conn) Read(b []byte) (n int, err error) {
+	for n == 0 && err == nil && len(b) > 0 {
+		if c.message == nil {
+			if _, c.message, err = c.socket.Reader(context.Background()); err != nil {
+				break
+			}
+		}
+		if n, err = c.message.Read(b); err == io.EOF {
+			c.message, err = nil, nil
+		}
+	}
+	if library.CloseStatus(err) != -1 {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write sends one message. A browser would end the connection for text that is not UTF-8.
+func (c *Conn) Write(b []byte) (int, error) {
+	kind := library.MessageText
+	if c.options.Binary || !utf8.Valid(b) {
+		kind = library.MessageBinary
+	}
+	if err := c.socket.Write(context.Background(), kind, b); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// CloseWrite ends the WebSocket in order. It returns when the client has answered, or Close is called.
+func (c *Conn) CloseWrite() error { return c.socket.Close(library.StatusNormalClosure, "") }

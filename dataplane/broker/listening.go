@@ -3,6 +3,9 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"slices"
+
+	"warren/dataplane/info"
 )
 
 // ErrStaysClosed: an operator cannot have the listeners opened. The wrapping error says why.
@@ -32,4 +35,27 @@ func (n *Node) ResumeListeners() error {
 		return ErrNotUp
 	}
 	return nil
+}
+
+// Plugins are those of info.ProtocolPlugins whose protocols the node serves, by a plugin's default port or by its configuration.
+func (n *Node) Plugins() (on []string) {
+	on = slices.Clone(n.listeners.Plugins())
+	for _, p := range n.listeners.Ports() {
+		if on = append(on, info.PluginSTOMP); p.Web {
+			on = append(on, info.PluginWebSTOMP)
+		}
+	}
+	slices.Sort(on)
+	return slices.Compact(on)
+}
+
+// SwitchPlugins enables and disables some of info.ProtocolPlugins until the node stops. Errors: ErrNotUp, or that of a port.
+func (n *Node) SwitchPlugins(enable, disable []string) error {
+	inc := n.current.Load()
+	if inc == nil {
+		return ErrNotUp
+	}
+	return inc.clients.SetPlugins(slices.DeleteFunc(info.ProtocolPlugins(), func(name string) bool {
+		return !slices.Contains(enable, name) && (slices.Contains(disable, name) || !slices.Contains(n.listeners.Plugins(), name))
+	}))
 }

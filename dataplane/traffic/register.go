@@ -20,6 +20,7 @@ type Meter struct {
 	window Window
 
 	forgotten atomic.Bool
+	protocol  *Tally // of the register, which locks it; nil: none
 }
 
 // Forgotten reports whether the meter's exchange was deleted. Such a meter is closed, and counts in no sum.
@@ -62,6 +63,8 @@ type Register struct {
 	sums   map[key]*sum
 	closed info.Sizes // of the meters that are closed
 
+	protocols map[string]*Tally
+
 	ofExchange map[key]map[*Meter]struct{} // those of open that count for an exchange
 }
 
@@ -69,6 +72,10 @@ type Register struct {
 func NewRegister() *Register {
 	r := &Register{open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
 	r.Node = r.meter(key{})
+	r.protocols = map[string]*Tally{}
+	for _, name := range info.ProtocolLabels() {
+		r.protocols[name] = &Tally{}
+	}
 	return r
 }
 
@@ -76,6 +83,26 @@ func NewRegister() *Register {
 func (r *Register) Channel(vhost string) *Meter {
 	r.Node.Count(info.ChannelCreated, 1)
 	return r.meter(key{vhost: vhost})
+}
+
+// Attribute has a new meter of a channel count for a protocol, too; see info.ProtocolLabel.
+func (r *Register) Attribute(m *Meter, protocol string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m.protocol = r.protocols[protocol]
+}
+
+// Protocols returns what the clients of each protocol have done, without rates.
+func (r *Register) Protocols() (all []info.ProtocolTraffic) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m := range r.open {
+		r.add(m)
+	}
+	for _, name := range info.ProtocolLabels() {
+		all = append(all, info.ProtocolTraffic{Protocol: name, Messages: new(Window).Messages(r.protocols[name])})
+	}
+	return all
 }
 
 // Exchange opens the meter of what a channel publishes to an exchange.
@@ -129,6 +156,9 @@ func (r *Register) add(m *Meter) {
 	}
 	for i := range t {
 		s.tally[i] += t[i] - m.told[i]
+		if m.protocol != nil {
+			m.protocol[i] += t[i] - m.told[i]
+		}
 	}
 	m.told = t
 }

@@ -92,8 +92,12 @@ func (c *connection) expire() {
 		c.ending.Reset(left)
 		return
 	}
+	why := "the access token has expired; connect with a new one"
+	if info.Protocol == "" {
+		why += ", or renew it in time with connection.update-secret"
+	}
 	if v := c.server.current(); v != nil {
-		v.amqp.CloseConnection(info.ID, "the access token has expired; connect with a new one, or renew it in time with connection.update-secret")
+		v.amqp.CloseConnection(info.ID, why)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package clients serves AMQP clients on a node: listeners, logins, limits on connections and channels, and what operators see of them.
+// Package clients serves the clients of all protocols on a node: listeners, logins, limits on connections and channels, and what operators see of them.
 //
 // A [Server] belongs to one incarnation of the node. It opens the listeners while the node serves clients, and closes them and all
 // connections while it does not: paused, in maintenance, or a witness. It logs clients in and hands each connection to package session.
@@ -6,6 +6,7 @@
 //
 //	server.go      when listeners are open, and when publishers are blocked
 //	listeners.go   addresses, TLS and socket options
+//	ports.go       the ports of STOMP, which come and go with their plugins
 //	backend.go     who may log in and open a virtual host
 //	limits.go      limits on connections and channels of virtual hosts and users
 //	logins.go      counts of logins

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/clienttls"
@@ -24,11 +25,16 @@ type Listeners struct {
 	// proxied is how long a load balancer may take for its PROXY header; 0: there is none.
 	proxied time.Duration
 	log     *slog.Logger
+
+	cfg      *config.Config
+	webFiles *clienttls.Files // nil: no WebSocket has TLS
+	plugins  atomic.Pointer[[]string]
 }
 
 // NewListeners reads the certificates of the listeners that have TLS. A witness serves clients nowhere.
 func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Listeners, error) {
-	l := &Listeners{machine: on, tcp: cfg.TCP, log: log}
+	l := &Listeners{machine: on, tcp: cfg.TCP, log: log, cfg: cfg}
+	l.plugins.Store(&cfg.Plugins)
 	if cfg.ProxyProtocol {
 		l.proxied = cfg.HandshakeTimeout
 	}
@@ -36,12 +42,14 @@ func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Li
 		return l, nil
 	}
 	l.plain, l.secure = cfg.Listeners, cfg.SSLListeners
-	if len(l.secure) == 0 {
-		return l, nil
+	var ofNode, ofWeb error
+	if len(l.secure)+len(cfg.STOMP.SSLListeners) > 0 {
+		l.files, ofNode = clienttls.Open(cfg.ClientTLS, log)
 	}
-	var err error
-	l.files, err = clienttls.Open(cfg.ClientTLS, log)
-	return l, err
+	if cfg.STOMP.Web.SSL.Port != 0 {
+		l.webFiles, ofWeb = clienttls.Open(cfg.STOMP.Web.TLS, log)
+	}
+	return l, errors.Join(ofNode, ofWeb)
 }
 
 // Addresses are the first of the listeners without and with TLS, as other nodes are told; "" if there is none.
@@ -74,30 +82,16 @@ func network(l config.Listener, all []config.Listener) string {
 	return "tcp"
 }
 
-// open opens all listeners, in their order, or none.
+// open opens all listeners of AMQP 0-9-1, in their order, or none.
 func (l *Listeners) open() (open []net.Listener, err error) {
-	settings := net.ListenConfig{KeepAlive: -1}
-	if l.tcp.KeepAlive {
-		settings.KeepAlive = 0 // the usual interval
-	}
-	if l.tcp.SendTimeout > 0 { // Multipath TCP, which Go prefers, has no such option
-		settings.SetMultipathTCP(false)
-	}
 	all := slices.Concat(l.plain, l.secure)
 	for i, at := range all {
-		ln, err := l.machine.Listen(context.Background(), settings, network(at, all), at.Address())
+		ln, err := l.listen(at, network(at, all), l.tcp, l.proxied)
 		if err != nil {
 			for _, before := range open {
 				_ = before.Close() // nothing was accepted
 			}
 			return nil, fmt.Errorf("AMQP listener: %w", err)
-		}
-		if err := tuneListener(ln, l.tcp); err != nil {
-			l.log.Warn("option of a listener has no effect", "address", at.Address(), "error", err)
-		}
-		ln = tunedListener{ln, l.tcp}
-		if l.proxied > 0 {
-			ln = newProxiedListener(ln, l.proxied, l.log)
 		}
 		if i >= len(l.plain) {
 			ln = tls.NewListener(ln, l.files.ServerConfig())
@@ -105,6 +99,29 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 		open = append(open, ln)
 	}
 	return open, nil
+}
+
+// listen opens one address. proxied is as in Listeners.
+func (l *Listeners) listen(at config.Listener, network string, tcp config.TCP, proxied time.Duration) (net.Listener, error) {
+	settings := net.ListenConfig{KeepAlive: -1}
+	if tcp.KeepAlive {
+		settings.KeepAlive = 0 // the usual interval
+	}
+	if tcp.SendTimeout > 0 { // Multipath TCP, which Go prefers, has no such option
+		settings.SetMultipathTCP(false)
+	}
+	ln, err := l.machine.Listen(context.Background(), settings, network, at.Address())
+	if err != nil {
+		return nil, err
+	}
+	if err := tuneListener(ln, tcp); err != nil {
+		l.log.Warn("option of a listener has no effect", "address", at.Address(), "error", err)
+	}
+	ln = tunedListener{ln, tcp}
+	if proxied > 0 {
+		ln = newProxiedListener(ln, proxied, l.log)
+	}
+	return ln, nil
 }
 
 // tunedListener sets the options of the sockets that it accepts.

@@ -72,13 +72,16 @@ type Server struct {
 	serving *serving // nil: no clients are served at present
 }
 
-// serving is the AMQP server while clients are served.
+// serving is the AMQP server, with the door that all protocols share, while clients are served.
 type serving struct {
 	amqp      *amqp.Server
 	listeners []net.Listener
 	suspended atomic.Bool // an operator had the listeners closed
 	closing   atomic.Bool // nobody is let in any more, but slow clients are still waited for
 	accepting sync.WaitGroup
+
+	ports      atomic.Pointer[[]Port] // of other protocols
+	webSockets atomic.Int64           // counted only under a limit
 }
 
 // New makes a server that serves nobody before Start, and nobody new once ctx has ended.
@@ -197,9 +200,11 @@ func (s *Server) begin() error {
 	s.mu.Lock()
 	v := &serving{amqp: amqp.NewServer(s.cfg.AMQP, backend{s})}
 	s.mu.Unlock()
+	v.ports.Store(new([]Port))
 	if err := s.accept(v); err != nil {
 		return err
 	}
+	_ = s.setPorts(v, s.cfg.Listeners.Ports()) // it logs what it cannot open, and Ports reports it
 	s.set(s.started, v)
 	return nil
 }
@@ -251,21 +256,25 @@ func (s *Server) Suspend() {
 	for _, ln := range s.serving.listeners {
 		_ = ln.Close() // nothing is accepted any more either way
 	}
+	_ = s.setPorts(s.serving, nil) // it opens nothing
 	s.serving.accepting.Wait()
 	s.cfg.Log.Warn("client listeners suspended by an operator")
 }
 
-// Resume opens them again. The error says which address cannot be had; the listeners stay suspended then.
+// Resume opens them again. The error says which address cannot be had; the listeners stay suspended then, unless
+// it is the port of another protocol.
 func (s *Server) Resume() error {
 	defer s.change()()
-	if s.serving == nil || !s.serving.suspended.Swap(false) {
+	if s.serving == nil {
 		return nil
 	}
-	if err := s.accept(s.serving); err != nil {
-		s.serving.suspended.Store(true)
-		return err
+	if s.serving.suspended.Swap(false) {
+		if err := s.accept(s.serving); err != nil {
+			s.serving.suspended.Store(true)
+			return err
+		}
 	}
-	return nil
+	return s.setPorts(s.serving, s.cfg.Listeners.Ports())
 }
 
 // SetUnfinished limits the memory of messages that clients have not sent whole yet, in bytes.

@@ -127,7 +127,9 @@ func (c *termConverter) rabbit(t term) {
 // plugin converts the settings of a plugin whose function is built in.
 func (c *termConverter) plugin(group string, t term) {
 	for _, setting := range t.list {
-		if name, value, ok := pair(setting); ok {
+		if name, value, ok := pair(setting); ok && group == "stomp" {
+			c.stomp(name, value)
+		} else if ok {
 			c.flatten(group+"."+escape(name), value)
 		} else {
 			c.fail(setting.line, fmt.Errorf("expected {SETTING, VALUE}"))

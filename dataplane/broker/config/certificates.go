@@ -117,6 +117,7 @@ func (p *parser) warnOfUnusedLists() {
 	}
 	check("management", p.c.Management.HTTP)
 	check("prometheus", p.c.Prometheus.HTTP)
+	check("web_stomp", p.c.STOMP.Web.HTTP)
 }
 
 // finishCertificates comes before the groups of TLS keys are finished. A trust store has every client show a certificate, whatever

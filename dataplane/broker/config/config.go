@@ -102,6 +102,10 @@ type Config struct {
 
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit
 
+	STOMP STOMP
+	// Plugins are those of info.ProtocolPlugins that are enabled at the start. Not a key: the list of enabled plugins says it.
+	Plugins []string
+
 	Internode  Internode
 	Management Management
 	Prometheus Prometheus
@@ -239,6 +243,7 @@ func Default() *Config {
 		QueueMasterLocator:  "client-local",
 		SyncBatchSize:       4096,
 		Internode:           Internode{Listen: Listener{Host: "0.0.0.0", Port: DefaultInternodePort}},
+		STOMP:               defaultSTOMP(),
 		Management:          defaultManagement(),
 		Prometheus:          defaultPrometheus(),
 		Timing: Timing{

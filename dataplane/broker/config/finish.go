@@ -18,6 +18,7 @@ func (p *parser) finish() {
 	p.finishCertificates()
 	p.finishSSL()
 	p.finishHTTP()
+	p.finishSTOMP()
 	p.finishLog()
 	p.finishAuth()
 	p.warnOfUnusedLists()

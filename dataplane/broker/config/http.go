@@ -94,11 +94,16 @@ func (p *parser) finishHTTP() {
 		if !p.httpSet[h] {
 			h.TCP = Listener{}
 		}
-		p.inheritCertificate(group+".ssl", &h.TLS)
-		p.checkVerify(group+".ssl", &h.TLS)
-		if h.TLS.CertFile == "" || h.TLS.KeyFile == "" {
-			p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile, or those of ssl_options", group, group, group))
-		}
+		p.finishSecure(group, h)
+	}
+}
+
+// finishSecure completes and checks the TLS of a group that has a port for it.
+func (p *parser) finishSecure(group string, h *HTTP) {
+	p.inheritCertificate(group+".ssl", &h.TLS)
+	p.checkVerify(group+".ssl", &h.TLS)
+	if h.TLS.CertFile == "" || h.TLS.KeyFile == "" {
+		p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile, or those of ssl_options", group, group, group))
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
-		clientKeys(), socketKeys(), queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
+		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(), stompKeys(),
+		queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), logKeys(), warrenKeys())
 }
 
 func clientKeys() []key {
@@ -33,13 +34,6 @@ func clientKeys() []key {
 		value("consumer_timeout", func(c *Config) *time.Duration { return &c.ConsumerTimeout }, consumerTimeout()),
 		value("warren.default_prefetch.count", func(c *Config) *uint16 { return &c.Prefetch }, optional(number[uint16](0, 65535))),
 		value("warren.default_prefetch.global", func(c *Config) *bool { return &c.GlobalPrefetch }, optional(flag())),
-		none("tcp_listen_options", "", func(*parser) {}, never),
-		value("tcp_listen_options.nodelay", func(c *Config) *bool { return &c.TCP.NoDelay }, flag()),
-		value("tcp_listen_options.keepalive", func(c *Config) *bool { return &c.TCP.KeepAlive }, flag()),
-		value("tcp_listen_options.sndbuf", func(c *Config) *int { return &c.TCP.SendBuffer }, optional(number(0, 1<<30))),
-		value("tcp_listen_options.recbuf", func(c *Config) *int { return &c.TCP.ReceiveBuffer }, optional(number(0, 1<<30))),
-		value("tcp_listen_options.linger.on", func(c *Config) *bool { return &c.TCP.Linger }, flag()),
-		value("tcp_listen_options.linger.timeout", func(c *Config) *time.Duration { return &c.TCP.LingerTime }, whole(time.Second, 0, time.Hour)),
 
 		value("default_user", func(c *Config) *string { return &c.DefaultUser }, text()),
 		value("default_pass", func(c *Config) *Secret { return &c.DefaultPassword }, secret()),
@@ -68,11 +62,25 @@ func socketKeys() []key {
 		value("reverse_dns_lookups", func(c *Config) *bool { return &c.ReverseDNS }, flag()),
 		value("initial_frame_max", func(c *Config) *uint32 { return &c.InitialFrameMax },
 			optional(number[uint32](8<<10, 128<<10))),
-		value("tcp_listen_options.backlog", func(c *Config) *int { return &c.TCP.Backlog }, optional(number(1, 1<<30))),
-		value("tcp_listen_options.tos", func(c *Config) *int { return &c.TCP.TypeOfService }, optional(number(0, 255))),
-		value("tcp_listen_options.send_timeout", func(c *Config) *time.Duration { return &c.TCP.SendTimeout },
-			optional(whole(time.Millisecond, time.Millisecond, day))),
 	)
+}
+
+// tcpKeys are the options of the sockets of a protocol's listeners.
+func tcpKeys(group string, of func(*Config) *TCP) []key {
+	return append([]key{
+		none(group, "", func(*parser) {}, never),
+		value(group+".nodelay", func(c *Config) *bool { return &of(c).NoDelay }, flag()),
+		value(group+".keepalive", func(c *Config) *bool { return &of(c).KeepAlive }, flag()),
+		value(group+".sndbuf", func(c *Config) *int { return &of(c).SendBuffer }, optional(number(0, 1<<30))),
+		value(group+".recbuf", func(c *Config) *int { return &of(c).ReceiveBuffer }, optional(number(0, 1<<30))),
+		value(group+".linger.on", func(c *Config) *bool { return &of(c).Linger }, flag()),
+		value(group+".linger.timeout", func(c *Config) *time.Duration { return &of(c).LingerTime }, whole(time.Second, 0, time.Hour)),
+	}, lenient(
+		value(group+".backlog", func(c *Config) *int { return &of(c).Backlog }, optional(number(1, 1<<30))),
+		value(group+".tos", func(c *Config) *int { return &of(c).TypeOfService }, optional(number(0, 255))),
+		value(group+".send_timeout", func(c *Config) *time.Duration { return &of(c).SendTimeout },
+			optional(whole(time.Millisecond, time.Millisecond, day))),
+	)...)
 }
 
 func clusterKeys() []key {

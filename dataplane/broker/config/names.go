@@ -7,6 +7,8 @@ var pluginGroups = map[string]string{
 	"syslog":                       "log.syslog",
 	"kernel":                       "kernel",
 	"rabbitmq_prometheus":          "prometheus",
+	"rabbitmq_stomp":               "stomp",
+	"rabbitmq_web_stomp":           "web_stomp",
 	"rabbitmq_auth_backend_ldap":   "auth_ldap",
 	"rabbitmq_auth_backend_http":   "auth_http",
 	"rabbitmq_auth_backend_cache":  "auth_cache",
@@ -21,6 +23,9 @@ var confNames = map[string]string{
 	"definitions.local_path":        "definitions.local.path",
 	"definitions.hashing_algorithm": "definitions.hashing.algorithm",
 	"definitions.url":               "definitions.https.url",
+
+	"web_stomp.tcp_config": "web_stomp.tcp",
+	"web_stomp.ssl_config": "web_stomp.ssl",
 
 	"log_root":             "log.dir",
 	"log.console.enabled":  "log.console",

@@ -64,6 +64,7 @@ type parser struct {
 	addresses    []entry[string]
 	certificates certificateState
 	restrictions restrictionState
+	stomp        stompState
 }
 
 // entry is one value of a numbered list.

@@ -30,10 +30,13 @@ func (c *Config) SharedPorts() error {
 			uses = append(uses, use{"listeners.ssl", at})
 		}
 	}
+	for _, p := range c.Ports(c.Plugins) {
+		uses = append(uses, use{p.Key(), p.Listener})
+	}
 	var faults []error
 	for i, a := range uses {
 		for _, b := range uses[:i] {
-			ofClients := strings.HasPrefix(a.key, "listeners.") && strings.HasPrefix(b.key, "listeners.")
+			ofClients := strings.Contains(a.key, "listeners.") && strings.Contains(b.key, "listeners.")
 			if hosts := a.at.Host + " " + b.at.Host; ofClients && (hosts == ":: 0.0.0.0" || hosts == "0.0.0.0 ::") {
 				continue // each takes its own family
 			}

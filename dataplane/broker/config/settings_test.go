@@ -23,6 +23,7 @@ func checkSettings(t *testing.T, c *Config) {
 	want := *c
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
+		x.STOMP.DefaultPassword, x.STOMP.Web.TLS.Password = "", ""
 		l := &x.Auth.LDAP
 		l.LookupBind.Password, l.OtherBind.Password, l.TLS.Password, x.Auth.HTTPTLS.Password = "", "", "", ""
 	}

@@ -67,6 +67,7 @@ func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
 	}
 	c.replies.init(c)
 	c.meters.open(s.service.cfg.Traffic, c.vhost)
+	s.service.cfg.Traffic.Attribute(c.meters.all, info.ProtocolLabel(s.info.Protocol))
 	return c
 }
 

@@ -1,0 +1,172 @@
+package clients
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
+	"warren/dataplane/info"
+	"warren/dataplane/stomp"
+	"warren/dataplane/websocket"
+)
+
+// The ports of other protocols than AMQP 0-9-1 come and go with their plugins. A node serves without one that it cannot
+// have: an earlier release has ignored these settings, and an upgrade must not keep it from starting.
+
+// Port is such a port, and why it is not open; nil if it is.
+type Port struct {
+	config.Port
+	Err error
+
+	listener net.Listener
+}
+
+// Plugins are those of info.ProtocolPlugins that are enabled now.
+func (l *Listeners) Plugins() []string { return *l.plugins.Load() }
+
+// Ports are those that the node wants now.
+func (l *Listeners) Ports() []config.Port { return l.cfg.Ports(l.Plugins()) }
+
+func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
+	s := &l.cfg.STOMP
+	tcp, behindProxy, files := s.TCP, s.ProxyProtocol, l.files
+	if p.Web {
+		tcp, behindProxy, files = config.TCP{NoDelay: true, KeepAlive: true, Backlog: s.Web.Backlog}, s.Web.ProxyProtocol, l.webFiles
+	}
+	var proxied time.Duration
+	if behindProxy {
+		proxied = l.cfg.HandshakeTimeout
+	}
+	ln, err := l.listen(p.Listener, network(p.Listener, slices.Concat(s.Listeners, s.SSLListeners)), tcp, proxied)
+	if err != nil {
+		return nil, fmt.Errorf("open the port for %s: %w; free it, or set another with %s", p.Purpose(), err, p.Key())
+	}
+	if p.Secure {
+		ln = tls.NewListener(ln, files.ServerConfig())
+	}
+	if p.Web {
+		ln = websocket.NewListener(ln, websocket.Options{
+			Path: s.Web.Path, Subprotocols: stomp.Subprotocols(), Origins: s.Web.Origins, Binary: s.Web.Binary,
+			Compress: s.Web.Compress, MaxMessage: s.Web.MaxMessage,
+		})
+	}
+	return ln, nil
+}
+
+// protocolAt is what a port speaks.
+func (s *Server) protocolAt(p config.Port, v *serving) door.Protocol {
+	c := &s.cfg.Listeners.cfg.STOMP
+	protocol := &stomp.Config{
+		DefaultUser: c.DefaultUser, DefaultPassword: string(c.DefaultPassword), DefaultVHost: c.DefaultVHost,
+		TopicExchange: c.TopicExchange, NackRequeue: c.NackRequeue, ImplicitConnect: c.ImplicitConnect, CertLogin: c.CertLogin,
+		HTTPLogin: c.Web.HTTPLogin, LoginTimeout: c.LoginTimeout, MaxFrame: c.MaxFrame,
+	}
+	if product := v.amqp.Product(); !c.HideServer {
+		protocol.Server = product.Name + "/" + product.Version
+	}
+	if p.Web && c.Web.MaxConnections > 0 {
+		return limited{protocol, int64(c.Web.MaxConnections), &v.webSockets}
+	}
+	return protocol
+}
+
+// limited is a protocol with a limit of its own on connections.
+type limited struct {
+	door.Protocol
+	most int64
+	open *atomic.Int64
+}
+
+type limitedConn struct {
+	door.Conn
+	limited limited
+	client  *door.Client
+}
+
+// Attach implements door.Protocol.
+func (l limited) Attach(c *door.Client) door.Conn { return limitedConn{l.Protocol.Attach(c), l, c} }
+
+// Serve implements door.Conn.
+func (c limitedConn) Serve() {
+	defer c.limited.open.Add(-1)
+	if c.limited.open.Add(1) > c.limited.most {
+		c.client.Log.Warn("connection refused", "reason", "web_stomp.max_connections is reached")
+		return
+	}
+	c.Conn.Serve()
+}
+
+// setPorts closes the ports that are not wanted, and opens those that are not open yet. It is called by who changes.
+func (s *Server) setPorts(v *serving, wanted []config.Port) (faults error) {
+	var now []Port
+	for _, p := range *v.ports.Load() {
+		switch {
+		case p.listener == nil:
+		case slices.Contains(wanted, p.Port):
+			now = append(now, p)
+		default:
+			_ = p.listener.Close() // nothing is accepted any more either way
+		}
+	}
+	for _, want := range wanted {
+		if slices.ContainsFunc(now, func(p Port) bool { return p.Port == want }) {
+			continue
+		}
+		ln, err := s.cfg.Listeners.openPort(want)
+		now = append(now, Port{want, err, ln})
+		if err != nil {
+			s.cfg.Log.Error("clients of a protocol cannot connect", "protocol", want.Protocol(), "error", err)
+			faults = errors.Join(faults, err)
+			continue
+		}
+		protocol := s.protocolAt(want, v)
+		v.accepting.Go(func() { _ = v.amqp.Door.Serve(ln, protocol) }) // it returns when the listener is closed
+		s.logPort(want)
+	}
+	v.ports.Store(&now)
+	return faults
+}
+
+func (s *Server) logPort(p config.Port) {
+	about := []any{"protocol", p.Protocol(), "address", p.Address()}
+	if !slices.Contains(s.cfg.Listeners.cfg.Ports(nil), p) {
+		about = append(about, "reason", "its plugin is enabled; "+p.Key()+" sets another address")
+	}
+	s.cfg.Log.Info("serving STOMP clients", about...)
+}
+
+// Ports are those of other protocols that the node wants open now.
+func (s *Server) Ports() []Port {
+	if v := s.current(); v != nil {
+		return *v.ports.Load()
+	}
+	return nil
+}
+
+// SetPlugins enables these of info.ProtocolPlugins, and disables the others. The clients of a protocol that has no port
+// any more are closed. The error names the ports that cannot be opened.
+func (s *Server) SetPlugins(plugins []string) error {
+	defer s.change()()
+	s.cfg.Listeners.plugins.Store(&plugins)
+	v, wanted := s.serving, s.cfg.Listeners.Ports()
+	if v == nil {
+		return nil
+	}
+	var err error
+	if !v.suspended.Load() {
+		err = s.setPorts(v, wanted)
+	}
+	for _, c := range v.amqp.Connections() {
+		web := info.ProtocolLabel(c.Protocol) == info.ProtocolLabel(info.ProtocolWebSTOMP)
+		if c.Protocol != "" && !slices.ContainsFunc(wanted, func(p config.Port) bool { return p.Web == web }) {
+			v.amqp.CloseConnection(c.ID, "an operator has disabled the plugin of this protocol")
+		}
+	}
+	return err
+}

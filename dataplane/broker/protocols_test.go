@@ -1,0 +1,257 @@
+package broker
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/broker/clients"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// ruleTest is a node with the user app, who may do everything, and the queue q.
+type ruleTest struct {
+	*testing.T
+	*member
+	protocol string
+}
+
+var app = login{"app", "app", "/"}
+
+func (r ruleTest) try(l login) (speaker, error) { return speakers[r.protocol](r.member, l) }
+
+func (r ruleTest) connect() speaker {
+	r.Helper()
+	s, err := r.try(app)
+	check(r.T, err)
+	return s
+}
+
+func (r ruleTest) keepsOut(l login) {
+	r.Helper()
+	if _, err := r.try(l); err == nil {
+		r.Errorf("%s is let in", l.user)
+	}
+}
+
+func (r ruleTest) permit(configure, write, read string) {
+	r.do(&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Configure: configure, Write: write, Read: read}})
+}
+
+func (r ruleTest) gets(s speaker, want string) {
+	r.Helper()
+	if body, err := s.receive(); body != want {
+		r.Errorf("got %q, %v; want %q", body, err, want)
+	}
+}
+
+func (r ruleTest) adopt(a parameter.Adoption) {
+	r.do(&state.SetParameter{Vhost: "/", Component: state.ComponentAdoption, Name: state.AdoptionName, Value: a.JSON()})
+}
+
+// tokenKey signs the access tokens of the rules.
+var tokenKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+
+func (r ruleTest) token(life time.Duration) string {
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: tokenKey}, nil)
+	check(r.T, err)
+	token, err := jwt.Signed(signer).Claims(map[string]any{
+		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/*",
+	}).Serialize()
+	check(r.T, err)
+	return token
+}
+
+var toQ = letter{key: "q", body: "x"}
+
+// rules hold whichever protocol a client speaks.
+var rules = []struct {
+	name, conf string
+	test       func(r ruleTest)
+}{
+	{"logins", "", func(r ruleTest) {
+		r.do(&state.AddVhost{Name: "other"})
+		for _, l := range []login{{"app", "wrong", "/"}, {"nobody", "", "/"}, {"app", "app", "other"}, {"app", "app", "missing"}} {
+			r.keepsOut(l)
+		}
+		if sum, _ := r.Clients.Logins.Counts(); sum.Failed != 2 {
+			r.Errorf("%d failed logins are counted", sum.Failed)
+		}
+	}},
+	{"rights", "", func(r ruleTest) {
+		r.permit("^$", "^$", "^$")
+		fails(r.T, r.connect().declare("new"), "configure access to queue 'new'")
+		fails(r.T, r.connect().send(toQ), "write access to exchange 'amq.default'")
+		fails(r.T, r.connect().consume("q"), "read access to queue 'q'")
+	}},
+	{"topic rights", "", func(r ruleTest) {
+		r.do(&state.SetTopicPermission{Permission: state.TopicPermission{User: "app", Vhost: "/", Exchange: "amq.topic", Write: "^a", Read: "^a"}})
+		fails(r.T, r.connect().send(letter{exchange: "amq.topic", key: "b"}), "access to topic 'b'")
+		fails(r.T, r.connect().subscribe("b"), "access to topic 'b'")
+		s := r.connect()
+		check(r.T, errors.Join(s.subscribe("a"), s.send(letter{exchange: "amq.topic", key: "a", body: "x"})))
+		r.gets(s, "x")
+	}},
+	{"a right is taken away", "", func(r ruleTest) {
+		s := r.connect()
+		check(r.T, s.consume("q"))
+		r.permit(".*", ".*", "^$")
+		fails(r.T, s.ended(), "ACCESS_REFUSED")
+	}},
+	{"messages", "max_message_size = 10", func(r ruleTest) {
+		fails(r.T, r.connect().send(letter{key: "q", user: "guest"}), "user_id property set to 'guest'")
+		fails(r.T, r.connect().send(letter{key: "q", expiration: "soon"}), "invalid expiration 'soon'")
+		fails(r.T, r.connect().send(letter{key: "q", body: "eleven byte"}), "larger than configured max size 10")
+		s := r.connect()
+		check(r.T, errors.Join(s.send(letter{key: "q", body: "brief", expiration: "500"}), s.send(letter{key: "q", body: "x", user: "app"})))
+		time.Sleep(time.Second)
+		r.client().empties("q", "x")
+	}},
+	{"a full queue", "", func(r ruleTest) {
+		r.client().declare("full", roomForOne).publish("full", "fits")
+		fails(r.T, r.connect().send(letter{key: "full"}), "refused")
+	}},
+	{"reserved names", "", func(r ruleTest) { fails(r.T, r.connect().declare("amq.mine"), "reserved prefix") }},
+	{"connection_max", "connection_max = 2", func(r ruleTest) {
+		r.connect() // the other one has declared q
+		r.keepsOut(app)
+	}},
+	{"limits of users and virtual hosts", "", func(r ruleTest) {
+		r.connect()
+		for _, limit := range []string{state.LimitConnections, state.LimitChannels} {
+			r.do(&state.SetUserLimits{User: "app", All: true, Limits: []state.Limit{{Name: limit, Value: 1}}})
+			r.keepsOut(app)
+		}
+		r.do(&state.SetUserLimits{User: "app", All: true})
+		r.connect()
+		r.do(&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitConnections, Value: 3}}})
+		r.keepsOut(app)
+	}},
+	{"consumers of a channel", "consumer_max_per_channel = 1", func(r ruleTest) {
+		s := r.connect()
+		check(r.T, s.consume("q"))
+		fails(r.T, s.consume("q"), "reached maximum (1) of consumers")
+	}},
+	{"default prefetch and consumer timeout", "warren.default_prefetch.count = 1\nconsumer_timeout = 20000", func(r ruleTest) {
+		r.client().publish("q", "1", "2")
+		s := r.connect()
+		check(r.T, s.consume("q"))
+		r.gets(s, "1")
+		_, err := s.receive()
+		fails(r.T, err, "delivery acknowledgement on channel 1 timed out")
+		r.client().empties("q", "1", "2")
+	}},
+	{"alarms", "", func(r ruleTest) {
+		r.client().publish("q", "before")
+		reader, writer, sent := r.connect(), r.connect(), make(chan error, 1)
+		r.memory.Store(2 << 30)
+		until(r.T, "there is an alarm", func() bool { return r.Alarms.All() != 0 })
+		time.Sleep(time.Second)
+		go func() { sent <- writer.send(toQ) }()
+		check(r.T, reader.consume("q"))
+		r.gets(reader, "before")
+		time.Sleep(10 * time.Second)
+		blocked := func(c clients.Client) bool { return c.Connection.State == "blocked" }
+		if len(sent) > 0 || !slices.ContainsFunc(r.Clients.Server().Clients(), blocked) {
+			r.Fatal("the publisher is not blocked")
+		}
+		r.memory.Store(0)
+		check(r.T, next(r.T, sent))
+		r.gets(reader, "x")
+	}},
+	{"listed, counted and closed", "", func(r ruleTest) {
+		s := r.connect()
+		check(r.T, errors.Join(s.send(toQ), s.consume("q")))
+		r.gets(s, "x")
+		if !slices.ContainsFunc(r.Clients.Server().Clients(), func(c clients.Client) bool {
+			return c.Connection.User == "app" && info.ProtocolLabel(c.Connection.Protocol) == r.protocol &&
+				c.Channels[0].Consumers == 1 && c.Channels[0].Unacknowledged == 1
+		}) {
+			r.Errorf("the list is %+v", r.Clients.Server().Clients())
+		}
+		for _, p := range r.Traffic.Protocols() {
+			if (p.Messages.Count(info.Published) == 1) != (p.Protocol == r.protocol) {
+				r.Errorf("counted: %+v", p)
+			}
+		}
+		r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
+		fails(r.T, s.ended(), "go away")
+		r.client().empties("q", "x")
+	}},
+	{"a user is deleted", "", func(r ruleTest) {
+		s := r.connect()
+		r.do(&state.DeleteUser{Name: "app"})
+		fails(r.T, s.ended(), "user 'app' is deleted")
+	}},
+	{"a token expires", "auth_backends.1 = oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n" +
+		"auth_oauth2.algorithms.1 = EdDSA\nauth_oauth2.default_key = k\nauth_oauth2.signing_keys.k = KEYFILE", func(r ruleTest) {
+		s, err := r.try(login{"", r.token(time.Minute), "/"})
+		check(r.T, err)
+		check(r.T, s.consume("q"))
+		fails(r.T, s.ended(), "the access token has expired")
+	}},
+	{"maintenance", "", func(r ruleTest) {
+		s := r.connect()
+		check(r.T, r.Maintenance.Drain(r.Context()))
+		fails(r.T, s.ended(), "maintenance")
+		r.keepsOut(app)
+		check(r.T, r.Maintenance.Revive(r.Context()))
+		until(r.T, "the node serves", r.Serving)
+		s = r.connect()
+		r.Clients.Server().Suspend()
+		r.keepsOut(app)
+		check(r.T, errors.Join(s.send(toQ), r.ResumeListeners()))
+		r.connect()
+	}},
+	{"the gate", "", func(r ruleTest) {
+		r.client().publish("q", "withheld")
+		s := r.connect()
+		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Cutting})
+		fails(r.T, s.ended(), "is moving")
+		r.keepsOut(app)
+		r.adopt(parameter.Adoption{Phase: parameter.Settled, URIs: []string{"amqp://nowhere"}})
+		r.keepsOut(app)
+		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Settled, Withheld: []string{"q"}})
+		s = r.connect()
+		check(r.T, s.consume("q"))
+		if body, err := s.receive(); !errors.Is(err, errNothing) {
+			r.Errorf("a withheld queue gives %q, %v", body, err)
+		}
+	}},
+}
+
+func TestEveryProtocolMeetsTheRules(t *testing.T) {
+	if have := slices.Sorted(maps.Keys(speakers)); !slices.Equal(have, slices.Sorted(slices.Values(info.ProtocolLabels()))) {
+		t.Fatalf("the rules are tried with %v, and the protocols are %v", have, info.ProtocolLabels())
+	}
+	keyFile := filepath.Join(t.TempDir(), "key.pem")
+	public, err := x509.MarshalPKIXPublicKey(tokenKey.Public())
+	check(t, errors.Join(err, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600)))
+	for _, rule := range rules {
+		for _, protocol := range info.ProtocolLabels() {
+			t.Run(rule.name+"/"+protocol, func(t *testing.T) {
+				inCluster(t, 1, allPorts+strings.ReplaceAll(rule.conf, "KEYFILE", keyFile), func(t *testing.T, n []*member) {
+					r := ruleTest{t, n[0], protocol}
+					r.do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}})
+					r.permit(".*", ".*", ".*")
+					r.client().declare("q", rabbit.Table{})
+					rule.test(r)
+				})
+			})
+		}
+	}
+}

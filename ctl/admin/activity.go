@@ -20,6 +20,8 @@ type NodeActivity struct {
 	Traffic []info.Traffic `json:"traffic"`
 	Sizes   info.Sizes     `json:"sizes"`
 	Deaths  []info.Deaths  `json:"deaths"`
+	// Protocols is Traffic by the protocols of the clients.
+	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
 	// LastBackup is when the cluster's last complete backup was finished, in Unix seconds; 0: never.
 	LastBackup int64 `json:"last_backup"`
 }

@@ -85,6 +85,10 @@ type NodeStatus struct {
 	Witness     bool          `msgpack:"witness"`
 	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
 
+	// Plugins are those of info.ProtocolPlugins that are on. ClosedPorts says of each of their ports that cannot be opened why.
+	Plugins     []string `msgpack:"plugins,omitempty"`
+	ClosedPorts []string `msgpack:"closed_ports,omitempty"`
+
 	Knowledge Knowledge `msgpack:"knowledge"`
 
 	Processors       int           `msgpack:"processors"`

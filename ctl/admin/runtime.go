@@ -49,6 +49,15 @@ type Setting struct {
 	Value string `msgpack:"value"`
 }
 
+// SwitchPlugins opens and closes the ports of other protocols until the node stops. It returns NodeStatus.Plugins.
+const SwitchPlugins Query[PluginSwitch, []string] = "switch_plugins"
+
+// PluginSwitch names some of info.ProtocolPlugins.
+type PluginSwitch struct {
+	Enable  []string `msgpack:"enable"`
+	Disable []string `msgpack:"disable"`
+}
+
 // Switch is an argument that is on or off.
 type Switch struct {
 	On bool `msgpack:"on"`

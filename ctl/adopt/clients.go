@@ -26,8 +26,14 @@ type client struct {
 	User       string         `json:"user"`
 	Mechanism  string         `json:"auth_mechanism"`
 	Properties info.Arguments `json:"client_properties"`
+	Protocol   string         `json:"protocol"`
 	// via is "" for a client of its own; otherwise amqp.ViaMover, viaLink, or anything else for one that Warren passes through.
 	via string
+}
+
+// speaks reports whether the client's protocol has one of the names in its own, as "Web STOMP 1.2" has STOMP.
+func (c client) speaks(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(c.Protocol, name) })
 }
 
 // overview is what the old cluster says of itself.
@@ -46,11 +52,11 @@ func (o old) overview(ctx context.Context) (v overview, err error) {
 func (o old) clients(ctx context.Context) (all []client, err error) {
 	v, err := o.overview(ctx)
 	if err == nil && !v.NoStatistics {
-		err = o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"/connections?columns=name,user,auth_mechanism,client_properties", &all)
+		err = o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"/connections?columns=name,user,auth_mechanism,protocol,client_properties", &all)
 	}
 	var registered []client
 	if err == nil {
-		err = o.get(ctx, "connections?disable_stats=true&columns=name,vhost,user,auth_mechanism,client_properties", &registered)
+		err = o.get(ctx, "connections?disable_stats=true&columns=name,vhost,user,auth_mechanism,protocol,client_properties", &registered)
 	}
 	if err != nil {
 		return nil, err

@@ -125,9 +125,24 @@ func (e estate) findings() (all []finding) {
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
 		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
+	add("", e.fateOfSTOMPClients(), e.speaking("STOMP"))
+	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("MQTT", "AMQP 1", "stream"))
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all
+}
+
+// speaking names the clients of some protocols.
+func (e estate) speaking(protocols ...string) []string {
+	return pick(e.clients, func(c client) (string, bool) { return c.Name + " (" + c.Protocol + ")", c.speaks(protocols...) })
+}
+
+func (e estate) fateOfSTOMPClients() string {
+	if e.back {
+		return "STOMP clients are closed and cannot be passed through; point them to the old cluster afterwards"
+	}
+	return "STOMP clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find " +
+		"their queues and durable subscriptions at Warren's STOMP port afterwards"
 }
 
 func (e estate) fateOfStreamShovels() string {

@@ -21,7 +21,7 @@ const groupOperations = "Operations"
 func clientCommands() []command {
 	return []command{
 		listChannelsCommand(), listConnectionsCommand(), listConsumersCommand(), closeAllConnectionsCommand(),
-		closeAllUserConnectionsCommand(), closeConnectionCommand(),
+		closeAllUserConnectionsCommand(), closeConnectionCommand(), listSTOMPCommand(),
 	}
 }
 
@@ -87,6 +87,9 @@ func connectionColumns() []column[info.Connection] {
 		fixed("state", func(x x) any { return format.Atom(x.State) }),
 		fixed("channels", func(x x) any { return x.Channels }),
 		fixed("protocol", func(x x) any {
+			if name, version, ok := stompVersion(x); ok {
+				return format.Tuple{format.Atom(name), version}
+			}
 			if x.Protocol != "" {
 				return x.Protocol
 			}
@@ -110,7 +113,7 @@ func connectionColumns() []column[info.Connection] {
 
 func listConnectionsCommand() command {
 	return command{
-		name: "list_connections", tools: readOnly(), group: groupMonitoring, summary: "Shows the AMQP connections of the cluster, a row each",
+		name: "list_connections", tools: readOnly(), group: groupMonitoring, summary: "Shows the connections of the cluster, a row each",
 		usage:   "[--no-table-headers] [<column> ...] [--timeout <timeout>]",
 		details: []string{"<column>", columnNames(connectionColumns())}, guides: []string{"connections"},
 		most: anyNumber, running: true, check: checkColumns(connectionColumns()),

@@ -47,7 +47,7 @@ func (f *fakeNode) node() admin.Node {
 	return admin.NewHandlers(nil, []admin.Handler{
 		admin.Status.By(f.nodeStatus), admin.ClusterStatus.By(f.clusterStatus), admin.ListListeners.From(f.listListeners), admin.Stop.By(f.stop), admin.StopApp.By(f.stopApp),
 		admin.StartApp.By(f.startApp), admin.Reset.By(f.reset), admin.JoinCluster.By(f.joinCluster), admin.ForgetNode.By(f.forgetNode),
-		admin.OnlyCopies.By(f.onlyCopies),
+		admin.OnlyCopies.By(f.onlyCopies), admin.SwitchPlugins.By(f.switchPlugins),
 		admin.Forecast.By(func(context.Context, admin.Plan) (admin.StopOutcome, error) { return admin.StopOutcome{}, nil }),
 		admin.Drain.By(f.drain), admin.Revive.By(f.revive), admin.EnableFeature.By(f.enableFeature), admin.CriticalQueues.By(f.criticalQueues),
 		admin.QuorumCritical.By(func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{Counted: true}, nil }),

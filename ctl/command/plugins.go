@@ -42,7 +42,7 @@ func pluginCommands() []command {
 						return err
 					}
 				}
-				if missing := missingPlugins(c.args); len(missing) > 0 {
+				if missing := c.disabledPlugins(ctx, c.args); len(missing) > 0 {
 					return errorf(exitUnavailable, "%s not enabled on node %s. Enabled plugins and dependencies: %s",
 						pluginsAre(missing), c.node, strings.Join(info.Plugins(), ", "))
 				}
@@ -76,7 +76,7 @@ func pluginsAre(names []string) string {
 func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
 func missingPlugins(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(info.Plugins(), name) })
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(builtInPlugins(), name) })
 }
 
 // pluginStatus is the legend's text about the node, and the sign of a plugin: what is built in is enabled, and runs if the node does.
@@ -106,8 +106,16 @@ func listPlugins(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+	listed, on := c.enabledProtocols(ctx)
+	explicit = append(explicit, listed...)
+	off := func(name string) bool {
+		return slices.Contains(info.ProtocolPlugins(), name) && !slices.Contains(on, name) && !slices.Contains(explicit, name)
+	}
 	var names []string
-	for _, name := range info.Plugins() {
+	for _, name := range builtInPlugins() {
+		if off(name) && c.set["implicitly-enabled"] {
+			continue
+		}
 		if ok, err := m.Match(name); err != nil {
 			return errorf(exitUsage, "%v", err)
 		} else if ok && (!c.set["enabled"] || slices.Contains(explicit, name)) && (name != eventPlugin || slices.Contains(explicit, name)) {
@@ -131,8 +139,13 @@ func listPlugins(ctx context.Context, c *call) error {
 	}
 	for _, name := range names {
 		sign := sign
-		if !slices.Contains(explicit, name) {
+		switch {
+		case off(name):
+			sign = "[  ]"
+		case !slices.Contains(explicit, name):
 			sign = strings.ToLower(sign)
+		case slices.Contains(listed, name) && !slices.Contains(on, name):
+			sign = "[E ]"
 		}
 		lines = append(lines, fmt.Sprintf("%s %-*s %s", sign, width, name, Version))
 	}
@@ -157,7 +170,7 @@ func changePlugins(name, summary, doing string) command {
 					return err
 				}
 			}
-			if err := c.notePlugins(name != "disable"); err != nil || name != "disable" {
+			if err := c.notePlugins(ctx, name != "disable"); err != nil || name != "disable" {
 				return err
 			}
 			for _, p := range httpPlugins {
@@ -170,7 +183,7 @@ func changePlugins(name, summary, doing string) command {
 	}
 }
 
-// pluginsFile lists the plugins that are explicitly enabled, one in a line. A node looks only for eventPlugin in it.
+// pluginsFile lists the plugins that are explicitly enabled, one in a line. A node looks only for eventPlugin and protocols in it.
 func (c *call) pluginsFile() string {
 	if c.env.Etc == "" {
 		return ""
@@ -189,24 +202,33 @@ func (c *call) explicitPlugins() ([]string, error) {
 	return strings.Fields(string(text)), nil
 }
 
-// notePlugins remembers that the plugins of the command line are explicitly enabled, or are not.
-func (c *call) notePlugins(enabled bool) error {
+// notePlugins remembers that the plugins of the command line are explicitly enabled, or are not, and switches
+// the protocols among them.
+func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 	before, err := c.explicitPlugins()
 	if err != nil {
 		return err
 	}
-	now := slices.DeleteFunc(slices.Clone(info.Plugins()), func(name string) bool {
+	now := slices.DeleteFunc(builtInPlugins(), func(name string) bool {
 		if c.set["all"] || slices.Contains(c.args, name) {
 			return !enabled
 		}
 		return c.command.name == "set" || !slices.Contains(before, name)
 	})
-	if slices.Equal(now, before) {
-		return c.message("Plugin configuration unchanged.")
+	var unsaved error
+	text := "Plugin configuration unchanged."
+	if !slices.Equal(now, before) {
+		text = "The list of explicitly enabled plugins has changed. What is built in keeps working."
+		if len(protocolPlugins(c.args)) > 0 {
+			text = "The list of explicitly enabled plugins has changed."
+		}
+		if unsaved = os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644); unsaved != nil {
+			// Only the protocols depend on it, so a container's start script must not fail here for the others.
+			text = "Plugin configuration unchanged: " + unsaved.Error()
+		}
 	}
-	if err := os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {
-		// Nothing but the next list depends on it, so a container's start script must not fail here.
-		return c.message("Plugin configuration unchanged: " + err.Error())
+	if err := c.switchProtocols(ctx, unsaved); err != nil {
+		return err
 	}
-	return c.message("The list of explicitly enabled plugins has changed. What is built in keeps working.")
+	return c.message(text)
 }

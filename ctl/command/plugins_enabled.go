@@ -28,22 +28,15 @@ var (
 	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
 )
 
-// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange if that is among them, and returns
-// a warning for each one whose function Warren lacks, and for each port that is open without its plugin. The error is a trust store whose
+// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange and STOMP if they are among them,
+// and returns a warning for each one whose function Warren lacks, and for each port that is open without its plugin. The error is a trust store whose
 // directory is not named.
 func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
-	source, text := "environment variable RABBITMQ_ENABLED_PLUGINS", env.Getenv("RABBITMQ_ENABLED_PLUGINS")
-	listed := text != ""
-	if !listed {
-		source = enabledPluginsFile(s.ConfigFile, env)
-		content, err := os.ReadFile(source)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
-		}
-		listed, text = err == nil, erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
+	source, names, listed, err := rabbitPlugins(s.ConfigFile, env)
+	if err != nil {
+		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
 	}
-	names := pluginName.FindAllString(text, -1)
-	if slices.Contains(names, trustStorePlugin) && len(s.Config.SSLListeners) > 0 && s.Config.ClientTLS.TrustStore == "" {
+	if slices.Contains(names, trustStorePlugin) && len(s.Config.SSLListeners)+len(s.Config.STOMP.SSLListeners) > 0 && s.Config.ClientTLS.TrustStore == "" {
 		return nil, fmt.Errorf("%s: %s without trust_store.directory is not supported; name the directory with the trusted certificates",
 			source, trustStorePlugin)
 	}
@@ -57,7 +50,21 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	}
 	own, _ := (&call{env: env}).explicitPlugins() // rabbitmq-plugins reports a list that cannot be read
 	s.Config.EventExchange = slices.Contains(names, eventPlugin) || slices.Contains(own, eventPlugin)
+	s.Config.Plugins = protocolPlugins(slices.Concat(names, own))
 	return warnings, nil
+}
+
+// rabbitPlugins reads the plugins that RabbitMQ would start, and says from where. listed is false if nothing names any.
+func rabbitPlugins(configFile string, env Env) (source string, names []string, listed bool, err error) {
+	if text := env.Getenv("RABBITMQ_ENABLED_PLUGINS"); text != "" {
+		return "environment variable RABBITMQ_ENABLED_PLUGINS", pluginName.FindAllString(text, -1), true, nil
+	}
+	source = enabledPluginsFile(configFile, env)
+	content, err := os.ReadFile(source)
+	if errors.Is(err, os.ErrNotExist) {
+		return source, nil, false, nil
+	}
+	return source, pluginName.FindAllString(erlangComment.ReplaceAllString(string(textfile.Decode(content)), ""), -1), err == nil, err
 }
 
 // httpPlugins are the plugins that open a port in RabbitMQ, each with those that depend on it.
@@ -108,10 +115,10 @@ func enabledPluginsFile(configFile string, env Env) string {
 
 func whyNoPlugin(name string) string {
 	for _, p := range []struct{ part, protocol string }{
-		{"mqtt", "MQTT"}, {"stomp", "STOMP"}, {"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
+		{"mqtt", "MQTT"}, {"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
 	} {
 		if strings.Contains(name, p.part) {
-			return fmt.Sprintf("Warren speaks AMQP 0-9-1 only, so clients of %s cannot connect", p.protocol)
+			return fmt.Sprintf("Warren speaks AMQP 0-9-1 and STOMP only, so clients of %s cannot connect", p.protocol)
 		}
 	}
 	return "Warren has no plugins, and this function is not built in"

@@ -53,7 +53,7 @@ type Report struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm", "majority_endangered",
-	"node_starting", "node_maintenance", "node_suspended", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
+	"node_starting", "node_maintenance", "node_suspended", "port_closed", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }

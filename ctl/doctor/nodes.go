@@ -178,6 +178,7 @@ func (e *examination) nodes() {
 		if answers && !e.Cluster.Knowledge.Stale {
 			e.partitions(n, status.Knowledge)
 		}
+		e.closedPorts(n.Name, status)
 	}
 }
 
@@ -260,5 +261,15 @@ func (e *examination) alarms() {
 			}
 			e.add(f)
 		}
+	}
+}
+
+func (e *examination) closedPorts(node string, status admin.NodeStatus) {
+	for _, why := range status.ClosedPorts {
+		e.add(admin.Finding{
+			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: "STOMP clients cannot connect to " + node,
+			Cause: "The node has failed to " + why + ".",
+			Cure:  "When the port is free, have the node try again.", Command: Command("rabbitmqctl", node, "resume_listeners"),
+		})
 	}
 }

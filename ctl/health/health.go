@@ -26,6 +26,10 @@ var protocolAliases = map[string][]string{
 	"http":             {"http1", "http1.1", "http_api", "management", "management_ui", "ui"},
 	"http/prometheus":  {"prometheus"},
 	"https/prometheus": {"prometheus/ssl", "prometheus/tls"},
+	"stomp":            {"stomp1.0", "stomp1.1", "stomp1.2", "stomp10", "stomp11", "stomp12"},
+	"stomp/ssl":        {"stomps", "stomp/tls", "stomp+tls", "stomp+ssl"},
+	"http/web-stomp":   {"web-stomp", "web_stomp"},
+	"https/web-stomp":  {"web-stomp/tls", "web-stomp/ssl", "web-stomp+tls", "web-stomp+ssl", "web_stomp/tls", "web_stomp/ssl"},
 	"clustering":       {"cli", "distribution"},
 }
 

@@ -185,7 +185,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 		}
 		return out
 	}
-	out.nodeFigures = &nodeFigures{}
+	out.nodeFigures, out.EnabledPlugins = &nodeFigures{}, append(out.EnabledPlugins, s.Plugins...)
 	for _, silence := range s.Knowledge.Unreachable {
 		if _, runs := statuses[silence.Node]; runs {
 			out.Partitions = append(out.Partitions, silence.Node)

@@ -52,6 +52,7 @@ var (
 
 // global sends what concerns all of the node's clients.
 func (c *collector) global(f figures) {
+	c.protocols(f)
 	var all info.Messages
 	for _, t := range f.Traffic {
 		if !t.OfExchange {
@@ -84,6 +85,22 @@ func (c *collector) global(f figures) {
 		}
 		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", kind))
 		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", kind))
+	}
+}
+
+// protocols sends what RabbitMQ's metrics do not tell apart: those count STOMP as amqp091.
+func (c *collector) protocols(f figures) {
+	connections := map[string]float64{}
+	for _, conn := range f.clients.Connections {
+		connections[info.ProtocolLabel(conn.Protocol)]++
+	}
+	for _, p := range f.Protocols {
+		protocol, count := label("protocol", p.Protocol), func(of ...info.Deed) float64 { return float64(p.Messages.Count(of...)) }
+		c.sendAs("warren_protocol_connections", "Connections of clients of the protocol", connections[p.Protocol], protocol)
+		c.sendAs("warren_protocol_messages_received_total", "Messages that clients of the protocol have published",
+			count(info.Published), protocol)
+		c.sendAs("warren_protocol_messages_delivered_total", "Messages delivered to clients of the protocol",
+			count(info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck), protocol)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, error) {
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
-	out.Deaths = a.n.Traffic.Deaths.All()
+	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
 	if a.web != nil {
 		for c, n := range a.web.tally.Read() {
 			out.Events = append(out.Events, admin.EventCount{Counter: c, Count: n})

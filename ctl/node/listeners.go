@@ -2,12 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"sync"
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 	"warren/metadata/state"
@@ -34,7 +37,39 @@ func (a *adapter) listeners() []info.Listener {
 			out = append(out, a.listener(l, "amqp/ssl", purposeAMQPS))
 		}
 	}
+	for _, p := range a.ports() {
+		if p.Err == nil {
+			out = append(out, a.listener(p.Listener, p.Protocol(), p.Purpose()))
+		}
+	}
 	return append(out, a.web.open()...)
+}
+
+// ports are those of other protocols than AMQP 0-9-1, while the node serves clients.
+func (a *adapter) ports() []clients.Port {
+	if s := a.n.Clients.Server(); s != nil && s.Serving() {
+		return s.Ports()
+	}
+	return nil
+}
+
+// closedPorts says why clients of other protocols cannot connect.
+func (a *adapter) closedPorts() (reasons []string) {
+	for _, p := range a.ports() {
+		if p.Err != nil {
+			reasons = append(reasons, p.Err.Error())
+		}
+	}
+	return reasons
+}
+
+// switchPlugins returns the plugins whose protocols the node serves afterwards.
+func (a *adapter) switchPlugins(_ context.Context, q admin.PluginSwitch) ([]string, error) {
+	err := a.n.SwitchPlugins(q.Enable, q.Disable)
+	if err != nil && !errors.Is(err, broker.ErrNotUp) {
+		return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+	}
+	return a.n.Plugins(), refusal(err)
 }
 
 func (a *adapter) listener(l config.Listener, protocol, purpose string) info.Listener {

@@ -104,6 +104,10 @@ func (p process) certificates() (out []admin.Certificate) {
 		out = append(out, ownCertificates("amqp/ssl", l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
 		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
 	}
+	for _, l := range c.STOMP.SSLListeners {
+		out = append(out, ownCertificates("stomp/ssl", l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
+		out = append(out, certificatesIn("stomp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
+	}
 	overHTTP := func(protocol string, h config.HTTP) {
 		if h.SSL.Port != 0 {
 			out = append(out, ownCertificates(protocol, h.SSL.Port, h.TLS.CertFile, h.TLS.KeyFile, h.TLS.Password)...)
@@ -112,6 +116,7 @@ func (p process) certificates() (out []admin.Certificate) {
 	}
 	overHTTP("https", c.Management.HTTP)
 	overHTTP("https/prometheus", c.Prometheus.HTTP)
+	overHTTP("https/web-stomp", c.STOMP.Web.HTTP)
 	return out
 }
 

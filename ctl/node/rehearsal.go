@@ -29,6 +29,9 @@ func checkHosts(cfg *config.Config) (faults error) {
 	if !cfg.Witness {
 		needed = slices.Concat(needed, cfg.Listeners, cfg.SSLListeners)
 	}
+	for _, p := range cfg.Ports(cfg.Plugins) {
+		needed = append(needed, p.Listener)
+	}
 	for _, l := range needed {
 		// The kernel decides as for the listener, and nothing can connect to this socket.
 		socket, err := net.ListenPacket("udp", net.JoinHostPort(l.Host, "0"))

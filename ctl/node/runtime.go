@@ -40,6 +40,7 @@ func (a *adapter) runtimeHandlers() []admin.Handler {
 		}),
 		admin.Logins.From(a.logins), admin.ResetLogins.By(a.resetLogins), admin.TrackLoginSources.By(a.trackLoginSources),
 		admin.Activity.By(a.activity), admin.Series.From(a.series), admin.SuspendListeners.By(a.suspendListeners), admin.ResumeListeners.By(a.resumeListeners),
+		admin.SwitchPlugins.By(a.switchPlugins),
 	}
 }
 

@@ -28,6 +28,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		Name: a.cfg.Node, Version: a.cfg.Version, RabbitMQ: a.rabbitVersion(), GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
 		PID: os.Getpid(), Uptime: a.n.Uptime(), Running: a.n.Ready() || a.n.Maintenance.Active() && a.n.Paused() == "",
 		State: "running", Maintenance: a.n.Maintenance.Active(), Suspended: a.suspended(), Witness: a.cfg.Config.Witness,
+		Plugins: a.n.Plugins(), ClosedPorts: a.closedPorts(),
 		DataDir: a.cfg.DataDir, RaftDir: filepath.Join(a.cfg.DataDir, "raft"),
 		MemoryTotal: mem.Sys - mem.HeapReleased,
 		MemoryBreakdown: []admin.MemoryShare{

@@ -17,7 +17,7 @@ const clientName = (c) => [link(to(['connections', c.name]), c.user_provided_nam
 class Connections extends ListView {
   title = 'Connections';
   word = 'connection';
-  fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at'];
+  fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'protocol', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at'];
   from = () => 'connections';
   more = ({ query }) => ({ match_provided_name: !!query.name });
   key = (c) => c.name;
@@ -28,6 +28,7 @@ class Connections extends ListView {
     { head: 'User', sort: 'user', cell: (c) => c.user },
     { head: 'State', sort: 'state', from: 's', cell: (c) => status(stateKinds[c.state] ?? 'off', c.state) },
     { head: 'Node', sort: 'node', from: 'm', cell: (c) => c.node },
+    { head: 'Protocol', sort: 'protocol', from: 'l', cell: (c) => c.protocol },
     { head: 'TLS', sort: 'ssl', from: 'l', cell: (c) => (c.ssl ? 'yes' : h('span', { class: 'zero' }, 'no')) },
     { head: 'Channels', sort: 'channels', number: true, cell: (c) => figure(c.channels) },
     { head: 'From client', sort: 'recv_oct_details.rate', number: true, from: 'm', cell: (c) => bytes(c.recv_oct_details.rate) + '/s' },
@@ -58,7 +59,7 @@ class Connection extends View {
         ? table(channelColumns().slice(0, -1), channels, { key: (ch) => ch.name, label: 'Channels' }) : empty('No channel is open', null)),
       panel('Client', {}, inside(facts([
         ['Address', `${c.peer_host}:${c.peer_port}`], ['Node', link(to(['nodes', c.node]), c.node)], ['TLS', c.ssl ? `${c.ssl_protocol}, ${c.ssl_cipher}` : 'no'],
-        ['Certificate', c.peer_cert_subject], ['Login', c.auth_mechanism], ['Heartbeat', c.timeout ? `${c.timeout} s` : 'off'],
+        ['Protocol', c.protocol], ['Certificate', c.peer_cert_subject], ['Login', c.auth_mechanism], ['Heartbeat', c.timeout ? `${c.timeout} s` : 'off'],
         ['Received', bytes(c.recv_oct)], ['Sent', bytes(c.send_oct)], ...Object.entries(properties).map(([k, v]) => [k, asText(v)]),
         ['Capabilities', isTable(capabilities)
           ? Object.keys(capabilities).filter((k) => capabilities[k]).map((k) => k.replaceAll('_', ' ')).join(', ') : capabilities],

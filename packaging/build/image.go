@@ -127,8 +127,10 @@ func (r release) assemble(p platform, layer v1.Layer) (v1.Image, error) {
 			Env: []string{
 				"PATH=/usr/local/bin", "HOME=/var/lib/rabbitmq", "RABBITMQ_MNESIA_BASE=/var/lib/rabbitmq/warren", "RABBITMQ_LOGS=-",
 			},
-			Volumes:      map[string]struct{}{"/var/lib/rabbitmq": {}},
-			ExposedPorts: map[string]struct{}{"5671/tcp": {}, "5672/tcp": {}, "15672/tcp": {}, "15692/tcp": {}, "25672/tcp": {}},
+			Volumes: map[string]struct{}{"/var/lib/rabbitmq": {}},
+			ExposedPorts: map[string]struct{}{
+				"5671/tcp": {}, "5672/tcp": {}, "15672/tcp": {}, "15674/tcp": {}, "15692/tcp": {}, "25672/tcp": {}, "61613/tcp": {},
+			},
 			Healthcheck: &v1.HealthConfig{
 				Test: []string{"CMD", "rabbitmq-diagnostics", "-q", "check_running"}, Interval: 30 * time.Second, Timeout: 20 * time.Second,
 				StartPeriod: time.Minute, Retries: 3,

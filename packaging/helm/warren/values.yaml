@@ -30,6 +30,16 @@ tls:
   # Clients must use TLS.
   only: false
 
+# STOMP on port 61613, and with tls.secret on 61614.
+stomp:
+  enabled: false
+
+# STOMP over WebSocket on port 15674, and with tls.secret on 15673.
+webStomp:
+  enabled: false
+  # The pages that may connect, such as https://shop.example.com. Without any, all may.
+  allowOrigins: []
+
 persistence:
   size: 10Gi
   storageClass: "" # the cluster's default

@@ -15,3 +15,23 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{- define "warren.secret" -}}
 {{ .Values.auth.existingSecret | default (include "warren.name" .) }}
 {{- end }}
+
+{{/* The ports of STOMP that are open, as a map of their names. */}}
+{{- define "warren.stompPorts" -}}
+{{- if (.Values.stomp).enabled }}
+{{- if not .Values.tls.only }}
+stomp: 61613
+{{- end }}
+{{- if .Values.tls.secret }}
+stomps: 61614
+{{- end }}
+{{- end }}
+{{- if (.Values.webStomp).enabled }}
+{{- if not .Values.tls.only }}
+web-stomp: 15674
+{{- end }}
+{{- if .Values.tls.secret }}
+web-stomp-tls: 15673
+{{- end }}
+{{- end }}
+{{- end }}

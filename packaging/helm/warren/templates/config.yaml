@@ -22,6 +22,13 @@ data:
     listeners.tcp = none
     {{- end }}
     {{- end }}
+    {{- $keys := dict "stomp" "stomp.listeners.tcp.1" "stomps" "stomp.listeners.ssl.1" "web-stomp" "web_stomp.tcp.port" "web-stomp-tls" "web_stomp.ssl.port" }}
+    {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+    {{ get $keys $name }} = {{ $port }}
+    {{- end }}
+    {{- range $i, $origin := (.Values.webStomp).allowOrigins }}
+    web_stomp.allow_origins.{{ add1 $i }} = {{ $origin }}
+    {{- end }}
     {{- with .Values.config }}
     {{- . | trim | nindent 4 }}
     {{- end }}

@@ -26,6 +26,11 @@ spec:
       targetPort: amqps
       appProtocol: amqps
     {{- end }}
+    {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+    - name: {{ $name }}
+      port: {{ $port }}
+      targetPort: {{ $name }}
+    {{- end }}
     - name: management
       port: 15672
       targetPort: management

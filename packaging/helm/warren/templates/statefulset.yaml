@@ -120,6 +120,10 @@ spec:
             - name: amqps
               containerPort: 5671
             {{- end }}
+            {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+            - name: {{ $name }}
+              containerPort: {{ $port }}
+            {{- end }}
             - name: management
               containerPort: 15672
             - name: prometheus

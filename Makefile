@@ -17,7 +17,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
-	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
+	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
@@ -50,7 +50,7 @@ test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -timeout 20m ./...
 
 ci-test: ## run the slower tests with real processes (build tag ci)
-	.ci/need /usr/sbin/slapd=slapd
+	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp
 	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
@@ -155,7 +155,7 @@ manifests: $(KUBERNETES)/bin/helm ## write packaging/kubernetes/warren.yaml anew
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: ## drive the web console in a headless browser, against a live cluster
-	.ci/need chromium=chromium,fonts-inter
+	.ci/need chromium=chromium,fonts-inter node=nodejs npm
 	PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
 
 clean: ## remove what was built, and the data of local clusters
@@ -164,7 +164,7 @@ clean: ## remove what was built, and the data of local clusters
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
 # ones come first.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated adopt adopt-large)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp adopt adopt-large)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -172,6 +172,9 @@ compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink tho
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration
+
+compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration
 
 compare-adopt-large: build ## the same with QUEUES (3,000) queues and MESSAGES (a million) messages, and measure the pauses
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run TestAdoptLarge ./integration

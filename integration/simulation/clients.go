@@ -31,7 +31,11 @@ type clients struct {
 func (s *clients) start(seeds *rand.Rand) {
 	for i, r := range s.t.Routes {
 		rng := fork(seeds)
-		s.senders.Go(func() { s.publish(fmt.Sprint("p", i), r, rng) })
+		publish := s.publish
+		if r.STOMP {
+			publish = s.sendFrames
+		}
+		s.senders.Go(func() { publish(fmt.Sprint("p", i), r, rng) })
 		if r.Latecomer != "" {
 			rng := fork(seeds)
 			s.senders.Go(func() { s.comeLate(&r, rng) })
@@ -47,6 +51,8 @@ func (s *clients) start(seeds *rand.Rand) {
 func (s *clients) serve(q *Queue, rng *rand.Rand) {
 	switch {
 	case q.Bridged:
+	case q.STOMP:
+		s.subscribe(q, rng)
 	case q.Stream:
 		s.readStream(q, rng)
 	case q.SingleActive:
@@ -186,7 +192,7 @@ func (b *batch) transaction(ctx context.Context, rng *rand.Rand) error {
 }
 
 // gather waits for a delivery and takes what follows at once, one more than there may be at most.
-func gather(ctx context.Context, in <-chan rabbit.Delivery, most int) (ds []rabbit.Delivery, ok bool) {
+func gather[T any](ctx context.Context, in <-chan T, most int) (ds []T, ok bool) {
 	var quiet <-chan time.Time
 	for len(ds) <= most {
 		select {
@@ -218,24 +224,31 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 		if err != nil {
 			return
 		}
-		slowness := oneOf(rng, 10*time.Millisecond, time.Second, 8*time.Second)
-		for open := true; open; {
-			var ds []rabbit.Delivery
-			ds, open = gather(ctx, in, prefetch)
-			for i := range ds {
-				s.delivered(q, session, &ds[i], i+1, prefetch, 0)
-			}
-			// A consumer that keeps up hides losses: it has the message before the fault comes.
-			if s.ctx.Err() == nil && rng.IntN(3) == 0 {
-				_ = sleep(ctx, upTo(rng, slowness))
-			}
-			for i := range ds {
-				if s.settle(q, session, &ds[i], rng) != nil {
-					return
-				}
+		s.work(ctx, q, session, prefetch, rng, func(ctx context.Context) ([]rabbit.Delivery, bool) { return gather(ctx, in, prefetch) })
+	})
+}
+
+// work notes and settles what a consumer of any protocol gets, until its connection ends.
+func (s *clients) work(
+	ctx context.Context, q *Queue, session, prefetch int, rng *rand.Rand, receive func(context.Context) ([]rabbit.Delivery, bool),
+) {
+	slowness := oneOf(rng, 10*time.Millisecond, time.Second, 8*time.Second)
+	for open := true; open; {
+		var ds []rabbit.Delivery
+		ds, open = receive(ctx)
+		for i := range ds {
+			s.delivered(q, session, &ds[i], i+1, prefetch, 0)
+		}
+		// A consumer that keeps up hides losses: it has the message before the fault comes.
+		if s.ctx.Err() == nil && rng.IntN(3) == 0 {
+			_ = sleep(ctx, upTo(rng, slowness))
+		}
+		for i := range ds {
+			if s.settle(q, session, &ds[i], rng) != nil {
+				return
 			}
 		}
-	})
+	}
 }
 
 func (s *clients) event(kind Kind, q *Queue, session int, d *rabbit.Delivery) Event {

@@ -113,6 +113,7 @@ func (c *Cluster) build(prefix string, rng *rand.Rand) {
 	for i := range o.Nodes {
 		conf := config.Default()
 		conf.MemoryLimit, conf.Peers, conf.LoopbackUsers = config.Limit{Absolute: memoryLimit}, peers, nil
+		conf.STOMP.Listeners = []config.Listener{{Port: stompPort}}
 		if o.Configure != nil {
 			o.Configure(conf)
 		}

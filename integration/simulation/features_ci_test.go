@@ -12,7 +12,7 @@ import (
 // TestFeatureHistories plays histories that have only one of the named routes, so that faults meet it often. SEED=, SEEDS= and FAULTS= are
 // those of TestHistories.
 func TestFeatureHistories(t *testing.T) {
-	for _, r := range slices.Concat(newer.Routes, bridged.Routes) {
+	for _, r := range slices.Concat(newer.Routes, bridged.Routes, spoken.Routes) {
 		if r.Name == "" {
 			continue
 		}

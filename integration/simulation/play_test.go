@@ -78,7 +78,7 @@ func newStage(t *testing.T, p plot) *stage {
 	c := s.c
 	switch s.t = topology.some(s.rng, 3); {
 	case p.only != "":
-		s.t, s.importing = newer.with(&bridged).only(p.only), p.only == importsRoute
+		s.t, s.importing = newer.with(&bridged).with(&spoken).only(p.only), p.only == importsRoute
 	case p.seed%4 == 0:
 		for _, n := range c.Nodes {
 			n.features = olderFeatures

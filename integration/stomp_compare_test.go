@@ -57,7 +57,9 @@ func TestSTOMPAdoption(t *testing.T) {
 				if f == nil || string(f.Body) != want {
 					t.Fatalf("at %s: got %+v, want %q", address, f, want)
 				}
-				hasAll(t, f.Header.Get("destination"), "/topic/prices.")
+				if address == ours { // RabbitMQ shows the exchange through which a message has come back
+					hasAll(t, f.Header.Get("destination"), "/topic/prices.")
+				}
 			case <-time.After(hang):
 				t.Fatalf("at %s: %q does not come", address, want)
 			}

@@ -56,6 +56,7 @@ type Outbound struct {
 	tuned     connectionTuneOk
 	timeout   time.Duration
 	budget    *Budget
+	local     bool
 	maxHeader int // the largest content header that the broker takes
 	workers   sync.WaitGroup
 	done      chan struct{}
@@ -73,7 +74,8 @@ type Outbound struct {
 // Connect logs in over nc, which it closes if it fails. The caller bounds the handshake with a deadline on nc. A refusal is an *Error.
 func Connect(nc net.Conn, l Login) (*Outbound, error) {
 	c := &Outbound{
-		nc: nc, timeout: l.CallTimeout, budget: l.Budget, fr: frameReader{br: bufio.NewReaderSize(nc, readSize), max: maxOutboundFrame},
+		nc: nc, timeout: l.CallTimeout, budget: l.Budget, local: l.Local,
+		fr:   frameReader{br: bufio.NewReaderSize(nc, readSize), max: maxOutboundFrame},
 		done: make(chan struct{}), pending: make(chan struct{}, 1), channels: map[uint16]*OutboundChannel{},
 	}
 	c.drained = sync.NewCond(&c.mu)

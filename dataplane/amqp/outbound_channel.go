@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"warren/dataplane/large"
 )
 
 // maxOutboundBody is the largest message that any version of RabbitMQ accepts.
@@ -268,6 +270,9 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 	case in != nil && p.typ == frameBody && in.message.Properties != nil && in.got+uint64(len(p.body)) <= in.size:
 		in.got += uint64(len(p.body))
 		if !in.dropped {
+			if body := in.message.Body; in.got > uint64(cap(body)) {
+				in.message.Body = large.Append(make([]byte, 0, large.Room(int64(in.got), int64(in.size))), body)
+			}
 			in.message.Body = append(in.message.Body, p.body...)
 		}
 	default:

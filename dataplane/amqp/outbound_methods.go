@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"warren/dataplane/large"
 )
 
 // ErrUnsendable is wrapped by errors about a name or a message that the protocol cannot carry. The channel stays open.
@@ -177,6 +179,9 @@ func (ch *OutboundChannel) Publish(m Content, mandatory bool) error {
 	}
 	c.send(ch.id, &basicPublish{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Mandatory: mandatory})
 	c.out = appendHeaderFrame(c.out, ch.id, len(m.Body), m.Properties)
+	if size := len(m.Body); size > maxOutboundBuffer { // growing frame by frame would take five times the memory
+		c.out = large.Append(make([]byte, 0, len(c.out)+size+(size/room+1)*frameOverhead), c.out)
+	}
 	for rest := m.Body; len(rest) > 0; rest = rest[min(room, len(rest)):] {
 		start := len(c.out)
 		c.out = closeFrame(append(openFrame(c.out, frameBody, ch.id), rest[:min(room, len(rest))]...), start)

@@ -1,6 +1,10 @@
 package amqp
 
-import "sync/atomic"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 // A prefetch count bounds how many deliveries an OutboundChannel holds, and says nothing of their size. A window bounds
 // their bytes: the connection is not read while the window is full, so the rest waits at the broker.
@@ -10,20 +14,50 @@ const (
 	MaxWindow = 32 << 20
 	// minWindow is what a window may hold however much the others do, so that no stuck one stops them.
 	minWindow = 256 << 10
+	// longestTurn is for how long a message beyond the budget keeps the next such message waiting, if it is stuck.
+	longestTurn = 5 * time.Second
+	// lookAgain is how often a window that waits for other windows, or for memory, looks whether it may go on.
+	lookAgain = 20 * time.Millisecond
 )
 
 // Budget is the memory that the windows of a node share.
 type Budget struct {
 	// Limit is its size in bytes.
 	Limit func() int64
+	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
+	Short func() bool
 	held  atomic.Int64
+
+	mu        sync.Mutex
+	turn      *Window // that has last taken a message beyond the limit, and still holds it
+	turnBegan time.Time
+}
+
+// takeTurn reports whether an empty window may take a message for which the budget has no room. Such messages go one
+// after the other, since each costs several times its size while it moves.
+func (b *Budget) takeTurn(w *Window) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.turn != nil && time.Since(b.turnBegan) < longestTurn {
+		return false
+	}
+	b.turn, b.turnBegan = w, time.Now()
+	return true
+}
+
+func (b *Budget) endTurn(w *Window) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.turn == w {
+		b.turn = nil
+	}
 }
 
 // Held is how many bytes the windows hold.
 func (b *Budget) Held() int64 { return b.held.Load() }
 
 // Window counts the bytes of a channel's deliveries until its user releases them. An empty window takes one message of
-// any size.
+// any size, when it is its turn.
 //
 // An answer comes behind the deliveries that the broker has sent before. So while one is awaited, the window takes
 // twice its size, and beyond that overflows: this and all later deliveries are thrown away unacknowledged, and the
@@ -36,6 +70,7 @@ type Window struct {
 	// Guarded by ch.conn.mu.
 	held       int64
 	overflowed bool
+	starved    bool // a delivery waits for the end of a memory alarm
 }
 
 // Size is what a message counts in a Window.
@@ -79,6 +114,13 @@ func (w *Window) Overflowed() bool {
 	return w.overflowed
 }
 
+// Starved reports whether a delivery waits because the node has a memory alarm.
+func (w *Window) Starved() bool {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	return w.starved
+}
+
 // Close releases all that the window holds. Later deliveries are thrown away.
 func (w *Window) Close() {
 	w.ch.conn.mu.Lock()
@@ -90,7 +132,9 @@ func (w *Window) Close() {
 
 func (w *Window) add(bytes int64) {
 	w.held += bytes
-	w.budget.held.Add(bytes)
+	if w.budget.held.Add(bytes); w.held == 0 {
+		w.budget.endTurn(w)
+	}
 }
 
 // fits reports whether a delivery has room in a window that is enlarged by a factor.
@@ -105,9 +149,21 @@ func (w *Window) fits(bytes, factor int64) bool {
 // admit waits until a delivery has room, and says whether to keep it. The connection's reader calls it with conn.mu held.
 func (w *Window) admit(bytes int64) bool {
 	c := w.ch.conn
-	for !w.overflowed && w.ch.usable() == nil && c.awaited == 0 && !w.fits(bytes, 1) {
-		c.drained.Wait()
+	for !w.overflowed && w.ch.usable() == nil && c.awaited == 0 {
+		if !w.fits(bytes, 1) {
+			c.drained.Wait()
+			continue
+		}
+		w.starved = !c.local && w.budget.Short != nil && w.budget.Short()
+		within := w.held+bytes <= minWindow || w.budget.Held()+bytes <= w.budget.Limit()
+		if !w.starved && (within || w.budget.takeTurn(w)) {
+			break
+		}
+		c.mu.Unlock()
+		time.Sleep(lookAgain)
+		c.mu.Lock()
 	}
+	w.starved = false
 	if w.overflowed || w.ch.usable() != nil || !w.fits(bytes, 2) {
 		w.overflowed = true
 		notify(w.ch.news)

@@ -195,6 +195,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},
 		Accounts: n.Accounts, LoopbackUsers: n.cfg.LoopbackUsers, Go: inc.tasks.Go, Fail: inc.cancel,
+		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/federation"
@@ -194,6 +195,8 @@ func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgre
 const transferShare = 0.2
 
 func (n *Node) transferBytes() int64 { return int64(transferShare * float64(n.Alarms.MemoryLimit())) }
+
+func (n *Node) shortOfMemory() bool { return n.Alarms.Own()&alarms.Memory != 0 }
 
 // changesJobs says whether a node may have other jobs after a change.
 func changesJobs(c state.Change) bool {

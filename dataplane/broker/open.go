@@ -184,7 +184,7 @@ func Start(cfg Config) (*Node, error) {
 		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
-	n.transfers = &amqp.Budget{Limit: n.transferBytes}
+	n.transfers = &amqp.Budget{Limit: n.transferBytes, Short: n.shortOfMemory}
 	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}

@@ -214,3 +214,70 @@ func TestShovelReadsAStreamThatHasLostItsLastMessage(t *testing.T) {
 		})
 	}
 }
+
+// A start that moves on with the time or the stream counts from the first attempt, also if that moves nothing.
+func TestShovelKeepsARelativeStart(t *testing.T) {
+	for start, want := range map[string][]string{"2s": {"1", "2"}, "last": {"old", "1", "2"}} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("events", rabbit.Table{"x-queue-type": "stream"})
+			c.publish("events", "older", "old")
+			time.Sleep(time.Minute)
+			n[0].do(&state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s", Value: `{` + sourceHere +
+				`,"src-queue":"events","src-consumer-args":{"x-stream-offset":"` + start + `"},` +
+				`"dest-uri":"amqp://","dest-queue":"ha.to","dest-predeclared":true}`})
+			time.Sleep(20 * time.Second)
+			c.publish("events", "1", "2")
+			time.Sleep(20 * time.Second)
+			c.declare("ha.to", nil).empties("ha.to", want...)
+		})
+	}
+}
+
+// The messages that a shovel holds may be what the memory alarm is about, so the alarm must not keep it from publishing them.
+func TestShovelEmptiesItselfDuringAMemoryAlarm(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "vm_memory_high_watermark.absolute = 40MiB", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
+			large := func(i int) string { return fmt.Sprint(i, strings.Repeat(" ", 3<<20)) }
+			c.publish("ha.to", "in the way")
+			c.publish("from", large(1), large(2))
+			setShovel(n, source+`,"src-queue":"from"`)
+			awaitBlockedShovel(n)
+			n[0].memory.Store(2 << 30)
+			until(t, "there is an alarm", n[0].shortOfMemory)
+			takes := func(want string) {
+				t.Helper()
+				if d := c.take("ha.to"); d.Ack(false) != nil || string(d.Body) != want {
+					t.Fatalf("got %.12q, want %.12q", d.Body, want)
+				}
+			}
+			takes("in the way")
+			takes(large(1))
+			if source == sourceElsewhere {
+				until(t, "the shovel says why it waits", func() bool { return strings.Contains(n[0].shovelStatus().Reason, "this node is low on memory") })
+				c.empties("ha.to")
+				n[0].memory.Store(0)
+			}
+			takes(large(2))
+		})
+	}
+}
+
+func TestLargeMessagesOfShovelsTakeTurns(t *testing.T) {
+	inCluster(t, 1, "vm_memory_high_watermark.absolute = 10MiB", func(t *testing.T, n []*member) {
+		const size = 2<<20 + 1 // more than all windows may hold together
+		c := n[0].client().declare("ha.to", roomForOne)
+		c.publish("ha.to", "in the way")
+		for _, name := range numbered(3) {
+			c.declare(name, nil).publish(name, strings.Repeat(" ", size))
+		}
+		for _, name := range numbered(3) {
+			n[0].do(&state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: name,
+				Value: `{` + sourceHere + `,"src-queue":"` + name + `","dest-uri":"amqp://","dest-queue":"ha.to"}`})
+		}
+		if time.Sleep(3 * time.Second); n[0].transfers.Held()/size != 1 {
+			t.Errorf("the shovels hold %d bytes at once", n[0].transfers.Held())
+		}
+		until(t, "a stuck shovel does not stop the others", func() bool { return n[0].transfers.Held()/size == 3 })
+	})
+}

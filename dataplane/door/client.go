@@ -245,16 +245,25 @@ func (c *Client) LogEnd(failure *Error, err error) {
 
 // AwaitAlarm holds the reader of a publish while publishers are blocked.
 func (c *Client) AwaitAlarm() {
-	for a := c.door.alarm.Load(); a != nil && c.Context.Err() == nil; a = c.door.alarm.Load() {
+	for a := c.alarm(); a != nil && c.Context.Err() == nil; a = c.alarm() {
 		c.block(a.reason)
 		select {
 		case <-a.over:
 		case <-c.Context.Done():
 		}
-		if c.door.alarm.Load() == nil {
+		if c.alarm() == nil {
 			c.block("")
 		}
 	}
+}
+
+// alarm is nil unless one holds for this client.
+func (c *Client) alarm() *alarm {
+	a := c.door.alarm.Load()
+	if a != nil && a.spares && c.Local != nil && c.Info.Resends() {
+		return nil
+	}
+	return a
 }
 
 // block notes why the client is not read; "": it is read again.

@@ -59,7 +59,8 @@ type Door struct {
 // alarm is why publishers are blocked.
 type alarm struct {
 	reason string
-	over   chan struct{}
+	over   chan struct{} // closed when it ends, or holds for other clients
+	spares bool          // the node's own jobs
 }
 
 // New makes a door; Serve gives it listeners.
@@ -204,14 +205,22 @@ func (d *Door) snapshot() []*Client {
 
 // Block stops taking publishes: a connection that publishes is not read any more, and is told the reason if it can take
 // it. Unblock ends that. Connections that only consume go on.
-func (d *Door) Block(reason string) {
+func (d *Door) Block(reason string) { d.raise(&alarm{reason: reason}) }
+
+// BlockAllButJobs is Block for a node that is itself short of memory. Its shovels, links and movers go on, because only
+// their publishes free the memory of the messages that they hold.
+func (d *Door) BlockAllButJobs(reason string) { d.raise(&alarm{reason: reason, spares: true}) }
+
+func (d *Door) raise(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	over := make(chan struct{})
-	if old := d.alarm.Load(); old != nil {
-		over = old.over
+	old := d.alarm.Load()
+	if a.over = make(chan struct{}); old != nil && old.spares == a.spares {
+		a.over = old.over
 	}
-	d.alarm.Store(&alarm{reason: reason, over: over})
+	if d.alarm.Store(a); old != nil && old.over != a.over {
+		close(old.over)
+	}
 }
 
 // Unblock ends what Block began; without Block it does nothing.

@@ -243,6 +243,13 @@ func (a *Alarms) All() (sum Set) {
 	return sum
 }
 
+// Own is what this node is short of.
+func (a *Alarms) Own() Set {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.byNode[a.cfg.Self]
+}
+
 // Alarm is a resource that a node is short of: Memory or Free disk space.
 type Alarm struct{ Node, Resource string }
 

@@ -1,7 +1,7 @@
 package bridge
 
 import (
-	"fmt"
+	"errors"
 	"sync"
 	"time"
 
@@ -11,10 +11,11 @@ import (
 // alarmEvery is how often a run looks whether its destination blocks publishers, beside each of its own steps.
 const alarmEvery = time.Second
 
-// alarmWatch reports a destination that blocks publishers. It has a goroutine, because the run itself then waits in a
+// alarmWatch reports an alarm that holds the run up. It has a goroutine, because the run itself then waits in a
 // write to the socket.
 type alarmWatch struct {
 	refused func(error)
+	source  *amqp.Window
 
 	mu          sync.Mutex
 	destination *amqp.Outbound
@@ -53,10 +54,15 @@ func (w *alarmWatch) start() (stop func()) {
 
 // report needs the lock.
 func (w *alarmWatch) report() (blocked bool) {
-	alarm := w.destination.Blocked()
+	var alarm string
+	if reason := w.destination.Blocked(); reason != "" {
+		alarm = "the destination blocks publishers: " + reason
+	} else if w.source.Starved() {
+		alarm = "this node is low on memory, and takes no messages from the source"
+	}
 	if alarm != "" && alarm != w.reported {
 		w.reported = alarm
-		w.refused(fmt.Errorf("the destination blocks publishers: %s", alarm))
+		w.refused(errors.New(alarm))
 	}
 	return alarm != ""
 }

@@ -94,6 +94,7 @@ func (f *Flow) Run(ctx context.Context) error {
 	defer func() { r.to.Close() }()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
+	r.alarm.source = r.held
 	r.take(f.Got, false)
 	if err := r.subscribe(); err != nil {
 		return err

@@ -46,6 +46,8 @@ type Config struct {
 	Accounts *accounts.Checker
 	// LoopbackUsers may only connect from this machine.
 	LoopbackUsers []string
+	// SpareJobs, if not nil, is asked during an alarm; see door.Door.BlockAllButJobs.
+	SpareJobs func() bool
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
 	// Fail ends the node's incarnation: a listener has failed.
@@ -188,10 +190,13 @@ func (s *Server) Follow() {
 	if s.serving == nil {
 		return
 	}
-	if alarm := s.cfg.Node.Alarm(); alarm != "" {
-		s.serving.amqp.Block(alarm)
-	} else {
+	switch alarm := s.cfg.Node.Alarm(); {
+	case alarm == "":
 		s.serving.amqp.Unblock()
+	case s.cfg.SpareJobs != nil && s.cfg.SpareJobs():
+		s.serving.amqp.BlockAllButJobs(alarm)
+	default:
+		s.serving.amqp.Block(alarm)
 	}
 }
 

@@ -76,6 +76,20 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 	return 0, nil
 }
 
+// StreamStart returns the offset at which a consumer with an x-stream-offset begins now; end if it has nothing to read yet.
+func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
+	var got []amqp.Received
+	err := c.Do(func(ch *amqp.OutboundChannel) (err error) {
+		got, err = messagesFrom(ctx, ch, name, start, StreamPatience)
+		return err
+	})
+	if err != nil || len(got) == 0 {
+		return end, err
+	}
+	first, _ := Offset(&got[0])
+	return min(first, end), nil
+}
+
 // StreamMessage returns the message at an offset before a stream's end; nil if the stream has lost or removed it.
 func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqp.Received, error) {
 	var got []amqp.Received

@@ -242,8 +242,8 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
-// enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position that
-// starts at the end replicates that offset first, or the next node would skip what is published until it takes over.
+// enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position whose
+// start moves on with the stream or the time replicates its offset first, or its next attempt would skip messages.
 func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
 	s.cursor = &streamCursor{name: s.streamName(queue)}
@@ -263,12 +263,19 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 				state.FeatureRelease3))
 	}
 	_, named := start.(string)
-	atEnd := start == nil || start == "next" || start == "last" && end == 0
+	atEnd := start == nil || start == "next" || named && start != "first" && end == 0
 	switch {
 	case unknown && (start == nil || named): // these starts move on with the stream or with the time
 		at.Next, at.Last = 0, 0
 	case !sameStream(at.Source, s.cursor.name) && atEnd && end != unknownEnd:
 		at.Next, at.Last = end, 0
+	case !sameStream(at.Source, s.cursor.name) && named && !atEnd && start != "first":
+		if at.Next, err = s.from.StreamStart(ctx, queue, start, end); err != nil {
+			return nil, fmt.Errorf("find the start %q in stream '%s': %w", start, queue, err)
+		}
+		if at.Last = 0; at.Next == unknownEnd {
+			return args, nil
+		}
 	case !sameStream(at.Source, s.cursor.name):
 		return args, nil // the first delivery tells where that is
 	}

@@ -50,6 +50,23 @@ func StoredMembers(dir, self, addr string) ([]Member, error) {
 	return out, nil
 }
 
+// RecoveredTerm is the term of the last entry that Recover has found in dir. Of two logs, the one with the higher term
+// is the newer, however long the other is.
+func RecoveredTerm(dir string) (uint64, error) {
+	s, err := openStored(dir, "", "")
+	if err != nil {
+		return 0, err
+	}
+	snapshots, err := s.List()
+	if err = errors.Join(err, s.Close()); err != nil {
+		return 0, fmt.Errorf("list the snapshots of the metadata in %s: %w", dir, err)
+	}
+	if len(snapshots) == 0 {
+		return 0, fmt.Errorf("the metadata in %s were not recovered", dir)
+	}
+	return snapshots[0].Term, nil
+}
+
 // Found makes a node without data, which does not run, the only member of a new group.
 func Found(dir, self, addr string) error {
 	// A term that it heard of may be there, with which Raft would not begin.

@@ -27,6 +27,8 @@ type Backup struct {
 	FromData    bool      `json:"from_data,omitempty"`
 	Finished    time.Time `json:"finished"`
 	VHosts      []string  `json:"vhosts,omitempty"` // sorted; empty: all
+	// Index is the Raft index of the metadata of a backup from data directories.
+	Index uint64 `json:"index,omitempty"`
 	// Missing are the queues whose messages are not in the backup, or not all of them.
 	Missing     []Missing       `json:"missing,omitempty"`
 	Queues      []Queue         `json:"queues"`

@@ -34,6 +34,8 @@ type Pruned struct {
 	Spared []Spared
 	// Damaged are the backups that were complete, and are not counted.
 	Damaged []error
+	// Surpassed are the backups that are not counted because an earlier one is ahead of them.
+	Surpassed []*Surpassed
 	// Earlier has the name of each cluster, by its ID, that has backups and did not make the newest one.
 	Earlier map[string]string
 	Files   int // data files that were removed
@@ -150,10 +152,8 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
 	recent := s.complete < r.Keep
-	lacking := map[Name]bool{}
-	for _, m := range b.Missing {
-		lacking[m.Name] = true
-	}
+	lacking := b.lacking()
+	surpassed := d.Surpassing(b, nil)
 	var damage error
 	var last []Name
 	for i := range b.Queues {
@@ -165,9 +165,10 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 		if err != nil {
 			damage = err
 		}
-		if err != nil || lacking[q.Name] {
+		if err != nil || lacking[q.Name] || surpassed != nil {
 			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasSome(q) {
-				last, s.partly[q.ID] = append(last, q.Name), true
+				last = append(last, q.Name)
+				s.partly[q.ID] = surpassed == nil // or else an earlier one has the better part
 			}
 			continue
 		}
@@ -177,6 +178,8 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 		s.whole[q.ID] = true
 	}
 	switch {
+	case recent && surpassed != nil:
+		p.Surpassed = append(p.Surpassed, surpassed)
 	case recent && b.Complete() && damage != nil:
 		p.Damaged = append(p.Damaged, fmt.Errorf("backup %s does not count: %w", b.ID, damage))
 	case recent && b.Complete():

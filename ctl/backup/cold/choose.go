@@ -11,6 +11,7 @@ import (
 // queueCopy is a data directory's copy of a queue.
 type queueCopy struct {
 	snapshot.Survey
+	dir   *dataDir
 	store backingqueue.Queue
 	// gaps are the positions at which the copy may lack messages that the queue had.
 	gaps snapshot.Set

@@ -62,7 +62,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", path, n.metadataFault))
 		}
 	}
-	slices.SortStableFunc(nodes, func(a, b *dataDir) int { return cmp.Compare(b.index(), a.index()) })
+	slices.SortStableFunc(nodes, newestFirst)
 	if len(nodes) == 0 || nodes[0].metadata == nil {
 		return nil, fmt.Errorf("no data directory has metadata that can be read: %q", out.Notes)
 	}
@@ -79,6 +79,9 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		return nil, err
 	}
 	out.Written, out.Copied, out.Finished = written, out.Messages(), time.Now().UTC().Truncate(time.Second)
+	if better := dir.Surpassing(out.Backup, nil); better != nil {
+		out.Notes = append(out.Notes, better.String())
+	}
 	return out, dir.Commit(out.Backup)
 }
 
@@ -86,6 +89,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: s.ClusterID(), ClusterName: s.ClusterName(), FromData: true, Queues: []archive.Queue{},
+		Index:        s.Index(),
 		Predecessors: node.Predecessors(s),
 		VHosts:       slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
 	}
@@ -118,9 +122,10 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	slices.SortFunc(queues, func(a, b admin.BackupQueue) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
 	})
+	proof := newEvidence(nodes)
 	for i, record := range queues {
 		q := archive.Queue{Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves}
-		lacks, err := copyQueue(ctx, w, nodes, &q)
+		lacks, err := copyQueue(ctx, w, proof, &q)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
@@ -132,6 +137,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		}
 	}
 	out.Missing = append(out.Missing, nameless(nodes)...)
+	out.Missing = append(out.Missing, proof.unheardOf()...)
 	return nil
 }
 
@@ -155,14 +161,14 @@ func nameless(nodes []*dataDir) (missing []archive.Missing) {
 }
 
 // copyQueue stores the messages of a queue from its best copies, and says why it may lack some.
-func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *archive.Queue) (lacks string, err error) {
+func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archive.Queue) (lacks string, err error) {
 	var copies []*queueCopy
 	defer func() {
 		for _, c := range copies {
 			err = errors.Join(err, c.store.Close())
 		}
 	}()
-	for _, n := range nodes {
+	for _, n := range proof.dirs {
 		c, err := n.openCopy(q.ID)
 		if err != nil {
 			return "", fmt.Errorf("open its copy in %s: %w", n.path, err)
@@ -178,7 +184,9 @@ func copyQueue(ctx context.Context, w *archive.Writer, nodes []*dataDir, q *arch
 	if q.Next = copies[0].Next; len(doubt) > 0 {
 		lacks = "no copy in the data directories is both synchronised and undamaged"
 	} else if !endIsKnown(copies) {
-		lacks = "its newest copy is from a damaged journal, so it is not known whether later messages are missing"
+		lacks = endUnknown
+	} else {
+		lacks = proof.doubt(proof.queues[q.ID], copies)
 	}
 	for _, p := range pieces {
 		for left := p.positions; len(left) > 0; {

@@ -1,6 +1,7 @@
 package cold
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -26,6 +27,8 @@ type dataDir struct {
 	// metadata is nil if they cannot be read, and metadataFault says why.
 	metadata      *state.State
 	metadataFault error
+	term          uint64             // of the last entry in their log
+	members       []raftstore.Member // of their group
 	store         *store.Store
 	queues        map[backingqueue.ID]bool
 	// doubt says why the directory may lack its newest messages; empty: it does not.
@@ -46,10 +49,7 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	if running(path) {
 		return nil, errors.New("its node is running; stop it, use a snapshot of its volume, or back up without --from-data")
 	}
-	raft := filepath.Join(scratch, "raft")
-	if d.metadataFault = os.CopyFS(raft, os.DirFS(filepath.Join(path, "raft"))); d.metadataFault == nil {
-		d.metadata, d.metadataFault = raftstore.Recover(raft, d.identity.Node, "localhost:0", d.identity.Cluster)
-	}
+	d.metadataFault = d.readMetadata(filepath.Join(scratch, "raft"))
 	messages := filepath.Join(scratch, "queues")
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
@@ -68,6 +68,31 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 		d.doubt = "its journal is missing"
 	}
 	return d, nil
+}
+
+// readMetadata recovers a copy of the metadata, which it makes in raft.
+func (d *dataDir) readMetadata(raft string) (err error) {
+	const address = "localhost:0"
+	if err := os.CopyFS(raft, os.DirFS(filepath.Join(d.path, "raft"))); err != nil {
+		return err
+	}
+	if d.members, err = raftstore.StoredMembers(raft, d.identity.Node, address); err != nil {
+		return err
+	}
+	metadata, err := raftstore.Recover(raft, d.identity.Node, address, d.identity.Cluster)
+	if err != nil {
+		return err
+	}
+	if d.term, err = raftstore.RecoveredTerm(raft); err != nil {
+		return err
+	}
+	d.metadata = metadata
+	return nil
+}
+
+// newestFirst orders directories as Raft orders logs: a leader that was cut off may have the longest one.
+func newestFirst(a, b *dataDir) int {
+	return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index(), a.index()))
 }
 
 // running reports whether a process holds the lock of a data directory.
@@ -99,7 +124,7 @@ func (d *dataDir) openCopy(id uint64) (*queueCopy, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &queueCopy{store: q, openEnded: d.doubt != "" || recovery.More}
+	c := &queueCopy{dir: d, store: q, openEnded: d.doubt != "" || recovery.More}
 	replica, err := mirror.New(mirror.Config{Queue: backingqueue.ID(id), Durable: true, Store: q, Recovery: recovery})
 	if err == nil {
 		c.Survey, err = snapshot.Look(replica)

@@ -103,17 +103,26 @@ func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
 			r.Queues = append(r.Queues, q)
 		case !q.Durable: // its copy ended with the node's process
 			r.Queues = append(r.Queues, q)
-		case !wasUp, q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch:
-			// A master counts as synchronised whatever it holds. The log does not say whether its promotion was committed,
-			// so the recovery may be what carries it out.
-			r.Incomplete = append(r.Incomplete, q)
-		case q.Status == state.QueueRunning && m.Synchronised, q.Status == state.QueueDown && q.Vouches(self):
+		case wasUp && HoldsConfirmed(q, self):
 			r.Complete++
 		default:
 			r.Incomplete = append(r.Incomplete, q)
 		}
 	}
 }
+
+// HoldsConfirmed reports whether metadata from a disk vouch that a node's copy has all that the queue has confirmed.
+func HoldsConfirmed(q *state.Queue, node string) bool {
+	if PromotedWithLoss(q) {
+		return false
+	}
+	m, _ := q.Member(node)
+	return q.Status == state.QueueRunning && m.Synchronised || q.Status == state.QueueDown && q.Vouches(node)
+}
+
+// PromotedWithLoss reports whether the queue's last promotion counted a loss. A master counts as synchronised whatever
+// it holds, and a log on a disk does not say whether its promotion was committed.
+func PromotedWithLoss(q *state.Queue) bool { return q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch }
 
 // Preview says what Recover would do, and changes nothing: it recovers a copy of the node's metadata.
 func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {

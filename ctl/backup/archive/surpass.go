@@ -1,0 +1,68 @@
+package archive
+
+import (
+	"fmt"
+	"slices"
+)
+
+// The ID of a backup from data directories says when they were read, and nothing about their age.
+
+// Surpassed says that an earlier backup has more of a queue than a later one from data directories.
+type Surpassed struct {
+	ID, By string
+	Queue  Name
+}
+
+// String is the note for the operator.
+func (s *Surpassed) String() string {
+	return fmt.Sprintf("backup %s is from data directories that are behind the earlier backup %s for %s", s.ID, s.By, s.Queue)
+}
+
+// Surpassing finds the newest backup before b that is ahead of it in one of the wanted queues, or in any if wanted is
+// nil. The result is nil if there is none that can be read, or b is not from data directories.
+func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
+	if !b.FromData {
+		return nil
+	}
+	next := map[uint64]uint64{}
+	for i := range b.Queues {
+		next[b.Queues[i].ID] = b.Queues[i].Next
+	}
+	lacking := b.lacking()
+	ids, _ := d.IDs() // the caller has listed them, too, and has reported an error
+	for _, id := range slices.Backward(ids) {
+		if id >= b.ID {
+			continue
+		}
+		old, _, err := d.Load(id)
+		if err != nil || old.Cluster != b.Cluster {
+			continue
+		}
+		oldLacking := old.lacking()
+		for _, q := range old.Queues {
+			if !b.Covers(q.VHost) || wanted != nil && !wanted(q.Name) {
+				continue
+			}
+			reached, has := next[q.ID]
+			further := has && q.Next > max(reached, 1)
+			fuller := has && q.Next == reached && len(q.Blocks) > 0 && lacking[q.Name] && !oldLacking[q.Name]
+			newer := !has && b.Index > 0 && q.ID > b.Index
+			if further || fuller || newer {
+				return &Surpassed{ID: b.ID, By: id, Queue: q.Name}
+			}
+		}
+		if !old.FromData && old.Complete() && len(old.VHosts) == 0 {
+			break // it has all that earlier ones could say
+		}
+	}
+	return nil
+}
+
+// lacking are the names in Missing.
+func (b *Backup) lacking() map[Name]bool {
+	names := map[Name]bool{}
+	for _, m := range b.Missing {
+		names[m.Name] = true
+	}
+	return names
+}

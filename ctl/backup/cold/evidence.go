@@ -1,0 +1,142 @@
+package cold
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/backup/archive"
+	"warren/dataplane/broker/offline"
+	"warren/metadata/state"
+)
+
+// A copy cannot know what its queue has confirmed after it dropped out. Only the metadata know which copies stayed.
+
+const endUnknown = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
+	"or has no digests, like those of releases before 0.3"
+
+// evidence is what the newest metadata say about the directories.
+type evidence struct {
+	dirs   []*dataDir // newest first
+	queues map[uint64]*state.Queue
+	// lastDeclared is the Raft index of the newest queue.
+	lastDeclared uint64
+	// unheard are the voters whose metadata are lacking, if they are a majority: they may have gone on alone.
+	unheard []string
+}
+
+func newEvidence(dirs []*dataDir) *evidence {
+	e := &evidence{dirs: dirs, queues: map[uint64]*state.Queue{}, unheard: unheardMajority(dirs)}
+	for _, q := range dirs[0].metadata.Queues() {
+		e.queues[q.ID] = q
+		e.lastDeclared = max(e.lastDeclared, q.ID)
+	}
+	return e
+}
+
+func unheardMajority(dirs []*dataDir) (unheard []string) {
+	voters := 0
+	for _, m := range dirs[0].members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if !slices.ContainsFunc(dirs, func(d *dataDir) bool { return d.identity.Node == m.Name && d.metadata != nil }) {
+			unheard = append(unheard, m.Name)
+		}
+	}
+	if len(unheard) <= voters/2 {
+		return nil
+	}
+	return unheard
+}
+
+func (e *evidence) wentOn() string {
+	return fmt.Sprintf("no directory has the metadata of %s, which are a majority and may have gone on alone",
+		strings.Join(e.unheard, ", "))
+}
+
+// unheardOf stands for the queues that a majority may have declared without the directories.
+func (e *evidence) unheardOf() []archive.Missing {
+	if len(e.unheard) == 0 {
+		return nil
+	}
+	name := archive.Name{Name: fmt.Sprintf("number %d or higher", e.dirs[0].index()+1)}
+	return []archive.Missing{{Name: name, Reason: "there may be newer queues: " + e.wentOn()}}
+}
+
+// doubt says why the copies may lack messages that the queue has confirmed; empty: one of them has all.
+func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
+	if offline.PromotedWithLoss(q) {
+		return "a copy that was not synchronised became its master, so confirmed messages may be missing"
+	}
+	var vouching []string
+	for _, m := range q.Members {
+		if offline.HoldsConfirmed(q, m.Node) {
+			vouching = append(vouching, m.Node)
+		}
+	}
+	reason := "the newest metadata know no copy that has all confirmed messages"
+	if len(vouching) > 0 {
+		reason = fmt.Sprintf("its copies here had fallen out of sync; the newest metadata say that all confirmed "+
+			"messages are on %s, and no directory has such a copy", strings.Join(vouching, ", "))
+	}
+	for _, c := range copies {
+		switch node := c.dir.identity.Node; {
+		case !slices.Contains(vouching, node) && !e.stoppedLast(q, c, copies):
+		case c.openEnded:
+			reason = endUnknown
+		case e.outdated(q, c):
+			reason = fmt.Sprintf("%s is not the directory that %s had last, according to the newest metadata", c.dir.path, node)
+		case len(e.unheard) > 0 && !everyMemberHas(q, copies):
+			reason = "it is not known whether its copies here stayed in sync: " + e.wentOn()
+		default:
+			return ""
+		}
+	}
+	return reason
+}
+
+// outdated reports whether the metadata speak of a later state of the node's disk than the copy's, or of another disk.
+func (e *evidence) outdated(q *state.Queue, c *queueCopy) bool {
+	d := c.dir
+	m, _ := q.Member(d.identity.Node)
+	incarnation := m.Incarnation
+	for _, p := range q.LastSynchronised {
+		if p.Node == m.Node && q.Status == state.QueueDown {
+			incarnation = p.Incarnation
+		}
+	}
+	switch {
+	case d.identity.Up > 0 && d.identity.Up < incarnation, d.identity.Incarnation < incarnation:
+		return true
+	case c.Next <= 1 && d.identity.Up > incarnation && !d.store.CompleteSince(incarnation): // it may have begun anew
+		return true
+	case d.metadata == nil:
+		return false
+	}
+	// A node that was still a member has heard of its own entry into the view, and of the queues declared since.
+	return d.index() < m.JoinIndex || m.Synchronised && !d.identity.Closed && d.index() < e.lastDeclared
+}
+
+// stoppedLast reports whether the nodes were stopped and copied one after the other, and the copy's node came last.
+// Its log ends with its own departure, and the backup is of that moment.
+func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy) bool {
+	d := c.dir
+	m, _ := q.Member(d.identity.Node)
+	if d != e.dirs[0] || c != copies[0] || !d.identity.Closed || len(e.dirs) == 1 || q.Status != state.QueueRunning ||
+		m.State != state.MemberAway || m.Incarnation != d.identity.Incarnation || !everyMemberHas(q, copies) {
+		return false
+	}
+	// Each of the others was stopped, too, and has been started again since.
+	return !slices.ContainsFunc(e.dirs[1:], func(other *dataDir) bool {
+		record, _ := d.metadata.Node(other.identity.Node)
+		return !other.identity.Closed || record == nil || record.Incarnation <= other.identity.Incarnation
+	})
+}
+
+func everyMemberHas(q *state.Queue, copies []*queueCopy) bool {
+	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {
+		return !slices.ContainsFunc(copies, func(c *queueCopy) bool { return c.dir.identity.Node == m.Node })
+	})
+}

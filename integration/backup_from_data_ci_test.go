@@ -1,0 +1,51 @@
+//go:build ci
+
+package integration
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
+	t.Parallel()
+	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
+	keep := func(node int, name string) {
+		if err := os.CopyFS(filepath.Join(p.root, name), os.DirFS(c.DataDir(node))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Ctl(1, "set_policy", "ha", "^", fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`,
+		c.Name(1), c.Name(2)))
+	declareQueue(t, c, 1, "orders")
+	awaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", inSync(1))
+	publishOrders(t, c, 1, 0, 20)
+	c.Kill(2)
+	keep(2, "mirror")
+	publishOrders(t, c, 1, 20, 50)
+	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
+	c.Kill(1)
+	c.Kill(3)
+	keep(1, "master")
+	keep(1, "emptied")
+	keep(3, "third")
+	if err := os.RemoveAll(filepath.Join(p.root, "emptied", "queues")); err != nil {
+		t.Fatal(err)
+	}
+
+	const create = "warren backup create /backup/rescue --from-data "
+	p.says(p.shell(c, create+"/mnt/master /mnt/third", 0), "is complete: 50 messages")
+	p.says(p.shell(c, create+"/mnt/mirror /mnt/master", 0), "is complete: 50 messages")
+	p.says(p.shell(c, create+"/mnt/mirror /mnt/third", 69), "fallen out of sync")
+	p.says(p.shell(c, create+"/mnt/emptied /mnt/mirror /mnt/third", 69), "fallen out of sync")
+	p.says(p.shell(c, create+"/mnt/mirror", 69), "it is not known whether its copies here stayed in sync", "newer queues")
+
+	p.says(p.shell(c, "warren backup create /backup/nightly --from-data /mnt/mirror /mnt/third", 69), "behind the earlier backup")
+	p.says(p.shell(c, "warren backup prune /backup/nightly --keep 1", 0), "does not count")
+	c.StartNodes(1, 3)
+	p.says(p.shell(c, "warren backup restore -n rabbit@host1 /backup/nightly", 65), "choose one with --id")
+}

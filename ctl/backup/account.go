@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -78,6 +79,9 @@ func (r *restoration) account() {
 		case q.behind:
 			r.out.Failures = append(r.out.Failures, fmt.Sprintf("%s: not all mirrors are synchronised; see the alarms "+
 				"and the logs of their nodes", q.Name))
+		}
+		if errors.Is(q.failure, errOvertaken) {
+			r.out.Rival = "Another restore has taken some of the queues, so let it end; " + rivalCure
 		}
 		r.noteOffsets(q)
 		if line.Dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {

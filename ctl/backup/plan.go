@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
@@ -64,6 +66,10 @@ func (r *restoration) checkNewName() error {
 	}
 	if strings.HasPrefix(r.ToQueue, "amq.") {
 		return noSuch("--to-queue %q has the reserved prefix \"amq.\"; choose another name", r.ToQueue)
+	}
+	if len(r.ToQueue) > math.MaxUint8 || !utf8.ValidString(r.ToQueue) || strings.ContainsAny(r.ToQueue, "\r\n") {
+		return noSuch("--to-queue %q is no name that a client can use; choose up to 255 bytes of UTF-8 without a line break",
+			r.ToQueue)
 	}
 	return nil
 }
@@ -273,7 +279,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 	}
 	for _, q := range r.active() {
 		if transient[q.Name] {
-			q.failure = errNoQueue
+			q.failure = errTransient
 			r.announce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
 				"or use --queue with --to-queue)", q.Name))
 		}

@@ -55,6 +55,8 @@ type Restored struct {
 	Notes, Losses []string
 	// Failures name the queues that are not finished: the same restore goes on with them.
 	Failures []string
+	// Rival is the way on if another restore has taken some of those queues, so that a repeat does not go on with them.
+	Rival string
 }
 
 // RestoredQueue is the account of a queue that was to get messages.
@@ -166,7 +168,8 @@ func checkVersion(c admin.BackupClusterInfo) error {
 			"a restore needs the feature flag %s: upgrade all nodes, and run rabbitmqctl enable_feature_flag all", state.FeatureBackup)
 	case !c.Counts:
 		return admin.Errorf(admin.CodeRefused, "some nodes are older than version 0.3, and cannot count restored messages: "+
-			"finish the upgrade, or run warren backup restore of their version, which reads this backup, too")
+			"finish the upgrade. If you cannot wait, run warren backup restore of their version, which reads this backup, too, "+
+			"but loses the positions of shovels and the protection of queues (docs/backup.md)")
 	}
 	return nil
 }

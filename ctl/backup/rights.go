@@ -17,7 +17,7 @@ import (
 func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	b, own := r.out.Backup, r.cluster.info
 	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster)
-	for _, grant := range catalog.Grants(absent, present, related) {
+	for _, grant := range catalog.Grants(absent, present, related, r.out.Resumed) {
 		r.tell("%s", grant)
 	}
 	surplus, known := catalog.SurplusPermission(all, r.wanted, present)

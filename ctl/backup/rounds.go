@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/snapshot"
+	"warren/metadata/state"
 )
 
 // A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.
@@ -17,15 +18,22 @@ const (
 	waitPatience = 10 * time.Minute
 	// minAttempts is how often a queue is tried before it is given up, however long the rounds take.
 	minAttempts = 4
+	// rivalCure is the way on when two restores have shared the queues between them.
+	rivalCure = "if neither of the two ends with status 0, run a single one with --if-not-empty replace"
 )
 
 var (
-	errNoQueue   = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name; delete a transient one that has it")
+	errTransient = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name; delete a transient one that has it")
+	errNoQueue   = admin.Errorf(admin.CodeRefused, "the cluster has no durable queue of this name: it could not be declared, "+
+		"or was deleted during the restore")
+	errVanished = admin.Errorf(admin.CodeRefused, "the queue was deleted during the restore")
+	errNoHolder = admin.Errorf(admin.CodeRefused, "its exchange is missing, or has another type than in the backup; "+
+		"delete an exchange that has the name")
 	errReplaced  = admin.Errorf(admin.CodeRefused, "the queue was deleted and declared again")
 	errForgotten = admin.Errorf(admin.CodeRefused,
 		"the queue has lost its progress: another restore has replaced its messages, or it lost all copies")
 	errOvertaken = admin.Errorf(admin.CodeRefused,
-		"another restore has come first since this one looked at the queue; let that one end, and choose --if-not-empty")
+		"another restore has come first since this one looked at the queue; its messages are not counted here")
 	errDown = errors.New("the queue is down")
 )
 
@@ -201,6 +209,10 @@ func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.
 	record, exists := r.records[q.Name]
 	r.mu.Unlock()
 	switch {
+	case !exists && q.id != 0:
+		return p, errVanished
+	case !exists && state.IsHoldingQueue(q.Name.Name):
+		return p, errNoHolder
 	case !exists:
 		return p, errNoQueue
 	case record.Down:

@@ -64,6 +64,9 @@ func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
 		if r.out.Backup, err = sh.choose(r.rehearsal); err != nil {
 			return err
 		}
+		if err := r.checkSurpassed(sh); err != nil {
+			return err
+		}
 	}
 	if newest := sh.newest[0].ID; r.out.Backup.ID == newest {
 		r.out.Notes = sh.notes
@@ -72,6 +75,20 @@ func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
 			r.out.Backup.ID, newest)}
 	}
 	r.run.Backup = r.out.Backup.ID
+	return nil
+}
+
+// checkSurpassed has the operator choose if an earlier backup is ahead of the newest. Each may have messages that the
+// other lacks.
+func (r *restoration) checkSurpassed(sh *shelf) error {
+	s := r.dir.Surpassing(r.out.Backup, r.includes)
+	switch {
+	case s == nil:
+	case r.ID != "" || r.rehearsal:
+		sh.notes = append(sh.notes, s.String())
+	default:
+		return noSuch("%s, and nothing was restored; choose one with --id %s or --id %s", s, s.By, s.ID)
+	}
 	return nil
 }
 
@@ -104,7 +121,7 @@ func (r *restoration) checkAlone(ctx context.Context) error {
 		}
 	}
 	return admin.Errorf(admin.CodeRefused, "another warren backup restore has taken over the same queues, so this one "+
-		"cannot count them; see that one's account")
+		"cannot count them; see that one's account; "+rivalCure)
 }
 
 // consider looks at the record of an unfinished restore.

@@ -181,6 +181,9 @@ func (c *backupCall) sayPruned(p archive.Pruned) {
 	for _, err := range p.Damaged {
 		c.say("Note: %v", err)
 	}
+	for _, s := range p.Surpassed {
+		c.say("Note: %s, so it does not count", s)
+	}
 	for _, s := range p.Spared {
 		queues := s.Queues[0].String()
 		if len(s.Queues) > 1 {
@@ -240,6 +243,8 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, all.Messages, len(r.Queues), r.Definitions,
 		r.Backup.ID)
 	switch {
+	case r.Rival != "":
+		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Failures), "\n"), r.Rival)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
 			strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))

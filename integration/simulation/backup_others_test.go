@@ -112,6 +112,7 @@ func TestTwoRestoresAtOnceBringEachMessageOnce(t *testing.T) {
 					says(t, []string{err.Error()}, c.says)
 				} else {
 					says(t, r.Failures, c.says)
+					says(t, []string{r.Rival}, "--if-not-empty replace")
 				}
 				n.holdsNumbers("q", 0, 3)
 			})

@@ -8,6 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/admin"
 	"warren/ctl/backup"
 	snap "warren/dataplane/snapshot"
 )
@@ -142,5 +143,43 @@ func TestRepeatedRestoreSparesAPurgedTargetOfDeadLetters(t *testing.T) {
 		says(t, said, `push out the 2 of queue "q"`)
 		time.Sleep(30 * time.Second)
 		b.node.holdsNumbers("q", 10, 12, 0, 2)
+	})
+}
+
+func TestRepeatedRestoreNamesADeletedUser(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		must(t, order(n, admin.AddUser, admin.Credentials{Name: "eve", Password: "secret"}))
+		publish(t, n.channel(), "q", 0, 3)
+		b.create()
+		b.node = serving(t, 2, 1).Nodes[0]
+		b.interrupt(1, backup.RestoreOptions{})
+		must(t, order(b.node, admin.DeleteUser, admin.Named{Name: "eve"}))
+		_, said := b.foretold(backup.RestoreOptions{})
+		says(t, said, `user "eve" is created with its password of the backup`)
+	})
+}
+
+func TestRestoreRefusesANameThatNoClientCanUse(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		_, b := purgedAfterBackup(t)
+		for _, name := range []string{strings.Repeat("x", 256), "a\xff", "a\nb", "a\rb"} {
+			_, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: backup.Selection{Queue: "q", ToQueue: name}})
+			says(t, []string{fmt.Sprint(err)}, "no name that a client can use")
+		}
+	})
+}
+
+func TestRestoreSaysThatAQueueWasDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		ch := n.channel()
+		b.before = nth(1, stepIs(snap.StepWrite), func(snap.RestoreRequest) {
+			_, err := ch.QueueDelete("q", false, false, false)
+			must(t, err)
+		})
+		r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+		must(t, err)
+		says(t, r.Failures, "the queue was deleted during the restore")
 	})
 }

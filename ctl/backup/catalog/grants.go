@@ -7,19 +7,22 @@ import (
 )
 
 // Grants has a sentence for each right that the absent objects give or change in a cluster that has the user or the
-// virtual host already. New users are named unless the cluster has only the one that it began with. related: the
-// cluster once had the backup's users.
-func Grants(absent, present []Object, related bool) (sentences []string) {
+// virtual host already. New users are named, except those without tags in a cluster that looks new: one from which a
+// user was deleted can look the same. related: the cluster once had the backup's users. resumed: it may have had them.
+func Grants(absent, present []Object, related, resumed bool) (sentences []string) {
 	users, vhosts := map[string]Object{}, map[string]bool{}
+	used := related || resumed
 	for _, o := range present {
 		switch o.Kind {
 		case User:
 			users[o.Name] = o
 		case VHost:
 			vhosts[o.VHost] = true
+		case Queue:
+			used = true
 		}
 	}
-	untouched := !related && len(users) == 1 && isDefault(users[defaultUser])
+	untouched := !used && len(vhosts) <= 1 && len(users) == 1 && isDefault(users[defaultUser])
 	for _, o := range absent {
 		_, hasUser := users[o.Name]
 		sentence := ""
@@ -56,7 +59,7 @@ func userGrant(o Object, exists, related, untouched bool) string {
 	case related:
 		return fmt.Sprintf("user %q was deleted since the backup, and comes back with its old password and the tags %q",
 			o.Name, put.User.Tags)
-	case !untouched:
+	case !untouched || len(put.User.Tags) > 0:
 		return fmt.Sprintf("user %q is created with its password of the backup, and the tags %q", o.Name, put.User.Tags)
 	}
 	return ""

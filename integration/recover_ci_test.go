@@ -88,6 +88,8 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 	c.Ctl(1, mirrorAll...)
 	declareQueue(t, c, 1, "orders")
 	mirrorsListed(t, c, 3, "orders", 2)
+	c.Ctl(1, "set_policy", "--priority", "9", "alone", "^alone$", `{"max-length":9}`)
+	declareQueue(t, c, 1, "alone")
 	p := newPublisher("p1")
 	if p.run(c.URI(2), "orders", 1000); p.err != nil {
 		t.Fatal(p.err)
@@ -116,6 +118,9 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 	refusedWith(t, c.Recover(3, c.Name(1), c.Name(2)), 0, "a cluster of its own, without")
 	c.StartNode(3)
 	allAgree(t, c, 1, 2, 3)
+	if queues := c.Ctl(3, "list_queues", "name"); strings.Contains(queues, "alone") {
+		t.Errorf("a queue that the recovery has given up is still there:\n%s", queues)
+	}
 	mirrorsListed(t, c, 1, "orders", 2)
 	drainAll(t, c, 2, "orders", map[string]map[int]bool{"p1": p.confirmed})
 }

@@ -31,6 +31,7 @@ func TestUpgrades(t *testing.T) {
 			if hasBackups(t, old) {
 				t.Run("backup", func(t *testing.T) { backupComesBack(t, old) })
 			}
+			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
 		})
 	}

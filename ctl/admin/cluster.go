@@ -120,6 +120,9 @@ type NodeStatus struct {
 	VHosts             uint64 `msgpack:"vhosts"`
 
 	Listeners []info.Listener `msgpack:"listeners"`
+
+	// LimitedConnections counts the node's connections to each virtual host that has max-connections.
+	LimitedConnections map[string]int64 `msgpack:"limited_connections,omitempty"`
 }
 
 // MemoryShare is one part of the memory a node uses.

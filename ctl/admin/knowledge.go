@@ -9,9 +9,6 @@ import (
 // Freshness says how current this node's knowledge of the cluster is.
 const Freshness Query[None, Knowledge] = "freshness"
 
-// TakesClients says whether a client could connect to this node now.
-const TakesClients Query[None, bool] = "takes_clients"
-
 // StatusUnreachable is the status of a node that the metadata count as up, and that does not answer the node asked.
 const StatusUnreachable = "unreachable"
 

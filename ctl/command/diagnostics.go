@@ -29,7 +29,8 @@ func diagnosticCommands() []command {
 		runningCommand("check_running", "Fails unless the broker runs on the node",
 			"Checking if RabbitMQ is running on node %s ..."),
 		checkVirtualHostsCommand(), isBootingCommand(),
-		runningCommand("is_running", "Fails unless the node has started and serves clients", "Asking node %s for its status ..."),
+		runningCommand("is_running", "Says whether the node has started, and exits with 0 either way; check_running is the check",
+			"Asking node %s for its status ..."),
 		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand().onlineOnly().with(flag{"details", 0, flagBool}),
 		nodeHealthCheckCommand(),
 	}
@@ -112,6 +113,7 @@ func runningCommand(name, summary, banner string) command {
 		if err != nil {
 			return err
 		}
+		c.warnOutOfService(s)
 		text := fmt.Sprintf("RabbitMQ on node %s is fully booted and running", c.node)
 		if !s.Running {
 			text = fmt.Sprintf("RabbitMQ on node %s is not running or has not fully booted yet (check with is_booting)", c.node)
@@ -127,7 +129,7 @@ func runningCommand(name, summary, banner string) command {
 }
 
 func isBootingCommand() command {
-	return diagnostic("is_booting", "Fails unless the node is starting", timeoutUsage,
+	return diagnostic("is_booting", "Says whether the node is starting, and exits with 0 either way", timeoutUsage,
 		"Asking node %s for its boot status ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
@@ -247,15 +249,21 @@ func (c *call) connect(ctx context.Context, l info.Listener) error {
 }
 
 func checkVirtualHostsCommand() command {
-	return diagnostic("check_virtual_hosts", "Fails unless every virtual host can be used", timeoutUsage,
+	return diagnostic("check_virtual_hosts",
+		"Fails unless the node runs and has room for the clients of every virtual host; passes on a drained node", timeoutUsage,
 		"Checking if all vhosts are running on node %s ...", func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
 				return err
 			}
-			if !health.VHostsRun(s) {
-				return c.unhealthy(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: the node is %s", c.node, s.State))
+			trouble, err := health.VHostTrouble(ctx, node, s)
+			if err != nil {
+				return err
 			}
+			if trouble != "" {
+				return c.unhealthy(fmt.Sprintf("Error:\nThe vhosts on node %s are not running: %s", c.node, trouble))
+			}
+			c.warnOutOfService(s)
 			return c.result(fmt.Sprintf("Node %s reported all vhosts as running", c.node))
 		})
 }

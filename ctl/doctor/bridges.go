@@ -11,6 +11,8 @@ import (
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
 	"warren/metadata/bounds"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 // reasonOf is an error of a shovel or link, which may quote anything that another broker has said.
@@ -79,4 +81,23 @@ func (e *examination) linkQueues() {
 		}, func(s admin.Subject) string {
 			return Command("rabbitmqctl", e.Cluster.Node, "list_queues", "-p", s.VHost, "name", "messages", "consumers")
 		})
+}
+
+// missingUpstream reports a policy that names an upstream or a set of them which its virtual host does not have.
+func (e *examination) missingUpstream(p *state.Policy) {
+	wanted, _ := p.Definition.Upstreams()
+	component, name := parameter.ComponentUpstream, wanted.Name
+	if wanted.Set != "" && wanted.Set != "all" {
+		component, name = parameter.ComponentUpstreamSet, wanted.Set
+	}
+	defined := func(u *state.Parameter) bool { return u.Vhost == p.Vhost && u.Component == component && u.Name == name }
+	if name == "" || slices.ContainsFunc(e.Upstreams, defined) {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "policy_unmet", Severity: admin.SeverityWarning,
+		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' federates nothing", p.Name, p.Vhost),
+		Cause:   fmt.Sprintf("The virtual host has no %s named '%s'.", component, name),
+		Cure:    "Define it with set_parameter, or correct the name in the policy.", Command: e.ctl("list_parameters", "-p", p.Vhost),
+	})
 }

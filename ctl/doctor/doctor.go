@@ -32,18 +32,24 @@ type Facts struct {
 	// Figures are those of the queues whose masters have answered, by ID.
 	Figures  map[uint64]info.Figures
 	Policies []*state.Policy
+	// Upstreams are the parameters of federation.
+	Upstreams []*state.Parameter
 	// Shovels are those that are defined.
 	Shovels    []admin.QueueName
 	LastBackup time.Time // zero: never
 	// RecoverCommand makes the node a cluster of its own.
 	RecoverCommand string
-	// Limited: only the nodes and the queues are examined.
+	// ConnectionLimits are the max-connections of the virtual hosts that have one.
+	ConnectionLimits map[string]int64
+	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
 	Limited bool
+	VHosts  []string
 }
 
 // Report is what a node says of itself.
 type Report struct {
 	Status       admin.NodeStatus
+	Refusals     []admin.Refusal
 	Certificates []admin.Certificate
 	Lists        []admin.RevocationList
 	Shovels      []info.Shovel
@@ -52,8 +58,10 @@ type Report struct {
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
-	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm", "majority_endangered",
-	"node_starting", "node_maintenance", "node_suspended", "port_closed", "zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
+	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm",
+	"clients_refused", "adoption_refusing", "vhost_full", "majority_endangered",
+	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
+	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
@@ -66,6 +74,8 @@ func Examine(f Facts) admin.Diagnosis {
 	e.majority()
 	e.nodes()
 	e.alarms()
+	e.refusals()
+	e.fullVHosts()
 	e.queues()
 	if !f.Limited {
 		e.policies()

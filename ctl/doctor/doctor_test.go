@@ -45,6 +45,14 @@ func reporting(change func(*Report)) func(*Facts) {
 	}
 }
 
+func refusing(r admin.Refusal, nodes ...string) func(*Facts) {
+	return func(f *Facts) {
+		for _, node := range nodes {
+			f.Reports[node] = Report{Status: admin.NodeStatus{Running: true}, Refusals: []admin.Refusal{r}}
+		}
+	}
+}
+
 func linkQueue(name string, figures info.Figures) func(*Facts) {
 	figures.Known = true
 	return func(f *Facts) { f.Outlook.Queues[0].Name, f.Figures[1] = name, figures }
@@ -92,6 +100,23 @@ func TestFindings(t *testing.T) {
 		{reporting(func(r *Report) {
 			r.Certificates = []admin.Certificate{{NotBefore: now.Add(time.Hour), NotAfter: now.AddDate(1, 0, 0)}}
 		}), "critical certificate"},
+		{refusing(admin.Refusal{Kind: admin.RefusalDescriptors}, "b"), "critical clients_refused"},
+		{refusing(admin.Refusal{Kind: admin.RefusalLogins}, "a", "b", "c"), "critical no_service, critical clients_refused"},
+		{refusing(admin.Refusal{Kind: admin.RefusalAdoption, VHost: "/"}, "a", "b", "c"), "critical adoption_refusing"},
+		{refusing(admin.Refusal{Kind: admin.RefusalNoListener}, "b"), "note no_listener"},
+		{refusing(admin.Refusal{Kind: admin.RefusalClosed}, "a", "b", "c"), "critical no_service, warning node_suspended"},
+		{refusing(admin.Refusal{Kind: admin.RefusalUnknown}, "a", "b", "c"), "warning node_suspended"},
+		{reporting(func(r *Report) { r.Status.FilesUsed, r.Status.SocketsLimit = 81, 100 }), "warning clients_refused"},
+		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 1} }, ""},
+		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 0} }, "warning vhost_full"},
+		{func(f *Facts) { f.ConnectionLimits, f.Limited = map[string]int64{"/": 0}, true }, ""},
+		{func(f *Facts) {
+			keys, err := policy.Parse(`{"federation-upstream":"far"}`, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.Policies = []*state.Policy{{Vhost: "/", Name: "p", ApplyTo: "all", Definition: keys}}
+		}, "warning policy_unmet"},
 		{listValidFor(3 * time.Hour), ""},
 		{listValidFor(time.Hour), "warning certificate"},
 		{listValidFor(-time.Second), "critical certificate"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/health"
 	"warren/ctl/why"
 	"warren/dataplane/info"
 	"warren/metadata/forecast"
@@ -49,23 +50,27 @@ func (e *examination) majority() {
 func (e *examination) noService() {
 	f := admin.Finding{
 		Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
-		Cause: "Every node for queues is down, starting, in maintenance or not listening.",
+		Cause: "Every node for queues is down, starting, in maintenance, not listening, or turns clients away.",
 		Cure:  "Put one of them back into service.", Command: startCommand,
 	}
 	for _, node := range e.nodesThat(func(n info.Node) bool { return !n.Witness }) {
 		switch status := e.Reports[node].Status; {
 		case status.Maintenance:
 			f.Command = Command("rabbitmq-upgrade", node, "revive")
-		case status.Suspended:
+		case status.Suspended, e.refuses(node, admin.RefusalClosed):
 			f.Command = Command("rabbitmqctl", node, "resume_listeners")
+		case len(e.Reports[node].Refusals) > 0 && f.Command == startCommand:
+			f.Command = Command("rabbitmq-diagnostics", node, "status")
 		}
 	}
 	e.add(f)
 }
 
+// serves says whether a node may serve some clients. What is unknown, or concerns one virtual host, has its own finding.
 func (e *examination) serves(n info.Node) bool {
-	s := e.Reports[n.Name].Status
-	return !n.Witness && s.Running && !s.Maintenance && !s.Suspended
+	report := e.Reports[n.Name]
+	all := slices.Concat(health.RefusalsOfState(report.Status), report.Refusals)
+	return !n.Witness && !slices.ContainsFunc(all, func(r admin.Refusal) bool { return r.VHost == "" && r.Kind != admin.RefusalUnknown })
 }
 
 func (e *examination) lostMajority() {

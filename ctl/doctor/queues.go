@@ -70,7 +70,12 @@ func lossOf(f info.Figures) string {
 func awaited(q *state.Queue) string {
 	var nodes []string
 	for _, p := range q.LastSynchronised {
-		nodes = append(nodes, p.Node)
+		if m, ok := q.Member(p.Node); !ok || m.State == state.MemberAway || !q.Type.ByMajority() {
+			nodes = append(nodes, p.Node)
+		}
+	}
+	if len(nodes) == 0 && len(q.LastSynchronised) > 0 {
+		return "waits for a majority of its members"
 	}
 	if len(nodes) == 0 {
 		nodes = q.Awaited()
@@ -136,6 +141,7 @@ func (e *examination) reportRisks(t queueTroubles) {
 func (e *examination) policies() {
 	for _, p := range e.Policies {
 		e.uselessPolicy(p)
+		e.missingUpstream(p)
 		sentence, fatal := check.Unmet(p, e.Outlook.Nodes)
 		if sentence == "" {
 			continue

@@ -76,9 +76,6 @@ func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
 	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) && c.Fault == "" })
 }
 
-// VHostsRun reports whether the virtual hosts of a node can be used. They have no state of their own: all run while the node does.
-func VHostsRun(s admin.NodeStatus) bool { return s.Running }
-
 // Endangered is a queue that forbids stopping a node, as RabbitMQ describes it.
 type Endangered struct {
 	Name         string `json:"name"`

@@ -100,10 +100,14 @@ func (r *request) checkNode() (any, error) {
 
 func (r *request) checkVHosts() (any, error) {
 	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil || health.VHostsRun(s) {
+	if err != nil {
+		return nil, err
+	}
+	trouble, err := health.VHostTrouble(r.Context(), r.node(), s)
+	if err != nil || trouble == "" {
 		return healthyUnless(err)
 	}
-	return unhealthy("Some virtual hosts are down", nil)
+	return unhealthy("Some virtual hosts are down", map[string]any{"cause": trouble})
 }
 
 // checkCritical fails if stopping this node would leave a mirrored queue without a synchronised copy.
@@ -190,27 +194,25 @@ func (r *request) checkCertificates() (any, error) {
 
 // checkInService answers probes that have no credentials: whether the node serves clients.
 func (r *request) checkInService() (any, error) {
-	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil || s.Running && !s.Maintenance && !s.Suspended && !s.Witness {
-		if err == nil && len(r.refusedVHosts()) > 0 {
-			return unhealthy("the node refuses the clients that it passes through: it cannot reach the old cluster (warren adopt status)", nil)
-		}
+	refusals, err := health.Refusals(r.Context(), r.node())
+	if err != nil || len(refusals) == 0 {
 		return healthyUnless(err)
 	}
-	switch {
-	case s.Witness:
-		s.State = "a witness"
-	case s.Maintenance && s.Running:
-		s.State = "in maintenance"
-	case s.Suspended:
-		s.State = "not listening, after suspend_listeners"
-	}
-	return unhealthy("the node does not serve clients: it is "+s.State, nil)
+	return unhealthy("the node does not serve clients: "+refusals[0].Text, nil)
 }
 
 func (r *request) checkConnections() (any, error) {
 	s, err := admin.Status.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	refusals, err := health.Refusals(r.Context(), r.node())
 	limit := uint64(r.api.cfg.ConnectionMax)
+	for _, refusal := range refusals {
+		if refusal.Kind == admin.RefusalDescriptors || refusal.Kind == admin.RefusalConnections && s.Connections < limit {
+			return unhealthy("the node takes no more connections: "+refusal.Text, map[string]any{"connections": s.Connections})
+		}
+	}
 	if err != nil || limit == 0 || s.Connections < limit {
 		return healthyUnless(err)
 	}
@@ -239,7 +241,16 @@ func (r *request) checkClusterSize() (any, error) {
 // checkAliveness publishes a message to a queue of its own, and gets it.
 func (r *request) checkAliveness() (any, error) {
 	const queue = "aliveness-test"
-	err := r.withChannel(func(ch *amqp.OutboundChannel) error {
+	refusals, err := health.Refusals(r.Context(), r.node())
+	if err != nil {
+		return nil, err
+	}
+	for _, refusal := range refusals { // the test's own connection needs no socket, so it does not meet them all
+		if refusal.Trouble() && refusal.VHost == "" {
+			return unhealthy("the node turns clients away: "+refusal.Text, nil)
+		}
+	}
+	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
 		if _, err := ch.QueueDeclare(amqp.QueueDeclare{Name: queue}); err != nil {
 			return err
 		}

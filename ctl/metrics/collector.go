@@ -43,6 +43,9 @@ func (c *collector) collect() error {
 	if f.NodeStatus, err = admin.Status.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
+	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return err
+	}
 	if f.clients, err = admin.ClientsOfNode.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}

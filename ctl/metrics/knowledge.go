@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"slices"
+
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 )
@@ -16,6 +18,9 @@ var ofKnowledge = []metric[figures]{
 			}
 			return f.cluster.Knowledge.Age.Seconds()
 		}},
+	{"warren", "refusing_clients", "1 if the node is in service and turns new clients away all the same", func(f *figures) float64 {
+		return is(slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Trouble() && r.VHost == "" }))
+	}},
 	{"warren", "cluster_nodes", "Members of the cluster", func(f *figures) float64 { return float64(len(f.cluster.Nodes)) }},
 	{"warren", "cluster_nodes_running", "Members that run and answer this node", func(f *figures) float64 {
 		return f.countNodes(info.Node.Running)

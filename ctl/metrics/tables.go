@@ -18,8 +18,9 @@ type metric[T any] struct {
 type figures struct {
 	admin.NodeStatus
 	admin.NodeActivity
-	clients admin.NodeClients
-	cluster admin.Cluster
+	clients  admin.NodeClients
+	cluster  admin.Cluster
+	refusals []admin.Refusal
 }
 
 func is(b bool) float64 {
@@ -67,7 +68,9 @@ var ofNode = []metric[figures]{
 	{"node_metrics", "resident_memory_limit_bytes", "Memory above which publishers are blocked", func(f *figures) float64 { return float64(f.MemoryLimit) }},
 	{"node_metrics", "disk_space_available_limit_bytes", "Free disk space below which publishers are blocked", func(f *figures) float64 { return float64(f.DiskFreeLimit) }},
 	{"node_metrics", "erlang_uptime_seconds", "Time since the node started", func(f *figures) float64 { return f.Uptime.Seconds() }},
-	{"alarms", "alarms_file_descriptor_limit", "1 if the file descriptor alarm is in effect", func(*figures) float64 { return 0 }},
+	{"alarms", "alarms_file_descriptor_limit", "1 if new clients wait for file descriptors", func(f *figures) float64 {
+		return is(slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Kind == admin.RefusalDescriptors }))
+	}},
 	{"alarms", "alarms_free_disk_space_watermark", "1 if the disk alarm is in effect", func(f *figures) float64 { return f.alarm("disk") }},
 	{"alarms", "alarms_memory_used_watermark", "1 if the memory alarm is in effect", func(f *figures) float64 { return f.alarm("memory") }},
 }

@@ -32,7 +32,7 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		return admin.Diagnosis{}, err
 	}
 	f := doctor.Facts{
-		Now: time.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
+		Now: time.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited, VHosts: scope.VHosts,
 		Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{}, RecoverCommand: recoverCommand(a.cfg),
 	}
 	if scope.Limited {
@@ -65,12 +65,16 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 }
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
+	f.ConnectionLimits = connectionLimits(s)
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
 	}
 	for _, v := range s.Vhosts() {
 		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
 		for _, p := range s.Parameters(v.Name) {
+			if p.Component == parameter.ComponentUpstream || p.Component == parameter.ComponentUpstreamSet {
+				f.Upstreams = append(f.Upstreams, p)
+			}
 			if p.Component == parameter.ComponentShovel {
 				f.Shovels = append(f.Shovels, admin.QueueName{VHost: p.Vhost, Name: p.Name})
 			}
@@ -91,6 +95,9 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 		}
 		asking.Go(func() {
 			report, err := askReport(ctx, a.member(n.Name))
+			if err == nil && report.Status.Running {
+				report.Refusals, err = a.refusalsOf(ctx, n.Name)
+			}
 			if err != nil {
 				a.cfg.Log.Debug("node did not describe itself", "peer", n.Name, "error", err)
 				return

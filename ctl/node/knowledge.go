@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"warren/ctl/admin"
@@ -59,6 +58,9 @@ func doubt(q *info.Queue, k admin.Knowledge) {
 	if !unreachable(k, q.Node) {
 		q.SynchronisedCopies++
 	}
+	if q.SynchronisedCopies < 2 && q.Confirms == info.ConfirmsReplicated {
+		q.Confirms = "" // its master may hear the mirrors that this node does not
+	}
 	if k.Stale || unreachable(k, q.Node) {
 		q.State, q.Confirms = admin.StateUnknown, ""
 	}
@@ -84,8 +86,4 @@ func memberAsKnown(m state.Member, k admin.Knowledge) state.Member {
 func (a *adapter) suspended() bool {
 	s := a.n.Clients.Server()
 	return s != nil && s.Suspended()
-}
-
-func (a *adapter) takesClients(context.Context, admin.None) (bool, error) {
-	return a.n.Serving() && !a.suspended(), nil
 }

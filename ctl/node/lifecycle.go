@@ -28,7 +28,7 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Status.By(a.status), admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
 		admin.Freshness.By(func(context.Context, admin.None) (admin.Knowledge, error) { return a.knowledge(), nil }),
-		admin.TakesClients.By(a.takesClients), admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
+		admin.Refusals.From(a.refusals), admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
 		admin.Stop.By(func(context.Context, admin.None) error { a.n.Stop(); return nil }),
 		admin.StopApp.By(func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
 		admin.StartApp.By(func(context.Context, admin.None) error { return nil }),

@@ -96,7 +96,7 @@ func (a *adapter) listListeners(ctx context.Context, _ admin.None) ([]info.Liste
 		}
 		wg.Go(func() {
 			if s, err := admin.Status.Ask(ctx, a.peer(n.Name), admin.None{}); err == nil { // otherwise the metadata have to do
-				asked[i] = s.Listeners
+				asked[i] = a.openListeners(ctx, s)
 			}
 		})
 	}

@@ -44,6 +44,9 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 
 // checkStart returns all faults that a start would find in the files that the configuration names.
 func checkStart(ctx context.Context, settings broker.Config, cookieFile string) error {
+	if err := checkLayout(settings.DataDir); err != nil {
+		return err
+	}
 	definitions, ofDefinitions := definitionsToLoad(settings.Config)
 	faults := []error{
 		ofDefinitions, broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config),
@@ -56,7 +59,13 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)
 	}
-	faults = append(faults, checkValidity(process{launch.Config{Config: settings.Config}}.certificates(), time.Now()))
+	certificates := process{launch.Config{Config: settings.Config}}.certificates()
+	faults = append(faults, checkValidity(certificates, time.Now()))
+	for _, c := range certificates { // a bundle often has an old authority that nobody uses
+		if c.Authority && !c.NotAfter.IsZero() && time.Now().After(c.NotAfter) {
+			settings.Log.Warn("an authority has expired, so the certificates that it has signed are refused", "path", c.File, "name", c.Subject)
+		}
+	}
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
 		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))

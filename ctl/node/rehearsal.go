@@ -48,9 +48,13 @@ func checkHosts(cfg *config.Config) (faults error) {
 // checkOwnFiles finds the first file of the node that this user cannot use, such as one that root has left.
 func checkOwnFiles(dataDir string) error {
 	for _, name := range []string{"lock", "members", "raft", "queues"} {
-		err := filepath.WalkDir(filepath.Join(dataDir, name), func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.Name() == "aside" {
-				return fs.SkipDir // a start does not need what was set aside
+		root := filepath.Join(dataDir, name)
+		if target, err := filepath.EvalSymlinks(root); err == nil { // it may be on a volume of its own
+			root = target
+		}
+		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && (d.Name() == "aside" || d.Name() == "lost+found") && d.IsDir() {
+				return fs.SkipDir // a start does not need what was set aside, or the file system's own directory
 			}
 			if err == nil {
 				err = unix.Access(path, unix.R_OK|unix.W_OK)
@@ -74,8 +78,10 @@ func rehearseStart(ctx context.Context, settings broker.Config, definitions []ad
 		return err
 	}
 	stored, unread := offline.Metadata(cfg)
-	if unread != nil {
+	if errors.Is(unread, offline.ErrChanged) {
 		settings.Log.Warn("the metadata in the data directory were not checked", "error", unread)
+	} else if err := checkMetadata(settings, cfg, stored, unread); err != nil {
+		return err
 	} else if stored == nil {
 		if err := checkListed(ctx, settings); err != nil {
 			return err

@@ -24,10 +24,11 @@ import (
 func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) {
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
+	now := a.serviceState()
 	s := admin.NodeStatus{
 		Name: a.cfg.Node, Version: a.cfg.Version, RabbitMQ: a.rabbitVersion(), GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
-		PID: os.Getpid(), Uptime: a.n.Uptime(), Running: a.n.Ready() || a.n.Maintenance.Active() && a.n.Paused() == "",
-		State: "running", Maintenance: a.n.Maintenance.Active(), Suspended: a.suspended(), Witness: a.cfg.Config.Witness,
+		PID: os.Getpid(), Uptime: a.n.Uptime(),
+		Running: now.Running, State: now.State, Waiting: now.Waiting, Maintenance: now.Maintenance, Suspended: now.Suspended, Witness: now.Witness,
 		Plugins: a.n.Plugins(), ClosedPorts: a.closedPorts(),
 		DataDir: a.cfg.DataDir, RaftDir: filepath.Join(a.cfg.DataDir, "raft"),
 		MemoryTotal: mem.Sys - mem.HeapReleased,
@@ -40,12 +41,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	}
 	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
 	s.LogFiles = a.cfg.LogFiles
-	switch {
-	case a.n.Paused() != "":
-		s.State = "paused"
-	case !s.Running:
-		s.State, s.Waiting = "starting", a.n.Waiting()
-	}
+	s.LimitedConnections = a.limitedConnections()
 	a.n.View(func(st *state.State) {
 		s.VHosts, s.Queues = uint64(len(st.Vhosts())), uint64(len(st.Queues()))
 	})
@@ -69,6 +65,21 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		}
 	}
 	return s, nil
+}
+
+// serviceState is the part of the status that says whether the node is in service.
+func (a *adapter) serviceState() admin.NodeStatus {
+	s := admin.NodeStatus{
+		Running: a.n.Ready() || a.n.Maintenance.Active() && a.n.Paused() == "", State: "running",
+		Maintenance: a.n.Maintenance.Active(), Suspended: a.suspended(), Witness: a.cfg.Config.Witness,
+	}
+	switch {
+	case a.n.Paused() != "":
+		s.State = "paused"
+	case !s.Running:
+		s.State, s.Waiting = "starting", a.n.Waiting()
+	}
+	return s
 }
 
 // rabbitVersion is the version of RabbitMQ that clients are told.

@@ -12,6 +12,7 @@ import (
 // survey is what the members say of themselves just before a forecast.
 type survey struct {
 	closed []string    // those that do not confirm that they take clients
+	full   []string    // those that serve the clients they have, and turn others away
 	mute   []string    // those that are up by the metadata, and did not answer
 	cuts   [][2]string // two other nodes of which the first does not hear the second
 }
@@ -23,19 +24,22 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	defer cancel()
 	nodes := a.n.Masters.OutlookOf().Nodes
 	open, knows := make([]bool, len(nodes)), make([]admin.Knowledge, len(nodes))
-	mute := make([]bool, len(nodes))
+	mute, full := make([]bool, len(nodes)), make([]bool, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
-		switch {
-		case n.Name == a.cfg.Node:
-			open[i], _ = a.takesClients(ctx, admin.None{})
-		case a.n.Hears(n.Name):
+		self := n.Name == a.cfg.Node
+		if !self && !a.n.Hears(n.Name) {
+			continue
+		}
+		asking.Go(func() {
+			refusals, err := a.refusalsOf(ctx, n.Name)
+			full[i] = slices.ContainsFunc(refusals, admin.Refusal.Trouble)
+			open[i] = err == nil && (len(refusals) == 0 || full[i])
+		})
+		if !self {
 			asking.Go(func() {
-				takes, err := admin.TakesClients.Ask(ctx, a.peer(n.Name), admin.None{})
-				open[i] = takes || admin.CodeOf(err) == admin.CodeUnsupported // of an older version, the metadata have to do
-				if err == nil {
-					knows[i], err = admin.Freshness.Ask(ctx, a.peer(n.Name), admin.None{})
-				}
+				var err error
+				knows[i], err = admin.Freshness.Ask(ctx, a.peer(n.Name), admin.None{})
 				mute[i] = err != nil && admin.CodeOf(err) != admin.CodeUnsupported
 			})
 		}
@@ -44,6 +48,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	for i, n := range nodes {
 		if !open[i] {
 			s.closed = append(s.closed, n.Name)
+		}
+		if full[i] {
+			s.full = append(s.full, n.Name)
 		}
 		if mute[i] && n.Status.Up() {
 			s.mute = append(s.mute, n.Name)
@@ -64,7 +71,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // outlook completes what this node knows. Two nodes that cannot reach each other cannot both be counted on, so one of
 // them counts as failed: the one that is to go anyway, or else another than this node.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
-	c.Closed = s.closed
+	c.Closed, c.Full = s.closed, s.full
 	for _, node := range s.mute {
 		if !slices.Contains(c.Silent, node) {
 			c.Silent = append(c.Silent, node)

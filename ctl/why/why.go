@@ -135,6 +135,10 @@ func downPhrase(r admin.RingInfo) string {
 	if len(r.Recoverers) == 0 {
 		return down + "No copy is known to have all its messages, so it waits for an operator to promote one."
 	}
+	back := func(m admin.RingMember) bool { return m.State != "away" && slices.Contains(r.Recoverers, m.Node) }
+	if i := slices.IndexFunc(r.Members, back); i >= 0 && (r.Type == "quorum" || r.Type == "stream") {
+		return down + r.Members[i].Node + " is back, but the queue needs a majority of its members."
+	}
 	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, ", ") + ", when one of them is back."
 }
 

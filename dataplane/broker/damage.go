@@ -22,7 +22,7 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 		log.Warn("cannot read the list of cluster members", "error", merr)
 	}
 	others := slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == cfg.Self })
-	if cfg.Cluster == "" || len(others) == 0 {
+	if !data.Identity().Unused() && (cfg.Cluster == "" || len(others) == 0) {
 		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty", err)
 	}
 	to, err := raftstore.SetAside(cfg.Dir)

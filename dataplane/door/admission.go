@@ -165,9 +165,12 @@ func (d *Door) admit(c *Client) error {
 }
 
 // crowded says why there is no place for c, which is not counted yet.
-func (d *Door) crowded(c *Client) error {
+func (d *Door) crowded(c *Client) error { return d.crowdedFor(descriptor(c.Socket.Conn)) }
+
+// crowdedFor is crowded for a connection whose descriptor has the number fd.
+func (d *Door) crowdedFor(fd int) error {
 	// The system gives the lowest free number, so all below it are in use: by clients, by other nodes, or by files.
-	if d.cfg.MaxDescriptor > 0 && descriptor(c.Socket.Conn) > d.cfg.MaxDescriptor {
+	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {
 		return errDescriptors
 	}
 	if n, _ := d.lobby.count(""); n >= d.cfg.MaxHandshakes {

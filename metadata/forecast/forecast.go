@@ -21,6 +21,8 @@ type Cluster struct {
 	Stopping []string
 	// Closed are the nodes that take no clients although the metadata would let them, as after suspend_listeners.
 	Closed []string
+	// Full are the nodes that serve the clients they have, and turn others away, as at connection_max.
+	Full []string
 }
 
 // Zone names the nodes of a zone.
@@ -79,7 +81,7 @@ type Outcome struct {
 	Votes Votes // afterwards; when the majority was lost, at that moment
 	// NoMajority: the nodes that are left pause, whatever Queues says. A cluster that has no majority has none afterwards.
 	NoMajority bool
-	// NoService: a node takes clients now, and afterwards none does.
+	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
 	// Queues are those that have a copy on one of the steps' nodes.
 	Queues []Fate
@@ -100,7 +102,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 		r.stop(node)
 	}
 	r.countVotes()
-	served := r.serves()
+	served := r.serving()
 	for _, q := range queues {
 		if before := r.Queue(q.ID); before != nil {
 			r.Queues = append(r.Queues, Fate{Before: before})
@@ -110,7 +112,8 @@ func Of(c Cluster, steps ...Step) Outcome {
 		step.take(r)
 		r.countVotes()
 	}
-	r.NoService = served && !r.serves()
+	left := r.serving()
+	r.NoService = len(left) < len(served) && !slices.ContainsFunc(left, func(node string) bool { return !slices.Contains(c.Full, node) })
 	nodes := r.Nodes()
 	for i := range r.Queues {
 		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes)
@@ -138,8 +141,8 @@ func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
 
 func (r *run) up() []string { return r.nodesThat(func(n *state.Node) bool { return n.Status.Up() }) }
 
-func (r *run) serves() bool {
-	return slices.ContainsFunc(r.Nodes(), func(n *state.Node) bool {
+func (r *run) serving() []string {
+	return r.nodesThat(func(n *state.Node) bool {
 		return n.Status == state.NodeRunning && !n.Witness && !slices.Contains(r.closed, n.Name)
 	})
 }

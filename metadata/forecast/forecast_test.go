@@ -162,3 +162,13 @@ func TestYielding(t *testing.T) {
 		}
 	}
 }
+
+func TestFullNodesTakeNoClientsOver(t *testing.T) {
+	for full, want := range map[string]bool{"b": false, "b c": true, a + " b c": true, a: false} {
+		outlook := newCluster(t).outlook()
+		outlook.Full = strings.Fields(full)
+		if got := forecast.Of(outlook, forecast.Stop(a)).NoService; got != want {
+			t.Errorf("with %s full, NoService is %t", full, got)
+		}
+	}
+}

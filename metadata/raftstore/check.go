@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -17,11 +18,20 @@ import (
 // errDamaged: a file of the metadata cannot be what was written.
 var errDamaged = errors.New("the file is damaged")
 
+// smallestFile is the size of a log without entries: four pages.
+const smallestFile = 4 * 4096
+
 // checkFile reads the whole log file before it is used. The library that reads it panics, in goroutines of its own too, where
 // it meets damage; here that becomes one error. A file that is not there yet is fine. It must not be open.
 func checkFile(path string) (err error) {
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	file, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
+	case err != nil:
+		return err
+	case file.Mode().IsRegular() && file.Size() < smallestFile:
+		return fmt.Errorf("%w: it is cut short to %d bytes", errDamaged, file.Size())
 	}
 	// A file that was cut short is mapped beyond its end: reading there is a fault.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -36,11 +46,19 @@ func checkFile(path string) (err error) {
 		return errors.New("another process uses it")
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch):
 		return fmt.Errorf("%w: %w", errDamaged, err)
+	case err != nil && strings.Contains(err.Error(), "file size too small"): // with larger pages; the error has no type
+		return fmt.Errorf("%w: %w", errDamaged, err)
 	case err != nil:
 		return err
 	}
 	defer db.Close()
+	if file, err = os.Stat(path); err != nil { // with the lock, the size is final
+		return err
+	}
 	return db.View(func(tx *bbolt.Tx) error {
+		if tx.Size() > file.Size() {
+			return fmt.Errorf("%w: it is cut short to %d of %d bytes", errDamaged, file.Size(), tx.Size())
+		}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error { return checkBucket(name, b) })
 	})
 }

@@ -54,6 +54,11 @@ func TestDamagedLog(t *testing.T) {
 			t.Errorf("cut to %d of %d bytes: %v", size, len(whole), err)
 		}
 	}
+	for _, size := range []int{0, 1, 4096, 5000, 8192, 12288, 16384} {
+		if err := check(whole[:size]); !errors.Is(err, errDamaged) {
+			t.Errorf("cut to %d bytes: %v", size, err)
+		}
+	}
 	if err := check([]byte("no database")); err == nil {
 		t.Error("a short text was taken for a log")
 	}

@@ -140,6 +140,16 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 	return nil
 }
 
+// awaitsForgetting says whether forgetDeparted has yet to forget a node that is no member. If it were admitted before,
+// its queues would wait for its lost disk, and not be decided as the recovery has announced.
+func (s *Store) awaitsForgetting(name string) (awaits bool) {
+	s.View(func(st *state.State) {
+		_, known := st.Node(name)
+		awaits = known && st.FeatureEnabled(state.FeatureLifecycle)
+	})
+	return awaits
+}
+
 // Admit lets a node in that is empty: as a member without a vote, which it gets once it is up. A member of that name
 // loses its vote until then.
 func (s *Store) Admit(ctx context.Context, p Peer) error {
@@ -157,6 +167,10 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 	}
 	if req.Name == s.cfg.Self {
 		return reply{Failed: "a node of that name leads the group"}
+	}
+	member := slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })
+	if !member && slices.Contains(s.cfg.Shunned, req.Name) && s.awaitsForgetting(req.Name) {
+		return reply{Failed: "the cluster was recovered without it, and has not given up its copies yet"}
 	}
 	if slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name }) {
 		s.log.Warn("member of the metadata group has lost its disk; adding it again", "node", req.Name)

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,13 +21,26 @@ type stored struct {
 
 func openStored(dir, self, addr string) (*stored, error) {
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
-	if err != nil {
+	if damage := (*DamageError)(nil); errors.As(err, &damage) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("%w (is the node still running?)", err)
 	}
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = raft.ServerID(self), hclog.NewNullLogger()
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(addr))
 	return &stored{&checked{Disk: disk, dir: dir}, conf, trans}, nil
+}
+
+// Verify reads the files of a node that does not run as Open would, from Config.Dir, Cluster and Identified. It may
+// repair them. Errors: a *DamageError, or what could not be opened.
+func Verify(dir, cluster string, identified bool) error {
+	disk, err := OpenFiles(dir, hclog.NewNullLogger())
+	if err != nil {
+		return err
+	}
+	_, err = check(disk, Config{Dir: dir, Cluster: cluster, Identified: identified, Logger: slog.New(slog.DiscardHandler)})
+	return errors.Join(err, disk.Close())
 }
 
 // StoredMembers are the members of the group as they lie on the disk of a node that does not run, from Config.Dir, Self and

@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses the clients of vhost {{ $labels.vhost }}: it cannot reach the old cluster"
           todo: Bring the old cluster back, name its nodes with "warren adopt start", or switch with --force.
+      - alert: WarrenRefusesClients
+        expr: warren_refusing_clients == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} turns new clients away"
+          todo: '"warren doctor" says which limit is reached.'
       - alert: WarrenMemoryAlarm
         expr: rabbitmq_alarms_memory_used_watermark == 1
         for: 1m
@@ -113,7 +120,7 @@ groups:
           summary: The last complete backup is {{ $value | humanizeDuration }} old
           todo: Run "warren backup create" and read its output. If backups have ended for good, remove this alert.
       - alert: WarrenFileDescriptors
-        expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_fds
+        expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_tcp_sockets
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -75,3 +75,14 @@ func (d *Dir) removeData() error {
 	}
 	return nil
 }
+
+// ReadMembers is Members for a data directory that another process may have open.
+func ReadMembers(files vfs.FS, path string) ([]Member, error) {
+	return (&Dir{files: files, path: path}).Members()
+}
+
+// Unused says that the directory was found empty and has never been in a cluster, so its metadata hold nothing. A crash
+// during the first start may have left them unfinished.
+func (id Identity) Unused() bool {
+	return id.Fresh && id.Up == 0 && id.Cluster == "" && id.Incarnation > 0
+}

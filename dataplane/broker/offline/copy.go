@@ -3,37 +3,49 @@ package offline
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"warren/dataplane/broker/datadir"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
-// errChanged: a running node wrote its metadata while they were copied, so the copy may be torn.
-var errChanged = errors.New("the metadata changed while they were read")
+// ErrChanged: a running node wrote its metadata while they were copied, so the copy may be torn.
+var ErrChanged = errors.New("the metadata changed while they were read")
 
 // copyAttempts is how often Metadata tries to get a whole copy.
 const copyAttempts = 5
 
 // Metadata are those on a node's disk, with all that its log holds; nil if it has none. The node may be running.
 func Metadata(cfg Config) (s *state.State, err error) {
-	if _, err := os.Stat(filepath.Join(cfg.DataDir, "node")); errors.Is(err, fs.ErrNotExist) {
+	id, err := datadir.ReadIdentity(cfg.DataDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if _, err := os.Lstat(filepath.Join(cfg.DataDir, "raft")); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for range copyAttempts {
 		err = onCopy(cfg.DataDir, func(scratch string) error {
 			dir := filepath.Join(scratch, "raft")
+			if err := raftstore.Verify(dir, id.Cluster, id.Identified); err != nil {
+				return err
+			}
 			members, err := raftstore.StoredMembers(dir, cfg.Node, cfg.Address)
 			if err == nil && len(members) > 0 {
 				s, err = raftstore.Recover(dir, cfg.Node, cfg.Address, "copy")
 			}
 			return err
 		})
-		if !errors.Is(err, errChanged) {
+		if err == nil {
 			break
 		}
+	}
+	if damage := (*raftstore.DamageError)(nil); errors.As(err, &damage) { // it names the copy
+		return nil, &raftstore.DamageError{Where: filepath.Join(cfg.DataDir, "raft"), What: damage.What, Err: damage.Err}
 	}
 	return s, err
 }
@@ -48,6 +60,8 @@ func onCopy(dataDir string, use func(scratch string) error) (err error) {
 	identity, err := os.ReadFile(filepath.Join(dataDir, "node"))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(scratch, "node"), identity, 0o600)
+	} else if errors.Is(err, fs.ErrNotExist) {
+		err = nil
 	}
 	if err == nil {
 		err = copyRaft(filepath.Join(scratch, "raft"), filepath.Join(dataDir, "raft"))
@@ -69,9 +83,38 @@ func copyRaft(to, from string) error {
 		return nanoseconds
 	}
 	before := written()
-	err := os.CopyFS(to, os.DirFS(from))
+	err := copyTree(to, from)
 	if written() != before {
-		return errChanged
+		return ErrChanged
+	}
+	return err
+}
+
+// copyTree copies what links lead to, and not the links: work on the copy must never reach the node's files.
+func copyTree(to, from string) error {
+	source, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	about, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	if !about.IsDir() {
+		target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(target, source)
+		return errors.Join(err, target.Close())
+	}
+	names, err := source.Readdirnames(0)
+	err = errors.Join(err, os.Mkdir(to, 0o700))
+	for _, name := range names {
+		if err == nil && name != "lost+found" { // the root of a volume has one, which only root may read
+			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
+		}
 	}
 	return err
 }

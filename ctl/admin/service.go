@@ -1,0 +1,37 @@
+package admin
+
+// Refusals lists why a client that came to this node now would not be served; nothing if it would be. Every check, gate
+// and finding about that goes by it.
+const Refusals List[None, Refusal] = "refusals"
+
+// Refusal is one reason for which a node turns clients away.
+type Refusal struct {
+	Kind string `msgpack:"kind"`
+	// Text is a clause about the node, "it". It names nothing that needs a login.
+	Text string `msgpack:"text"`
+	// VHost is set if only the clients of that virtual host are turned away.
+	VHost string `msgpack:"vhost,omitempty"`
+}
+
+// Kinds of refusals.
+const (
+	RefusalState       = "state" // not running, a witness, or taken out of service
+	RefusalNoListener  = "no_listener"
+	RefusalClosed      = "closed"  // the ports of an older version take no connection
+	RefusalUnknown     = "unknown" // an older version whose ports cannot be tried
+	RefusalDescriptors = "descriptors"
+	RefusalLogins      = "logins"
+	RefusalConnections = "connections"
+	RefusalChannels    = "channels"
+	RefusalCertificate = "certificate"
+	RefusalAdoption    = "adoption"
+)
+
+// Trouble says whether the node is meant to serve the clients that it turns away. It goes on serving those that it has.
+func (r Refusal) Trouble() bool {
+	switch r.Kind {
+	case RefusalState, RefusalNoListener, RefusalClosed, RefusalUnknown:
+		return false
+	}
+	return true
+}

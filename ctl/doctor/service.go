@@ -1,0 +1,97 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"warren/ctl/admin"
+)
+
+const descriptorsCure = "Raise the limit (LimitNOFILE in the systemd unit) and restart the node, or close connections."
+
+var refusalCures = map[string]string{
+	admin.RefusalDescriptors: descriptorsCure,
+	admin.RefusalLogins:      "Find in its log the clients that connect and do not log in, and stop them.",
+	admin.RefusalConnections: "Close connections, or raise connection_max and restart the node.",
+	admin.RefusalChannels:    "Close connections that have many channels, or raise channel_max_per_node and restart the node.",
+	admin.RefusalCertificate: "Replace the files. New connections use them without a restart.",
+}
+
+func (e *examination) refuses(node, kind string) bool {
+	return slices.ContainsFunc(e.Reports[node].Refusals, func(r admin.Refusal) bool { return r.Kind == kind })
+}
+
+func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
+
+// refusals finds the nodes that run, are in service, and turn clients away all the same.
+func (e *examination) refusals() {
+	for _, n := range e.Cluster.Nodes {
+		report := e.Reports[n.Name]
+		for _, r := range report.Refusals {
+			if r.Kind != admin.RefusalState && (r.VHost == "" || e.sees(r.VHost)) {
+				e.add(e.refusal(n.Name, r))
+			}
+		}
+		if s := report.Status; s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit/5*4 && !e.refuses(n.Name, admin.RefusalDescriptors) {
+			e.add(admin.Finding{
+				Kind: "clients_refused", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " will soon turn new clients away",
+				Cause: fmt.Sprintf("It uses %d file descriptors, and takes clients up to %d.", s.FilesUsed, s.SocketsLimit),
+				Cure:  descriptorsCure, Command: e.listConnections(),
+			})
+		}
+	}
+}
+
+func (e *examination) listConnections() string {
+	return e.ctl("list_connections", "node", "vhost", "user", "peer_host", "channels")
+}
+
+func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
+	f := admin.Finding{
+		Kind: "clients_refused", Severity: admin.SeverityCritical, Node: node, Summary: node + " turns new clients away",
+		Cause: "The node runs, but " + r.Text + ".", Cure: refusalCures[r.Kind], Command: e.listConnections(),
+	}
+	switch r.Kind {
+	case admin.RefusalCertificate:
+		f.Command = Command("rabbitmq-diagnostics", node, "certificates")
+	case admin.RefusalAdoption:
+		f.Kind, f.Summary = "adoption_refusing", fmt.Sprintf("%s refuses the clients of vhost '%s'", node, r.VHost)
+		f.Cure = "Bring the old cluster back, name its nodes with 'warren adopt start', or switch with --force."
+		f.Command = Command("rabbitmqctl", node, "adopt", "status")
+	case admin.RefusalNoListener:
+		f.Kind, f.Severity, f.Summary = "no_listener", admin.SeverityNote, node+" takes no clients"
+		f.Cure = "If it is meant to, set listeners.tcp or listeners.ssl and restart it."
+		f.Command = Command("rabbitmq-diagnostics", node, "listeners")
+	case admin.RefusalClosed:
+		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, node+" takes no new connections"
+		f.Cure = "If an operator has run suspend_listeners, open its listeners again. Otherwise look at connection_max and at firewalls."
+		f.Command = Command("rabbitmqctl", node, "resume_listeners")
+	case admin.RefusalUnknown:
+		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, "Whether "+node+" takes new connections is unknown"
+		f.Cure, f.Command = "Try its ports on its own host, or upgrade it.", Command("rabbitmq-diagnostics", node, "check_port_connectivity")
+	}
+	return f
+}
+
+// fullVHosts finds the virtual hosts that have reached max-connections, which holds for all nodes together.
+func (e *examination) fullVHosts() {
+	for _, vhost := range slices.Sorted(maps.Keys(e.ConnectionLimits)) {
+		open, limit := int64(0), e.ConnectionLimits[vhost]
+		for _, report := range e.Reports {
+			open += report.Status.LimitedConnections[vhost]
+		}
+		if limit < 0 || open < limit || !e.sees(vhost) {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "vhost_full", Severity: admin.SeverityCritical, Summary: fmt.Sprintf("Vhost '%s' takes no new connections", vhost),
+			Cause: fmt.Sprintf("It has %d connections, and its max-connections is %d.", open, limit),
+			Cure:  "Close connections, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
+		}
+		if limit == 0 { // an operator has closed it, as with suspend_listeners
+			f.Severity = admin.SeverityWarning
+		}
+		e.add(f)
+	}
+}

@@ -1,0 +1,231 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/health"
+	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// Whether a client could connect to a node and be served there.
+
+var shortages = map[door.Shortage]admin.Refusal{
+	door.ShortOfDescriptors: {Kind: admin.RefusalDescriptors, Text: "it has used up the file descriptors for clients (ulimit -n)"},
+	door.ShortOfHandshakes:  {Kind: admin.RefusalLogins, Text: "it has too many connections that are logging in"},
+	door.ShortOfConnections: {Kind: admin.RefusalConnections, Text: "it has as many connections as connection_max allows"},
+}
+
+var noListener = admin.Refusal{Kind: admin.RefusalNoListener, Text: "it has no listener for AMQP clients"}
+
+func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, error) {
+	all := health.RefusalsOfState(a.serviceState())
+	server := a.n.Clients.Server()
+	if len(all) > 0 || server == nil {
+		return all, nil
+	}
+	if a.lacksListener() {
+		return []admin.Refusal{noListener}, nil
+	}
+	if refusal, short := shortages[server.Shortage()]; short {
+		all = append(all, refusal)
+	}
+	if server.ChannelsUsedUp() {
+		all = append(all, admin.Refusal{Kind: admin.RefusalChannels, Text: "it has as many channels as channel_max_per_node allows"})
+	}
+	if fault := a.handshakeFault(ctx); fault != "" {
+		all = append(all, admin.Refusal{Kind: admin.RefusalCertificate, Text: "it listens only with TLS, and " + fault})
+	}
+	adoptions, err := a.adoptionsSeen(ctx, admin.None{})
+	for _, seen := range adoptions {
+		if seen.Refusing {
+			all = append(all, admin.Refusal{
+				Kind: admin.RefusalAdoption, VHost: seen.Adoption.VHost,
+				Text: "it cannot reach the old cluster, to which it passes clients through (warren adopt status)",
+			})
+		}
+	}
+	return all, err
+}
+
+// lacksListener says whether the node has no port for the cluster's clients. One of another protocol will do only in a
+// cluster that serves AMQP nowhere.
+func (a *adapter) lacksListener() (lacks bool) {
+	if len(a.cfg.Config.Listeners)+len(a.cfg.Config.SSLListeners) > 0 {
+		return false
+	}
+	a.n.View(func(s *state.State) {
+		lacks = slices.ContainsFunc(s.Nodes(), func(n *state.Node) bool { return n.Addresses.AMQP+n.Addresses.AMQPS != "" })
+	})
+	return lacks || !slices.ContainsFunc(a.ports(), func(p clients.Port) bool { return p.Err == nil })
+}
+
+// handshakeFault says why no client would get through TLS, on a node that has no other AMQP listener.
+func (a *adapter) handshakeFault(ctx context.Context) string {
+	c, now := a.cfg.Config, time.Now()
+	if len(c.Listeners) > 0 || len(c.SSLListeners) == 0 {
+		return ""
+	}
+	tls, port := c.ClientTLS, c.SSLListeners[0].Port
+	chain := ownCertificates("amqp/ssl", port, tls.CertFile, tls.KeyFile, tls.Password)
+	// After a Fault, the listener goes on with another pair than that in the files.
+	if len(chain) > 0 && chain[0].Fault == "" && checkValidity(chain, now) != nil {
+		return "its certificate is not valid now"
+	}
+	if !tls.VerifyPeer || !tls.FailIfNoPeerCert || tls.TrustStore != "" {
+		return ""
+	}
+	authorities := certificatesIn("amqp/ssl", port, tls.CACertFile, true)
+	mayBeValid := func(c admin.Certificate) bool { return c.NotAfter.IsZero() || c.NotAfter.After(now) }
+	if len(authorities) > 0 && !slices.ContainsFunc(authorities, mayBeValid) {
+		return "all authorities of its clients have expired"
+	}
+	if tls.Revocation == "" || tls.Revocation == config.RevocationBestEffort {
+		return ""
+	}
+	lists, _ := process{a.cfg}.revocationLists(ctx, admin.None{}) // it never fails
+	willDo := func(l admin.RevocationList) bool {
+		return !l.Needed || l.Fault != "" || l.Until.IsZero() || l.Until.After(now)
+	}
+	if len(lists) > 0 && !slices.ContainsFunc(lists, willDo) {
+		return "all of its revocation lists have expired"
+	}
+	return ""
+}
+
+// limitedConnections is NodeStatus.LimitedConnections.
+func (a *adapter) limitedConnections() map[string]int64 {
+	var counts map[string]int64
+	a.n.View(func(s *state.State) { counts = connectionLimits(s) })
+	server := a.n.Clients.Server()
+	if len(counts) == 0 || server == nil {
+		return nil
+	}
+	for vhost := range counts {
+		counts[vhost] = 0
+	}
+	for _, c := range server.Connections() {
+		if _, limited := counts[c.VHost]; limited {
+			counts[c.VHost]++
+		}
+	}
+	return counts
+}
+
+// connectionLimits are the max-connections of the virtual hosts that have one.
+func connectionLimits(s *state.State) map[string]int64 {
+	limits := map[string]int64{}
+	for _, v := range s.Vhosts() {
+		if limit, limited := s.VhostLimits(v.Name).Get(state.LimitConnections); limited {
+			limits[v.Name] = limit
+		}
+	}
+	return limits
+}
+
+// refusalsOf asks any member. An older version does not say whether its listeners are suspended, so they are tried.
+func (a *adapter) refusalsOf(ctx context.Context, name string) ([]admin.Refusal, error) {
+	if name == a.cfg.Node {
+		return a.refusals(ctx, admin.None{})
+	}
+	all, err := admin.Refusals.All(ctx, a.peer(name), admin.None{})
+	if admin.CodeOf(err) != admin.CodeUnsupported {
+		return all, err
+	}
+	s, err := admin.Status.Ask(ctx, a.peer(name), admin.None{})
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		return []admin.Refusal{untried}, nil
+	}
+	if all = health.RefusalsOfState(s); err != nil || len(all) > 0 {
+		return all, err
+	}
+	if s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit {
+		return []admin.Refusal{shortages[door.ShortOfDescriptors]}, nil
+	}
+	return a.tryListeners(ctx, s), nil
+}
+
+var untried = admin.Refusal{Kind: admin.RefusalUnknown, Text: "it runs an older version, and its client ports cannot be tried from here"}
+
+func forClients(l info.Listener) bool { return strings.HasPrefix(l.Protocol, "amqp") }
+
+// tryListeners connects to the client ports in the status of another node until one takes the connection.
+func (a *adapter) tryListeners(ctx context.Context, s admin.NodeStatus) []admin.Refusal {
+	var host string
+	a.n.View(func(st *state.State) {
+		if n, ok := st.Node(s.Name); ok {
+			host, _, _ = net.SplitHostPort(n.Addresses.Internode)
+		}
+	})
+	refusal := noListener
+	for _, l := range s.Listeners {
+		if !forClients(l) {
+			continue
+		}
+		if refusal = untried; !reachableFrom(l, host) {
+			continue
+		}
+		at := strings.Trim(l.Interface, "[]")
+		if net.ParseIP(at).IsUnspecified() {
+			at = host
+		}
+		switch taken, known := a.tryPort(ctx, net.JoinHostPort(at, strconv.Itoa(int(l.Port)))); {
+		case taken:
+			return nil
+		case known:
+			refusal = admin.Refusal{Kind: admin.RefusalClosed, Text: "its client port refuses connections"}
+		}
+	}
+	return []admin.Refusal{refusal}
+}
+
+// reachableFrom is false for the loopback listener of another machine, whose address would lead to this one.
+func reachableFrom(l info.Listener, host string) bool {
+	local := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+	return host != "" && (!local(strings.Trim(l.Interface, "[]")) || local(host))
+}
+
+const (
+	// portTimeout is how long a port may take to accept, and portPatience to close a connection for which it has no place.
+	portTimeout  = 500 * time.Millisecond
+	portPatience = 30 * time.Millisecond
+)
+
+// tryPort says nothing to the port, so that the other node logs nothing.
+func (a *adapter) tryPort(ctx context.Context, address string) (taken, known bool) {
+	conn, err := a.n.Dialer().Network.Dial(ctx, address, portTimeout)
+	if err != nil {
+		return false, errors.Is(err, syscall.ECONNREFUSED)
+	}
+	defer conn.Close()
+	if err := conn.SetReadDeadline(time.Now().Add(portPatience)); err != nil {
+		return false, false
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return errors.Is(err, os.ErrDeadlineExceeded), true
+}
+
+// openListeners are those in the status of another node, without the suspended ones that an older version lists.
+func (a *adapter) openListeners(ctx context.Context, s admin.NodeStatus) []info.Listener {
+	older := false
+	a.n.View(func(st *state.State) {
+		n, ok := st.Node(s.Name)
+		older = ok && !slices.Contains(n.Versions.Features, state.FeatureRelease3)
+	})
+	if older && slices.ContainsFunc(a.tryListeners(ctx, s), func(r admin.Refusal) bool { return r.Kind == admin.RefusalClosed }) {
+		return slices.DeleteFunc(s.Listeners, forClients)
+	}
+	return s.Listeners
+}

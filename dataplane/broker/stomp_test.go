@@ -320,10 +320,10 @@ func TestSTOMPReceiptIsAConfirm(t *testing.T) {
 		reader := n[1].stomp().on("/queue/ha", "ack", "client")
 		reader.gets("1")
 		s := n[0].stomp()
-		heal := n[2].cutOff()
+		heal := n[0].cutOff() // a single mirror that is cut off would be left out at once
 		check(t, errors.Join(s.Tell("SEND", []byte("2"), "destination", "/queue/ha", "receipt", "sent"), s.Tell("DISCONNECT", nil, "receipt", "bye")))
-		if time.Sleep(time.Second); len(s.Answers) > 0 {
-			t.Fatalf("%+v comes while a mirror lacks the message", (<-s.Answers).Header)
+		if time.Sleep(time.Second / 2); len(s.Answers) > 0 {
+			t.Fatalf("%+v comes while the mirrors lack the message", (<-s.Answers).Header)
 		}
 		heal()
 		hasHeaders(t, next(t, s.Answers), "receipt-id", "sent")

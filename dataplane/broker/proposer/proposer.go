@@ -108,6 +108,9 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 // Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
 // ErrNotUp; a *LaggingError.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if r, answered, err := p.answerRedundant(ctx, cmd); answered || err != nil {
+		return r, err
+	}
 	var revokes bool
 	p.View(func(s *state.State) { revokes = s.MayRevoke(cmd) })
 	r, err := p.propose(ctx, cmd)
@@ -119,6 +122,22 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 		p.await(ctx, r.Index)
 	}
 	return r, err
+}
+
+// answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
+func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r state.Result, answered bool, err error) {
+	look := func(s *state.State) { r, answered = s.Redundant(cmd) }
+	if p.View(look); !answered || state.CheckSizes(cmd) != nil {
+		return state.Result{}, false, nil
+	}
+	if err := p.CatchUp(ctx); err != nil { // what it repeats may have been deleted through another node
+		return state.Result{}, false, err
+	}
+	if p.View(look); answered {
+		r.Index = p.cfg.Metadata.Applied()
+		p.await(ctx, r.Index) // the first declaration may still be on its way to other nodes
+	}
+	return r, answered, nil
 }
 
 func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {

@@ -145,8 +145,13 @@ func (a *adapter) refusalsOf(ctx context.Context, name string) ([]admin.Refusal,
 		return all, err
 	}
 	s, err := admin.Status.Ask(ctx, a.peer(name), admin.None{})
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return []admin.Refusal{untried}, nil
+	if admin.CodeOf(err) == admin.CodeUnsupported { // it answers no member at all, so the metadata name its ports
+		s, err = admin.NodeStatus{Name: name, Running: true}, nil
+		a.n.View(func(st *state.State) {
+			if n, ok := st.Node(name); ok {
+				s.Listeners = remoteListeners(n)
+			}
+		})
 	}
 	if all = health.RefusalsOfState(s); err != nil || len(all) > 0 {
 		return all, err

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-func TestPatternsThatWouldFillTheStackAreRefused(t *testing.T) {
+func TestOnlyWhatPCRERefusesIsTooLarge(t *testing.T) {
 	for pattern, refused := range map[string]bool{
 		`(?:(?:()()()()){65535}){65535}`:               true,
-		`(?:(?:()){4000}.)*`:                           true,
+		`(?:(?:()){4000}.)*`:                           false,
 		`(?:(?:a?){1000}){1000}`:                       true,
 		`()(?:\1{65535}){65535}`:                       true,
-		`(?:(?=(?:(?=(.)*).)*).)*`:                     true,
+		`(?:(?=(?:(?=(.)*).)*).)*`:                     false,
 		`a{65535}`:                                     false,
 		`(?:ab){1000}`:                                 false,
 		`^(?!amq\.)(([a-z]+\.){1,8}(\d+|x)?)+$`:        false,

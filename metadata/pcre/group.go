@@ -79,8 +79,9 @@ func (p *parser) capture(name string, o options) piece {
 }
 
 func (p *parser) lookaround(kind string, o options) piece {
+	groups := p.groups
 	branches := p.body(o)
-	p.last = frames{fixed: p.last.onName()} // what it has read is read again, and its captures stay
+	p.last = p.last.lookedAround(p.subject, p.groups > groups && !strings.HasSuffix(kind, "!"))
 	for _, b := range branches {
 		if kind[0] == '<' && b.length == variable {
 			p.failAt("lookbehind assertion is not fixed length", p.at-1)

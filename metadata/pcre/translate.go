@@ -27,7 +27,8 @@ type Translation struct {
 	// Dialect reports that the pattern has a construct which regexp2 on its own reads in another way.
 	Dialect bool
 
-	frames frames
+	pattern string
+	frames  frames
 }
 
 // Subject returns the characters of a name: one for each byte.
@@ -41,7 +42,7 @@ func Subject(name string) []rune {
 
 // Translate reads a pattern, in time linear in its length and depth. The error is an *Error.
 func Translate(pattern string) (Translation, error) {
-	p := &parser{text: pattern, names: map[string]int{}, closed: map[int]int{}}
+	p := newParser(pattern, longestName)
 	if i := strings.IndexByte(pattern, 0); i >= 0 { // PCRE would take it for the end
 		return Translation{}, &Error{`a NUL character is not supported; write \x00`, i}
 	}
@@ -49,14 +50,14 @@ func Translate(pattern string) (Translation, error) {
 	if p.more() {
 		p.fail("unmatched parentheses")
 	}
-	if p.last.onName() > maxFrames {
+	if p.last.tooLarge() {
 		p.fail("regular expression is too large")
 	}
 	if p.err != nil {
 		return Translation{}, p.err
 	}
 	// .NET numbers named groups after all others.
-	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered, p.last}, nil
+	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered, pattern, p.last}, nil
 }
 
 // options are those that (?imsxU) sets.
@@ -91,6 +92,11 @@ type parser struct {
 	numbered bool        // a group is referred to by its number
 	dialect  bool
 	last     frames // of the item or the alternatives that were read last
+	subject  int    // the length that frames are estimated for
+}
+
+func newParser(pattern string, subject int) *parser {
+	return &parser{text: pattern, names: map[string]int{}, closed: map[int]int{}, subject: subject}
 }
 
 func (p *parser) fail(text string) { p.failAt(text, p.at) }
@@ -189,7 +195,7 @@ func (p *parser) alternatives(o options) (branches []piece) {
 		branches = append(branches, piece{text: b.String(), length: length})
 		widest = widest.or(branch)
 		if !p.take("|") {
-			p.last = widest.then(frames{fixed: 1})
+			p.last = widest.enclosed()
 			return branches
 		}
 	}

@@ -18,11 +18,20 @@ const matchTries = 3
 // keptFrames is the largest stack that stays with a pattern after a match.
 const keptFrames = 1 << 12
 
-// longestStored is the longest name in the metadata, in bytes. Every node must be able to match those.
-const longestStored = 1024
-
 // ErrTimeout: matching a name took longer than MatchTimeout, each time.
 var ErrTimeout = errors.New("policy: the pattern takes too long to match")
+
+// memoryError is a match that was not begun. It counts as ErrTimeout, since callers treat both alike.
+type memoryError struct {
+	pattern string
+	length  int
+}
+
+func (e memoryError) Error() string {
+	return fmt.Sprintf("policy: the pattern %q takes too much memory on %d bytes", e.pattern, e.length)
+}
+
+func (memoryError) Unwrap() error { return ErrTimeout }
 
 // Matcher is a compiled pattern. It may be used by several goroutines at once.
 type Matcher struct {
@@ -57,13 +66,14 @@ func compilePattern(pattern string) (m *Matcher, dialect bool, fault *pcre.Error
 	return &Matcher{pattern: pattern, re: re, onBytes: true, translation: translation}, translation.Dialect, nil
 }
 
-// Match says whether the pattern is found in the name. ErrTimeout if that takes too long.
+// Match says whether the pattern is found in the name. ErrTimeout if that takes too long, or could take too much memory.
 func (m *Matcher) Match(name string) (bool, error) {
-	if len(name) > longestStored && !m.translation.Fits(len(name)) { // such as a key in the header CC
-		return false, fmt.Errorf("policy: the pattern %q takes too much memory on %d bytes", m.pattern, len(name))
+	frames := m.translation.Frames(len(name))
+	if !pcre.Fits(frames) {
+		return false, memoryError{m.pattern, len(name)}
 	}
 	re := m.re
-	if m.translation.Frames(len(name)) > keptFrames {
+	if frames > keptFrames {
 		re = m.disposable()
 	}
 	subject := m.subject(name)

@@ -34,3 +34,32 @@ func TestPatternsKeepNoLargeStacks(t *testing.T) {
 		t.Errorf("a long subject got %v", err)
 	}
 }
+
+func TestGroupsInLookaheadsAreMatched(t *testing.T) {
+	for _, pattern := range []string{
+		`^((?!(amq\.)+).)*$`, `^((?!(\w+\.)*tmp).)*$`, `^((?=(\w+\.)*\w+$)\w+\.?)+$`, `^((?!(\w|\.)*tmp).)*$`,
+	} {
+		m, err := NewMatcher(pattern)
+		if err != nil {
+			t.Fatalf("%s: %v", pattern, err)
+		}
+		if ok, err := m.Match(strings.Repeat("name.", 50) + "names"); !ok {
+			t.Errorf("%s does not match: %v", pattern, err)
+		}
+	}
+}
+
+func TestMemoryIsBoundedByTheNameThatIsMatched(t *testing.T) {
+	for _, pattern := range []string{`(?:(?:()){4000}.)*`, `(?:(?=(?:(?=(.)*).)*).)*`} {
+		m, err := NewMatcher(pattern)
+		if err != nil {
+			t.Fatalf("%s: %v", pattern, err)
+		}
+		if ok, err := m.Match("abc"); !ok {
+			t.Errorf("%s does not match a short name: %v", pattern, err)
+		}
+		if _, err := m.Match(strings.Repeat("a", 255)); !errors.Is(err, ErrTimeout) || !strings.Contains(err.Error(), "too much memory") {
+			t.Errorf("%s on a long name: %v", pattern, err)
+		}
+	}
+}

@@ -30,7 +30,7 @@ func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, con
 				continue
 			}
 			found = append(found, issuer)
-			if r.namedInDirectories(issuer, configured) {
+			if r.isNamed(issuer, r.stored()) { // nobody may have vouched for the addresses in it
 				return fmt.Errorf("the certificate of %s %w", nameOrRaw(issuer.RawSubject), errRevoked)
 			}
 		}
@@ -52,26 +52,14 @@ func issuersOf(cert *x509.Certificate, candidates []*x509.Certificate) (issuers 
 	return issuers
 }
 
-// namedInDirectories downloads nothing, since nobody may have vouched for the addresses in the certificate.
-func (r *revocation) namedInDirectories(cert *x509.Certificate, configured []*x509.Certificate) bool {
-	var issuer *x509.Certificate
-	if issuers := issuersOf(cert, configured); len(issuers) > 0 {
-		issuer = issuers[0]
-	}
-	bare := *cert
-	bare.CRLDistributionPoints = nil
-	revoked, _ := r.lookUp(&bare, issuer)
-	return revoked
-}
-
 // checkUnknownIssuer is for a stored certificate without a way to an authority. Lists name an authority by its number,
 // which only its certificate tells, so without that nobody knows whether it is revoked.
 func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x509.Certificate) error {
 	if bytes.Equal(cert.RawIssuer, cert.RawSubject) || len(issuersOf(cert, configured)) > 0 {
 		return nil
 	}
-	issuer := cert.Issuer.String()
-	hasList := slices.ContainsFunc(r.listsFor(cert), func(l *revocationList) bool { return l.issuer == issuer })
+	issuer, key := cert.Issuer.String(), nameKey(cert.Issuer)
+	hasList := slices.ContainsFunc(r.listsFor(cert), func(l *revocationList) bool { return l.issuerKey == key })
 	if hasList && r.mode == config.RevocationChain {
 		return fmt.Errorf("neither %s nor its revocation list can be checked (crl_check): put its certificate into "+
 			"trust_store.directory", nameOrRaw(cert.RawIssuer))

@@ -81,7 +81,7 @@ func (d *directory[T]) reload() error {
 	for _, e := range entries {
 		name := filepath.Join(d.path, e.Name())
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // Stat follows the links of c_rehash and Kubernetes
-			seen[name] = stamp{info.ModTime(), info.Size()}
+			seen[name] = stampOf(name)
 		} else if err != nil { // a link that leads nowhere is reported below
 			seen[name] = stamp{}
 		} else if info.IsDir() && d.keep == keepLast && !strings.HasPrefix(e.Name(), ".") { // Kubernetes has ..data

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"warren/dataplane/broker/config"
 )
 
@@ -31,10 +33,20 @@ type Files struct {
 	seen    [3]stamp // of the files that current was read from, or that could not be used
 }
 
-// stamp tells one content of a file from the next.
+// stamp tells one content of a file from the next. Tools can set the time of modification, but not that of the change.
 type stamp struct {
-	modified time.Time
-	size     int64
+	modified, changed unix.Timespec
+	size              int64
+	inode             uint64
+}
+
+// stampOf is zero for a file that is not there; what is wrong with it is found when it is read.
+func stampOf(name string) stamp {
+	var s unix.Stat_t
+	if unix.Stat(name, &s) != nil {
+		return stamp{}
+	}
+	return stamp{s.Mtim, s.Ctim, s.Size, s.Ino}
 }
 
 // Open reads the files that the options name. The error says which of them cannot be used, and why.
@@ -86,14 +98,8 @@ func (f *Files) newest(now time.Time) *tls.Config {
 	return f.current
 }
 
-// stamps of files that are not there are zero; what is wrong with them is found when they are read.
-func stamps(o config.ClientTLS) (all [3]stamp) {
-	for i, name := range []string{o.CACertFile, o.CertFile, o.KeyFile} {
-		if info, err := os.Stat(name); err == nil {
-			all[i] = stamp{info.ModTime(), info.Size()}
-		}
-	}
-	return all
+func stamps(o config.ClientTLS) [3]stamp {
+	return [3]stamp{stampOf(o.CACertFile), stampOf(o.CertFile), stampOf(o.KeyFile)}
 }
 
 // listenerGroup begins the keys that errors about a listener's files name.
@@ -149,7 +155,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 	if err := checkDepth(listenerGroup, chains, f.options.Depth); err != nil && !listed {
 		return err
 	}
-	if err := f.revoked.check(chains); err != nil {
+	if err := f.revoked.check(chains, inPool...); err != nil {
 		return err
 	}
 	return f.revoked.checkAncestors(chains, presented, configured)

@@ -16,20 +16,36 @@ import (
 const (
 	oidDeltaList         = "2.5.29.27"
 	oidDistributionPoint = "2.5.29.28"
+	oidEntryIssuer       = "2.5.29.29"
 	reasonRemoveFromList = 8
 	// clockSkew is how far an authority's clock may be ahead.
 	clockSkew = time.Hour
 )
 
 // understood are the extensions that may be critical (RFC 5280, section 5.2): the authority's key and other names, the
-// list's number, and its distribution point.
-var understood = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDistributionPoint}
+// list's number, and where its delta lists are.
+var understood = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDeltaPoints}
+
+// understoodInEntries are the reason, the instruction for a hold, and the date of invalidity (section 5.3).
+var understoodInEntries = []string{"2.5.29.21", "2.5.29.23", "2.5.29.24"}
+
+// entry is a certificate as lists name it.
+type entry struct{ issuer, number string }
+
+func entryOf(cert *x509.Certificate) entry {
+	return entry{nameKey(cert.Issuer), cert.SerialNumber.String()}
+}
 
 // revocationList is a certificate revocation list (RFC 5280, section 5).
 type revocationList struct {
 	*x509.RevocationList
-	issuer  string          // as text, since one name has several encodings
-	revoked map[string]bool // by serial number
+	issuer, issuerKey string          // as text, and as its nameKey
+	revoked           map[string]bool // the issuer's own certificates, by serial number
+	foreign           map[entry]bool  // those of the entries that name their authority
+	scope             scope
+	delta             bool     // it has only the changes since another list
+	defect            string   // what is not understood of it
+	told              sync.Map // what the log has said of it
 	// signers caches the signature by an authority's certificate: hashing a long list takes milliseconds.
 	signers sync.Map
 }
@@ -91,51 +107,114 @@ func parseList(der []byte) (*revocationList, error) {
 		return nil, err
 	}
 	parsed.RawTBSRevocationList = signed
-	l := &revocationList{RevocationList: parsed, issuer: parsed.Issuer.String(), revoked: map[string]bool{}}
-	for _, e := range parsed.RevokedCertificateEntries {
-		if e.ReasonCode != reasonRemoveFromList {
-			l.revoked[e.SerialNumber.String()] = true
-		}
+	l := &revocationList{
+		RevocationList: parsed, issuer: parsed.Issuer.String(), issuerKey: nameKey(parsed.Issuer),
+		revoked: map[string]bool{}, foreign: map[entry]bool{},
 	}
+	l.readExtensions()
+	l.readEntries()
 	parsed.RevokedCertificateEntries = nil
 	parsed.RevokedCertificates = nil //lint:ignore SA1019 this frees the deprecated field
 	return l, nil
 }
 
-// signature is what is known of who has signed a list.
-type signature uint8
-
-const (
-	verified   signature = iota // the authority
-	unverified                  // the algorithm is unknown or weak, the list is damaged, or the authority may not sign lists
-	forged                      // another key
-)
-
-// signedBy logs, once, why a list does not count for an authority of its issuer's name.
-func (l *revocationList) signedBy(issuer *x509.Certificate, log *slog.Logger) signature {
-	key := string(issuer.Raw)
-	if known, ok := l.signers.Load(key); ok {
-		return known.(signature)
+// readEntries sorts the entries by the authority whose certificates they name. An entry that names an authority does so
+// for those that follow, too.
+func (l *revocationList) readEntries() {
+	var owners []string
+	for _, e := range l.RevokedCertificateEntries {
+		for _, x := range e.Extensions {
+			var names asn1.RawValue
+			if id := x.Id.String(); id == oidEntryIssuer {
+				_, _ = asn1.Unmarshal(x.Value, &names) // what is malformed names nobody
+				if owners = generalNames(names.Bytes); owners == nil || !l.scope.Indirect {
+					l.defect = "an entry names its authority in a way that is not valid"
+				}
+			} else if x.Critical && !slices.Contains(understoodInEntries, id) {
+				l.defect = "an entry has the unknown critical extension " + id
+			}
+		}
+		if e.ReasonCode == reasonRemoveFromList {
+			continue
+		}
+		number := e.SerialNumber.String()
+		for _, owner := range owners {
+			l.foreign[entry{owner, number}] = true
+		}
+		if owners == nil || !l.scope.Indirect {
+			l.revoked[number] = true
+		}
 	}
-	result, err := l.checkSignature(issuer)
-	if _, known := l.signers.LoadOrStore(key, result); !known && err != nil {
-		log.Error("cannot verify the signature of a certificate revocation list", "name", l.issuer, "error", err)
-	}
-	return result
 }
 
-func (l *revocationList) checkSignature(issuer *x509.Certificate) (signature, error) {
-	err := l.CheckSignatureFrom(issuer)
-	var weak x509.InsecureAlgorithmError
-	switch {
-	case err == nil, errors.Is(err, x509.ErrUnsupportedAlgorithm) && l.signedWithPSS(issuer):
-		return verified, nil
-	case errors.Is(err, x509.ErrUnsupportedAlgorithm), errors.As(err, &weak), errors.Is(err, x509.ConstraintViolationError{}):
-		return unverified, err
-	case len(l.AuthorityKeyId) > 0 && bytes.Equal(l.AuthorityKeyId, issuer.SubjectKeyId): // the authority's, but damaged
-		return unverified, err
+func (l *revocationList) readExtensions() {
+	for _, e := range l.Extensions {
+		switch id := e.Id.String(); {
+		case id == oidDeltaList:
+			l.delta = true
+		case id == oidDistributionPoint:
+			if _, err := asn1.Unmarshal(e.Value, &l.scope); err != nil {
+				l.defect = "its distribution point cannot be read"
+			}
+		case e.Critical && !slices.Contains(understood, id):
+			l.defect = "it has the unknown critical extension " + id
+		}
 	}
-	return forged, err
+}
+
+// names reports whether the list has a certificate, by the nameKey of its issuer and its number.
+func (l *revocationList) names(e entry) bool {
+	return l.foreign[e] || l.issuerKey == e.issuer && l.revoked[e.number]
+}
+
+// unusable says why the list shows of no certificate that it is not revoked; "" if it does.
+func (l *revocationList) unusable(now time.Time) string {
+	switch {
+	case l.defect != "":
+		return l.defect
+	case !l.ThisUpdate.Before(now.Add(clockSkew)):
+		return "it is not valid yet"
+	case !l.NextUpdate.IsZero() && !now.Before(l.NextUpdate):
+		return "it is out of date"
+	}
+	return ""
+}
+
+// tell logs, once for each reason, that the list is not fully used.
+func (l *revocationList) tell(log *slog.Logger, reason string) {
+	if _, told := l.told.LoadOrStore(reason, true); !told {
+		log.Warn("a certificate revocation list refuses those that it names, but does not vouch for all others",
+			"name", l.issuer, "reason", reason)
+	}
+}
+
+// signedByOneOf logs, once, why none of the authorities has signed the list.
+func (l *revocationList) signedByOneOf(authorities []*x509.Certificate, log *slog.Logger) bool {
+	err := errors.New("its signer's certificate is not in cacertfile, or is revoked")
+	for _, authority := range authorities {
+		key := string(authority.Raw)
+		result, known := l.signers.Load(key)
+		if !known {
+			result = l.checkSignature(authority)
+			l.signers.Store(key, result)
+		}
+		if result == nil {
+			return true
+		}
+		err = result.(error)
+	}
+	if _, told := l.told.LoadOrStore(err.Error(), true); !told {
+		log.Error("cannot verify the signature of a certificate revocation list", "name", l.issuer, "error", err)
+	}
+	return false
+}
+
+func (l *revocationList) checkSignature(issuer *x509.Certificate) error {
+	err := l.CheckSignatureFrom(issuer)
+	if errors.Is(err, x509.ErrUnsupportedAlgorithm) && l.signedWithPSS(issuer) {
+		return nil
+	}
+	return err
 }
 
 // signedWithPSS accepts a salt of any length. OpenSSL takes the longest, and package x509 knows only that of the hash.
@@ -146,19 +225,4 @@ func (l *revocationList) signedWithPSS(issuer *x509.Certificate) bool {
 		_, _ = h.Write(l.RawTBSRevocationList) // never fails
 		return rsa.VerifyPSS(key, hash, h.Sum(nil), l.Signature, nil) == nil
 	})
-}
-
-// covers reports whether a certificate that the list does not name is not revoked. A list does not say that if it is
-// out of date or not valid yet, has only changes, is for another distribution point, or is not fully understood.
-func (l *revocationList) covers(cert *x509.Certificate, now time.Time) bool {
-	for _, e := range l.Extensions {
-		named := func(url string) bool { return bytes.Contains(e.Value, []byte(url)) }
-		switch id := e.Id.String(); {
-		case id == oidDeltaList, id == oidDistributionPoint && named("://") && !slices.ContainsFunc(cert.CRLDistributionPoints, named):
-			return false
-		case e.Critical && !slices.Contains(understood, id):
-			return false
-		}
-	}
-	return l.ThisUpdate.Before(now.Add(clockSkew)) && (l.NextUpdate.IsZero() || now.Before(l.NextUpdate))
 }

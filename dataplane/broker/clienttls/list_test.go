@@ -78,7 +78,9 @@ func TestListsThatVouchForNobody(t *testing.T) {
 		"unknown extension":          {x509.RevocationList{Extensions: []pkix.Extension{{Id: private}}}, true},
 		"unknown critical extension": {x509.RevocationList{Extensions: []pkix.Extension{{Id: private, Critical: true}}}, false},
 	} {
-		if got := (&revocationList{RevocationList: &c.list}).covers(&x509.Certificate{}, now); got != c.covers {
+		l := &revocationList{RevocationList: &c.list}
+		l.readExtensions()
+		if got := l.unusable(now) == ""; got != c.covers {
 			t.Errorf("%s: covers is %v", name, got)
 		}
 	}

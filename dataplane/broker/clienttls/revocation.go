@@ -53,7 +53,7 @@ func newRevocation(o config.ClientTLS, log *slog.Logger) (*revocation, error) {
 	}
 	r := &revocation{mode: o.Revocation, log: log, fetched: map[string]fetchedLists{}}
 	for _, path := range o.RevocationLists.Directories {
-		d, err := openDirectory(path, parseLists, keepLast, log)
+		d, err := openDirectory(path, r.parse, keepLast, log)
 		if err != nil {
 			return nil, fmt.Errorf("warren.crl.directories: %w", err)
 		}
@@ -68,13 +68,14 @@ func newRevocation(o config.ClientTLS, log *slog.Logger) (*revocation, error) {
 var errRevoked = errors.New("is revoked")
 
 // check accepts a peer if one of its chains has the lists that it needs, and none has a revoked certificate.
-func (r *revocation) check(chains [][]*x509.Certificate) (err error) {
+// authorities are those of cacertfile.
+func (r *revocation) check(chains [][]*x509.Certificate, authorities ...*x509.Certificate) (err error) {
 	if r == nil {
 		return nil
 	}
 	passed := false
 	for _, chain := range chains {
-		if err = r.checkChain(chain); errors.Is(err, errRevoked) {
+		if err = r.checkChain(chain, authorities); errors.Is(err, errRevoked) {
 			return err
 		}
 		passed = passed || err == nil
@@ -86,7 +87,7 @@ func (r *revocation) check(chains [][]*x509.Certificate) (err error) {
 }
 
 // checkChain demands no list for the last certificate, which is trusted as it is unless a list names it.
-func (r *revocation) checkChain(chain []*x509.Certificate) (missing error) {
+func (r *revocation) checkChain(chain, authorities []*x509.Certificate) (missing error) {
 	for i, cert := range chain {
 		if i > 0 && r.mode == config.RevocationPeer {
 			break
@@ -95,7 +96,7 @@ func (r *revocation) checkChain(chain []*x509.Certificate) (missing error) {
 		if i+1 < len(chain) {
 			issuer = chain[i+1]
 		}
-		revoked, covered := r.lookUp(cert, issuer)
+		revoked, covered := r.lookUp(cert, issuer, authorities)
 		if revoked {
 			return fmt.Errorf("the certificate of %s %w", nameOrRaw(cert.RawSubject), errRevoked)
 		}
@@ -109,23 +110,87 @@ func (r *revocation) checkChain(chain []*x509.Certificate) (missing error) {
 	return missing
 }
 
-// lookUp reads the lists that bear the name of a certificate's issuer, who is nil if the chain ends before. A list
-// whose signature cannot be checked counts against the certificates that it names, and for no other.
-func (r *revocation) lookUp(cert, issuer *x509.Certificate) (revoked, covered bool) {
-	name := cert.Issuer.String()
-	for _, l := range r.listsFor(cert) {
-		if l.issuer != name {
+// isNamed goes by names and numbers alone: a list can only shut out by that, so its signature and date do not matter.
+func (r *revocation) isNamed(cert *x509.Certificate, lists []*revocationList) bool {
+	e := entryOf(cert)
+	_, inRemains := r.damagedFor(cert)
+	return inRemains || slices.ContainsFunc(lists, func(l *revocationList) bool { return l.names(e) })
+}
+
+// vouching returns the lists that show that a certificate is not revoked, and whether they do so for all reasons.
+func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocationList, authorities []*x509.Certificate,
+) (found []*revocationList, complete bool) {
+	var covered reasons
+	issuerKey := nameKey(cert.Issuer)
+	for _, l := range lists {
+		coverage := l.coverage(cert)
+		if coverage == 0 && l.issuerKey != issuerKey {
 			continue
 		}
-		signed := unverified
-		if issuer != nil {
-			signed = l.signedBy(issuer, r.log)
+		signers := r.authoritiesNamed(l.issuerKey, issuer, authorities)
+		if l.issuerKey == issuerKey {
+			signers = append(signers, issuer)
 		}
-		revoked = revoked || signed != forged && l.revoked[cert.SerialNumber.String()]
-		covered = covered || signed == verified && l.covers(cert, time.Now())
+		switch why := l.unusable(time.Now()); {
+		case !l.signedByOneOf(signers, r.log):
+		case why != "":
+			l.tell(r.log, why)
+		case l.delta:
+			l.tell(r.log, "it has only the changes since another list")
+		case coverage == 0:
+			l.tell(r.log, "it is for another kind of certificate, or another distribution point")
+		default:
+			found = append(found, l)
+			covered |= coverage
+		}
 	}
-	_, named := r.damagedFor(cert)
-	return revoked || named, covered
+	return found, covered == allReasons
+}
+
+// authoritiesNamed are those, other than the issuer, that may sign the lists of a name: an authority with a renewed key,
+// or one that issues lists for others.
+func (r *revocation) authoritiesNamed(key string, issuer *x509.Certificate, all []*x509.Certificate) (named []*x509.Certificate) {
+	for _, c := range all {
+		if !c.Equal(issuer) && nameKey(c.Subject) == key && !r.isNamed(c, r.stored()) {
+			named = append(named, c)
+		}
+	}
+	return named
+}
+
+// lookUp reads the lists for a certificate. Its issuer is nil if the chain ends before.
+func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.Certificate) (revoked, covered bool) {
+	lists := r.listsFor(cert)
+	deltas := deltaAddresses(cert.Extensions)
+	var found []*revocationList
+	if issuer != nil {
+		found, covered = r.vouching(cert, issuer, lists, authorities)
+		for _, l := range found {
+			deltas = append(deltas, deltaAddresses(l.Extensions)...)
+		}
+	}
+	lists = append(lists, r.downloaded(deltas)...)
+	for _, base := range found {
+		isItsDelta := func(l *revocationList) bool { return l.delta && l.issuerKey == base.issuerKey }
+		if len(deltas) > 0 && !slices.ContainsFunc(lists, isItsDelta) {
+			base.tell(r.log, "its authority publishes delta lists, and the node has none")
+		}
+	}
+	return r.isNamed(cert, lists), covered
+}
+
+// parse is parseLists, and logs the lists that are of limited use whoever logs in.
+func (r *revocation) parse(content []byte) ([]*revocationList, error) {
+	lists, err := parseLists(content)
+	for _, l := range lists {
+		switch why := l.unusable(time.Now()); {
+		case why != "":
+			l.tell(r.log, why)
+		case reasonsOf(l.scope.Reasons) != allReasons:
+			l.tell(r.log, "it is only for some reasons of revocation")
+		}
+	}
+	return lists, err
 }
 
 // damagedFor finds a file with a damaged list of a certificate's issuer that the node has never seen whole, as after
@@ -148,12 +213,20 @@ func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool
 }
 
 // listsFor downloads only from addresses in a certificate that is trusted, or that a trusted authority has signed.
-func (r *revocation) listsFor(cert *x509.Certificate) (all []*revocationList) {
+func (r *revocation) listsFor(cert *x509.Certificate) []*revocationList {
+	return append(r.stored(), r.downloaded(cert.CRLDistributionPoints)...)
+}
+
+func (r *revocation) stored() (all []*revocationList) {
 	for _, d := range r.directories {
 		all = append(all, d.current()...)
 	}
-	for _, url := range cert.CRLDistributionPoints {
-		if r.client != nil && strings.HasPrefix(url, "http") {
+	return all
+}
+
+func (r *revocation) downloaded(urls []string) (all []*revocationList) {
+	for _, url := range urls {
+		if r.client != nil && strings.HasPrefix(strings.ToLower(url), "http") {
 			lists, _, _ := r.fetching.Do(url, func() (any, error) { return r.cached(url), nil })
 			all = append(all, lists.([]*revocationList)...)
 		}
@@ -214,5 +287,5 @@ func (r *revocation) download(url string) ([]*revocationList, error) {
 	if len(content) > maxListBytes {
 		return nil, fmt.Errorf("the answer has more than %d MiB, which is the limit", maxListBytes>>20)
 	}
-	return parseLists(content)
+	return r.parse(content)
 }

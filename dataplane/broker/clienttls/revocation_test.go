@@ -76,12 +76,13 @@ func TestRevocationLists(t *testing.T) {
 		lists [][]byte
 		want  [3]string // with true, peer and best_effort
 	}{
-		"current lists":     {[][]byte{root.list(t, time.Hour, 2), middle.list(t, time.Hour, 2)}, [3]string{}},
-		"client revoked":    {[][]byte{root.list(t, time.Hour), middle.list(t, time.Hour, 1)}, [3]string{revoked, revoked, revoked}},
-		"authority revoked": {[][]byte{root.list(t, time.Hour, 1), middle.list(t, time.Hour)}, [3]string{revoked, "", revoked}},
-		"no list":           {nil, [3]string{missing, missing, ""}},
-		"expired list":      {[][]byte{root.list(t, time.Hour), middle.list(t, -time.Hour)}, [3]string{missing, missing, ""}},
-		"forged list":       {[][]byte{root.list(t, time.Hour), impostor.list(t, time.Hour, 1)}, [3]string{missing, missing, ""}},
+		"current lists":        {[][]byte{root.list(t, time.Hour, 2), middle.list(t, time.Hour, 2)}, [3]string{}},
+		"client revoked":       {[][]byte{root.list(t, time.Hour), middle.list(t, time.Hour, 1)}, [3]string{revoked, revoked, revoked}},
+		"authority revoked":    {[][]byte{root.list(t, time.Hour, 1), middle.list(t, time.Hour)}, [3]string{revoked, "", revoked}},
+		"no list":              {nil, [3]string{missing, missing, ""}},
+		"expired list":         {[][]byte{root.list(t, time.Hour), middle.list(t, -time.Hour)}, [3]string{missing, missing, ""}},
+		"forged list":          {[][]byte{root.list(t, time.Hour), impostor.list(t, time.Hour)}, [3]string{missing, missing, ""}},
+		"named by another key": {[][]byte{root.list(t, time.Hour), impostor.list(t, time.Hour, 1)}, [3]string{revoked, revoked, revoked}},
 	} {
 		dir := t.TempDir()
 		for i, l := range c.lists {

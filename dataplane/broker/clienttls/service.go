@@ -29,11 +29,12 @@ func ServiceConfig(group string, o config.ServiceTLS, log *slog.Logger) (*tls.Co
 	if err != nil {
 		return nil, err
 	}
+	inPool := authorityCertificates(o.CACertFile)
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := checkDepth(group, s.VerifiedChains, o.Depth); err != nil {
 			return err
 		}
-		return revoked.check(s.VerifiedChains)
+		return revoked.check(s.VerifiedChains, inPool...)
 	}
 	return c, nil
 }

@@ -1,0 +1,141 @@
+package clienttls
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Which certificates a list speaks of (RFC 5280, sections 4.2.1.13, 5.2.5 and 6.3.3).
+
+const (
+	oidCertificatePoints = "2.5.29.31"
+	oidDeltaPoints       = "2.5.29.46"
+	tagDirectoryName     = 4
+	tagURI               = 6
+	// uriPrefix begins what generalNames returns for an address.
+	uriPrefix = "uri:"
+)
+
+// reasons is a set of reasons for a revocation, by their numbers.
+type reasons uint16
+
+const allReasons reasons = 0b1_1111_1110
+
+// reasonsOf takes an absent field for all reasons.
+func reasonsOf(bits asn1.BitString) (set reasons) {
+	if bits.Bytes == nil {
+		return allReasons
+	}
+	for i := range 9 {
+		set |= reasons(bits.At(i)) << i
+	}
+	return set & allReasons
+}
+
+// nameKey is equal for names that differ only in case, spaces, order or encoding.
+func nameKey(name pkix.Name) string {
+	var parts []string
+	for _, a := range name.Names {
+		value := strings.Join(strings.Fields(strings.ToLower(fmt.Sprint(a.Value))), " ")
+		parts = append(parts, fmt.Sprintf("%s=%q", a.Type, value))
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, ",")
+}
+
+// generalNames returns the names that follow each other as texts that can be compared. A directory name is its nameKey.
+func generalNames(der []byte) (names []string) {
+	values, _ := splitDER(der) // what is malformed names nobody
+	for _, v := range values {
+		var parts pkix.RDNSequence
+		if v.Tag == tagURI {
+			names = append(names, uriPrefix+string(v.Bytes))
+		} else if _, err := asn1.Unmarshal(v.Bytes, &parts); err == nil && v.Tag == tagDirectoryName {
+			var name pkix.Name
+			name.FillFromRDNSequence(&parts)
+			names = append(names, nameKey(name))
+		} else {
+			names = append(names, string(v.FullBytes))
+		}
+	}
+	return names
+}
+
+// pointNames reads the name of a distribution point: full names, or one that is relative to the list's issuer.
+func pointNames(field asn1.RawValue) []string {
+	var choice asn1.RawValue
+	if len(field.FullBytes) == 0 {
+		return nil
+	}
+	if _, err := asn1.Unmarshal(field.Bytes, &choice); err == nil && choice.Tag == 0 {
+		if names := generalNames(choice.Bytes); len(names) > 0 {
+			return names
+		}
+	}
+	return []string{string(field.Bytes)}
+}
+
+// point is a distribution point in a certificate, or where a certificate or list says that delta lists are.
+type point struct {
+	Name    asn1.RawValue  `asn1:"optional,tag:0"`
+	Reasons asn1.BitString `asn1:"optional,tag:1"`
+	Issuer  asn1.RawValue  `asn1:"optional,tag:2"`
+}
+
+func pointsIn(extensions []pkix.Extension, oid string) (points []point) {
+	for _, e := range extensions {
+		if e.Id.String() == oid {
+			_, _ = asn1.Unmarshal(e.Value, &points) // what is malformed names no point
+		}
+	}
+	return points
+}
+
+// deltaAddresses are those of the extension freshestCRL.
+func deltaAddresses(extensions []pkix.Extension) (urls []string) {
+	for _, p := range pointsIn(extensions, oidDeltaPoints) {
+		for _, name := range pointNames(p.Name) {
+			if url, ok := strings.CutPrefix(name, uriPrefix); ok {
+				urls = append(urls, url)
+			}
+		}
+	}
+	return urls
+}
+
+// scope is a list's issuing distribution point. The zero value is that of a list for all its issuer's certificates.
+type scope struct {
+	Name            asn1.RawValue  `asn1:"optional,tag:0"`
+	OnlyEnds        bool           `asn1:"optional,tag:1"`
+	OnlyAuthorities bool           `asn1:"optional,tag:2"`
+	Reasons         asn1.BitString `asn1:"optional,tag:3"`
+	Indirect        bool           `asn1:"optional,tag:4"`
+	OnlyAttributes  bool           `asn1:"optional,tag:5"`
+}
+
+// coverage returns the reasons for which the list would name a certificate if it were revoked.
+func (l *revocationList) coverage(cert *x509.Certificate) (covered reasons) {
+	s := l.scope
+	if s.OnlyAttributes || s.OnlyEnds && cert.IsCA || s.OnlyAuthorities && !cert.IsCA {
+		return 0
+	}
+	issuer, names := nameKey(cert.Issuer), pointNames(s.Name)
+	isFor := func(others []string) bool {
+		return names == nil || slices.ContainsFunc(others, func(name string) bool { return slices.Contains(names, name) })
+	}
+	if l.issuerKey == issuer && isFor([]string{issuer}) {
+		covered = allReasons
+	}
+	for _, p := range pointsIn(cert.Extensions, oidCertificatePoints) {
+		delegates := generalNames(p.Issuer.Bytes)
+		entitled := l.issuerKey == issuer || s.Indirect && slices.Contains(delegates, l.issuerKey)
+		if entitled && isFor(append(pointNames(p.Name), delegates...)) {
+			covered |= reasonsOf(p.Reasons)
+		}
+	}
+	return covered & reasonsOf(s.Reasons)
+}

@@ -71,7 +71,7 @@ func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 	if err := checkQuery(r.URL.Query()); err != nil {
 		return err
 	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+	if !r.onlyReads() {
 		if err := r.readBody(w, r.api.bodyLimit(e)); err != nil {
 			return err
 		}

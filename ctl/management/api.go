@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/ctl/admin"
@@ -29,6 +30,8 @@ type Node interface {
 	Self() admin.Node
 	// Peer answers requests about another node. They fail with CodeUnreachable while it is down.
 	Peer(name string) admin.Node
+	// RefreshRights returns when the node knows of every right that has been taken away. Error: admin.CodeUnavailable.
+	RefreshRights(context.Context) error
 	// LogIn checks a login. Error: admin.CodeDenied.
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
@@ -52,6 +55,8 @@ type API struct {
 	router *router
 
 	admission *admission
+	// leaderMissed is when a request that only reads last waited for the leader in vain.
+	leaderMissed atomic.Pointer[time.Time]
 
 	ctx        context.Context // of what goes on after its answer
 	cancel     context.CancelFunc

@@ -27,6 +27,8 @@ func (*fakeNode) Name() string { return "rabbit@a" }
 
 func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
+func (*fakeNode) RefreshRights(context.Context) error { return nil }
+
 func (*fakeNode) Budget() *amqp.Budget { return nil }
 
 func (*fakeNode) Follow(info.Connection, func(string)) func() { return func() {} }

@@ -59,6 +59,9 @@ func (r *request) logIn(w http.ResponseWriter) error {
 		w.Header().Set("WWW-Authenticate", realm)
 		return errLoginFailed
 	}
+	if err := r.refreshRights(); err != nil {
+		return err
+	}
 	principal, err := r.api.node.LogIn(r.Context(), admin.Login{Name: name, Password: password, Address: host})
 	if admin.CodeOf(err) == admin.CodeDenied {
 		w.Header().Set("WWW-Authenticate", realm)
@@ -80,6 +83,11 @@ func (r *request) actAs(principal *rights.Principal) {
 func (r *request) reauthorise() error {
 	if r.principal == nil { // the route needs no login
 		return nil
+	}
+	if !r.onlyReads() {
+		if err := r.refreshRights(); err != nil {
+			return err
+		}
 	}
 	now, err := r.principal.Now()
 	if err != nil {

@@ -201,6 +201,18 @@ func (n *webNode) Self() admin.Node { return n.self }
 // Peer implements management.Node.
 func (n *webNode) Peer(name string) admin.Node { return n.a.peer(name) }
 
+// RefreshRights implements management.Node.
+func (n *webNode) RefreshRights(ctx context.Context) error {
+	if err := n.a.caughtUp(); err != nil {
+		return err
+	}
+	if err := n.a.n.RefreshRights(ctx); err != nil {
+		return admin.Errorf(admin.CodeUnavailable, "node %s has no majority or no leader at present, so it cannot check "+
+			"the user's rights; try again, or ask another node", n.a.cfg.Node)
+	}
+	return nil
+}
+
 // LogIn implements management.Node.
 func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	if err := n.a.caughtUp(); err != nil {

@@ -152,11 +152,19 @@ func (s sessionNode) View(f func(*state.State)) { s.inc.node.meta.View(f) }
 
 // Propose implements session.Node.
 func (s sessionNode) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	return s.inc.node.Propose(ctx, cmd)
+	return s.inc.node.proposeForUser(ctx, cmd)
 }
 
 // CatchUp implements session.Node.
-func (s sessionNode) CatchUp(ctx context.Context) error { return s.inc.node.CatchUp(ctx) }
+func (s sessionNode) CatchUp(ctx context.Context) error {
+	if err := s.inc.node.CatchUp(ctx); err != nil {
+		return err
+	}
+	if !s.Up(s.inc.self) { // the incarnation is about to end
+		return ErrNotUp
+	}
+	return nil
+}
 
 // Calm implements session.Node.
 func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }

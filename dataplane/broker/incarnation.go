@@ -154,6 +154,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		inc.setAside(id)
 	}
 	amqp, amqps := n.listeners.Addresses()
+	n.Accounts.ForgetApprovals() // a node that is down is not told whose logins were ended
 	r, err := n.meta.Propose(starting, &state.NodeUp{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Before: n.data.Before(), Witness: n.cfg.Witness,
 		Addresses: state.Addresses{

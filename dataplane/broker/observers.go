@@ -3,12 +3,16 @@ package broker
 import (
 	"context"
 
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/tap"
 	"warren/metadata/state"
 )
 
 // Propose is proposer.Proposer's, and tells observers what the command has done.
 func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if rights.FromContext(ctx) != nil {
+		return n.proposeForUser(ctx, cmd)
+	}
 	r, err := n.Proposer.Propose(ctx, cmd)
 	if err == nil {
 		n.Events.Executed(cmd)

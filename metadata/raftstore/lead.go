@@ -237,6 +237,9 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	}
 	switch req.Kind {
 	case kindPropose:
+		if s.fences(req) {
+			return reply{Down: true}
+		}
 		return s.lead(ctx, req.Data)
 	case kindRead:
 		if err := s.await(ctx, s.verify); err != nil {

@@ -42,7 +42,7 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 	if err != nil {
 		return state.Result{}, err
 	}
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd)})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -153,6 +153,8 @@ type request struct {
 	Addr string `msgpack:"a"`
 	// Early: the command need not wait for a new leader's first steps.
 	Early bool `msgpack:"e,omitempty"`
+	// WhileUp is the node that must be up for the command to be taken. Leaders of older versions pass over it.
+	WhileUp string `msgpack:"u,omitempty"`
 }
 
 // reply comes from it. Retry: not the leader, or no longer, or not ready; the outcome is unknown, ask again.
@@ -164,10 +166,13 @@ type reply struct {
 	Failed  string            `msgpack:"f"`
 	Yes     bool              `msgpack:"y,omitempty"`
 	Marks   map[uint64][]byte `msgpack:"m,omitempty"`
+	Down    bool              `msgpack:"w,omitempty"` // see request.WhileUp
 }
 
 func (r reply) err() error {
 	switch {
+	case r.Down:
+		return ErrDeclaredDown
 	case r.Refused != nil:
 		return r.Refused
 	case r.Invalid != "":

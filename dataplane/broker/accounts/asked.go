@@ -36,13 +36,14 @@ func (a *asked) logIn(ctx context.Context, name, password string) *Account {
 		return nil
 	}
 	defer done()
+	era := a.memory.presentEra()
 	who, err := a.service.logIn(ctx, name, password)
 	if err != nil {
 		a.log.Warn("login refused by the authentication service", "service", a.name, "user", name, "error", err)
 		return nil
 	}
 	if who != nil && who.Pass == nil { // what expires is checked each time, which asks nobody
-		a.memory.put(key, who)
+		a.memory.put(key, who, era)
 	}
 	return who
 }

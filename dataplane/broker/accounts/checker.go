@@ -18,6 +18,7 @@ type Checker struct {
 	backends []config.AuthBackend
 	services map[string]*asked
 	endings  endings
+	memory   *memory
 }
 
 // New makes a checker. find returns a user of the cluster, or nil. Error: a file that the configuration names cannot be used.
@@ -27,6 +28,7 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 	if err != nil {
 		return nil, err
 	}
+	c.memory = memory
 	for _, b := range cfg.Backends {
 		for _, name := range []string{b.Authn, b.Authz} {
 			if name == config.BackendInternal || c.services[name] != nil {

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"maps"
+	"strings"
 	"sync"
 	"time"
 )
@@ -29,8 +30,13 @@ func (e *endings) mark() uint64 {
 	return e.count
 }
 
-// EndLogins ends the logins that a user has made so far; see amqp.Standing.
+// ForgetApprovals has other services asked anew at each user's next login.
+func (c *Checker) ForgetApprovals() { c.memory.forget(func(string) bool { return true }) }
+
+// EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see amqp.Standing.
 func (c *Checker) EndLogins(user string) {
+	// This comes first, so that a login which is not ended has not used the cache either. Directories ignore case.
+	c.memory.forget(func(name string) bool { return strings.EqualFold(name, user) })
 	e := &c.endings
 	e.mu.Lock()
 	defer e.mu.Unlock()

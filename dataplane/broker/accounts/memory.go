@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"maps"
 	"sync"
 	"time"
 )
@@ -19,6 +20,8 @@ type memory struct {
 
 	mu  sync.Mutex
 	all map[[32]byte]remembered
+	// era counts how often answers were forgotten. An answer that was under way then is not remembered.
+	era uint64
 }
 
 type remembered struct {
@@ -56,14 +59,31 @@ func (m *memory) get(key [32]byte) (*Account, time.Time) {
 	return nil, time.Time{}
 }
 
-// put remembers an account, and returns until when.
-func (m *memory) put(key [32]byte, a *Account) time.Time {
+func (m *memory) presentEra() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.era
+}
+
+// forget drops the answers about some users.
+func (m *memory) forget(about func(user string) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.era++
+	maps.DeleteFunc(m.all, func(_ [32]byte, r remembered) bool { return about(r.account.Name) })
+}
+
+// put remembers an account that was asked about in an era, and returns until when.
+func (m *memory) put(key [32]byte, a *Account, era uint64) time.Time {
 	now := time.Now()
 	if m.ttl == 0 {
 		return now
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if era != m.era {
+		return now
+	}
 	if len(m.all) >= maxRemembered {
 		for k, r := range m.all {
 			if now.After(r.until) {

@@ -25,10 +25,11 @@ func (r *serviceRights) Allows(q amqp.Question) bool {
 	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey, q.Address)
 	known, until := a.memory.get(key)
 	if known == nil {
+		era := a.memory.presentEra()
 		if !r.ask(q) {
 			return false
 		}
-		until = a.memory.put(key, &Account{Name: r.name})
+		until = a.memory.put(key, &Account{Name: r.name}, era)
 	}
 	r.answers.add(q, until)
 	return true

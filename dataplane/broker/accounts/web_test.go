@@ -136,14 +136,14 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 		var own answers
 		for i := range 2*maxRemembered - 1 {
-			own.add(reading(fmt.Sprint(i)), m.put(m.key(fmt.Sprint(i)), &Account{}))
+			own.add(reading(fmt.Sprint(i)), m.put(m.key(fmt.Sprint(i)), &Account{}, 0))
 			if len(m.all) > maxRemembered || len(own.all) > maxAnswers {
 				t.Fatalf("%d answers for the node, %d for one login", len(m.all), len(own.all))
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		m.put(m.key("the last that fits"), &Account{})
-		if m.put(m.key("one more"), &Account{}); len(m.all) != 2 {
+		m.put(m.key("the last that fits"), &Account{}, 0)
+		if m.put(m.key("one more"), &Account{}, 0); len(m.all) != 2 {
 			t.Errorf("%d answers are left", len(m.all))
 		}
 	})
@@ -198,5 +198,32 @@ func TestKnownPermissionIsCheap(t *testing.T) {
 	a := withService(t, time.Hour, func(*http.Request) string { return "allow" }).LogIn(t.Context(), "a", "p")
 	if n := testing.AllocsPerRun(1000, func() { a.Rights.Allows(reading("q")) }); n > 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestEndedLoginsAreNotApprovedFromTheCache(t *testing.T) {
+	answer, meanwhile := "allow", func() {}
+	c := withService(t, time.Hour, func(*http.Request) string {
+		meanwhile()
+		return answer
+	})
+	c.LogIn(t.Context(), "worker", "p").Rights.Allows(reading("q"))
+	c.LogIn(t.Context(), "other", "p")
+	c.EndLogins("worker")
+	again := c.LogIn(t.Context(), "worker", "another")
+	meanwhile = func() { c.EndLogins("late") }
+	c.LogIn(t.Context(), "late", "p")
+	answer = "deny"
+	if again.Rights.Allows(reading("q")) {
+		t.Error("a permission is still cached")
+	}
+	for user, want := range map[string]bool{"worker": false, "late": false, "other": true} {
+		if in := c.LogIn(t.Context(), user, "p") != nil; in != want {
+			t.Errorf("%s logs in: %v", user, in)
+		}
+	}
+	c.ForgetApprovals()
+	if c.LogIn(t.Context(), "other", "p") != nil {
+		t.Error("a login is still cached")
 	}
 }

@@ -14,6 +14,9 @@ import (
 // countTimeout bounds how long a client waits to be let in while other nodes do not answer.
 const countTimeout = 2 * time.Second
 
+// lookForDown is how often a closing looks whether the node that it waits for has been declared down.
+const lookForDown = 250 * time.Millisecond
+
 // Links are the links to the other nodes; see link.Transport.
 type Links interface {
 	link.Caller
@@ -143,7 +146,7 @@ func (c *Cluster) Close(ctx context.Context, which Selection, nodes ...string) (
 			}
 			which.Limit = limit - closed
 		}
-		n, err := link.Ask[uint64](ctx, c.Links, node, callClose, which)
+		n, err := c.closeOn(ctx, node, which)
 		closed += n
 		if err != nil {
 			silent++
@@ -151,6 +154,32 @@ func (c *Cluster) Close(ctx context.Context, which Selection, nodes ...string) (
 		}
 	}
 	return closed, silent
+}
+
+// closeOn waits for a silent node until that node is declared down, which ends all its connections.
+func (c *Cluster) closeOn(ctx context.Context, node string, which Selection) (uint64, error) {
+	isUp := func() bool { return slices.Contains(c.Nodes(), node) }
+	if node == c.Self || !isUp() {
+		return link.Ask[uint64](ctx, c.Links, node, callClose, which)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		for ctx.Err() == nil && isUp() {
+			select {
+			case <-ctx.Done():
+			case <-time.After(lookForDown):
+			}
+		}
+	})
+	closed, err := link.Ask[uint64](ctx, c.Links, node, callClose, which)
+	if err != nil && !isUp() && slices.Contains(c.Nodes(), c.Self) {
+		return 0, nil
+	}
+	return closed, err
 }
 
 // count adds up what all nodes have that can be reached.

@@ -81,6 +81,7 @@ func (s *Server) endLogins(user, reason string) {
 
 // PermissionsChanged ends the consumers whose users may no longer read their queues; it does not wait.
 func (s *Server) PermissionsChanged() {
+	s.cfg.Accounts.ForgetApprovals()
 	if s.checkDue.Swap(true) { // an import changes thousands of permissions at once
 		return
 	}

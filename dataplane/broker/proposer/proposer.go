@@ -117,6 +117,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	switch {
 	case err != nil:
 	case revokes:
+		p.warnOfOlderNodes()
 		err = p.awaitRevocation(ctx, r.Index)
 	default:
 		p.await(ctx, r.Index)

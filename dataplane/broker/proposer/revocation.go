@@ -78,3 +78,13 @@ func (p *Proposer) othersUp() (up []string) {
 	})
 	return up
 }
+
+// warnOfOlderNodes is for an upgrade: nodes of the last release confirm a change without ending what their clients do.
+func (p *Proposer) warnOfOlderNodes() {
+	var upgraded bool
+	p.View(func(s *state.State) { upgraded = s.FeatureEnabled(state.FeatureRelease3) })
+	if !upgraded && len(p.othersUp()) > 0 {
+		p.cfg.Log.Warn("a right was taken away during an upgrade; consumers and traces on nodes of the older version " +
+			"keep it until their connections end")
+	}
+}

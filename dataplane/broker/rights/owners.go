@@ -24,8 +24,33 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 	if !state.IsBuffer(queue) {
 		return nil
 	}
+	if q.Permission == Read {
+		if err := p.checkBoundKeys(q.VHost, queue); err != nil {
+			return err
+		}
+	}
 	for _, source := range p.SourcesOf(q.VHost, queue) { // the user of the shovel or link has bound them, and so may read them
 		q.Permission, q.Name = Read, source
+		if err := p.Check(q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBoundKeys asks for the topic permissions that the user would need to make the bindings of a queue.
+func (p *Principal) checkBoundKeys(vhost, queue string) error {
+	var questions []amqp.Question
+	p.meta.View(func(s *state.State) {
+		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
+			if x, ok := s.Exchange(vhost, b.Source); ok && x.Type == "topic" {
+				questions = append(questions, amqp.Question{
+					Kind: amqp.KindTopic, VHost: vhost, Permission: Read, Name: b.Source, RoutingKey: b.RoutingKey,
+				})
+			}
+		}
+	})
+	for _, q := range questions {
 		if err := p.Check(q); err != nil {
 			return err
 		}

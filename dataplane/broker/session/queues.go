@@ -124,6 +124,9 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, b
 
 // QueuePurge implements amqp.ChannelBackend.
 func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
+	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // a node that was stalled may not know that the right is gone
+		return 0, err
+	}
 	q, from, err := c.readable(name)
 	if err != nil {
 		return 0, err

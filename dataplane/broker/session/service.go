@@ -29,6 +29,7 @@ type Node interface {
 	// node finds what it made. The error is a *state.Error if the command was refused.
 	Propose(context.Context, state.Command) (state.Result, error)
 	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
+	// Like Propose, it fails on a node that has been declared down, and so may have missed that a right was taken away.
 	CatchUp(context.Context) error
 	// Calm is closed when the node's store can take more messages; nil: it can.
 	Calm() <-chan struct{}

@@ -1,0 +1,33 @@
+package management
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const (
+	// readPatience is how long a request that only reads waits for the leader.
+	readPatience = 500 * time.Millisecond
+	// askLeaderAgain is for how long such requests do not wait after one has waited in vain.
+	askLeaderAgain = 3 * time.Second
+)
+
+func (r *request) onlyReads() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// refreshRights keeps a node that was stalled from going by users and rights that are gone. A request that only reads is
+// answered without a leader too, since operators need it most then.
+func (r *request) refreshRights() error {
+	if !r.onlyReads() {
+		return r.api.node.RefreshRights(r.Context())
+	}
+	if missed := r.api.leaderMissed.Load(); missed != nil && time.Since(*missed) < askLeaderAgain {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+	defer cancel()
+	if r.api.node.RefreshRights(ctx) != nil && r.Context().Err() == nil {
+		r.api.leaderMissed.Store(new(time.Now()))
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package management
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/rights"
+)
+
+// stalledNode learns that all its users are deleted when it reaches the leader.
+type stalledNode struct {
+	fakeNode
+	cutOff, current bool
+}
+
+func (s *stalledNode) RefreshRights(context.Context) error {
+	if s.cutOff {
+		return admin.Errorf(admin.CodeUnavailable, "no leader")
+	}
+	s.current = true
+	return nil
+}
+
+func (s *stalledNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error) {
+	if s.current {
+		return nil, admin.Errorf(admin.CodeDenied, "deleted")
+	}
+	return s.fakeNode.LogIn(ctx, l)
+}
+
+func TestNoRouteGoesByStaleRights(t *testing.T) {
+	node := &stalledNode{}
+	a := New(node, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
+	defer a.Close()
+	for _, e := range a.endpoints() {
+		for _, m := range e.methods {
+			if m.right == anybody {
+				continue
+			}
+			*node = stalledNode{}
+			if got := ask(a, m.verb, examplePath(e), "administrator", "{}").Code; got != http.StatusUnauthorized {
+				t.Errorf("%s %s of a deleted user: %d", m.verb, e.path, got)
+			}
+			if m.verb == http.MethodGet {
+				continue
+			}
+			*node = stalledNode{cutOff: true}
+			if got := ask(a, m.verb, examplePath(e), "administrator", "{}").Code; got != http.StatusServiceUnavailable {
+				t.Errorf("%s %s without a leader: %d", m.verb, e.path, got)
+			}
+		}
+	}
+	*node = stalledNode{cutOff: true}
+	if got := ask(a, http.MethodGet, "/api/whoami", "administrator", "").Code; got != http.StatusOK {
+		t.Errorf("a read without a leader: %d", got)
+	}
+}

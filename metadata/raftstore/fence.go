@@ -1,0 +1,36 @@
+package raftstore
+
+import (
+	"context"
+	"errors"
+
+	"warren/metadata/state"
+)
+
+// ErrDeclaredDown is the leader's refusal of a proposal that was made with WhileUp.
+var ErrDeclaredDown = errors.New("the proposing node has been declared down")
+
+type whileUpKey struct{}
+
+// WhileUp returns a context whose proposals the leader takes only while it counts a node as up. Nobody waits for a node
+// that is down when rights are taken away, so whatever such a node has authorised may rest on rights that are gone.
+func WhileUp(ctx context.Context, node string) context.Context {
+	return context.WithValue(ctx, whileUpKey{}, node)
+}
+
+func mustBeUp(ctx context.Context) string {
+	node, _ := ctx.Value(whileUpKey{}).(string)
+	return node
+}
+
+// fences says whether a proposal depends on a node that is not up.
+func (s *Store) fences(req request) (down bool) {
+	if req.WhileUp == "" {
+		return false
+	}
+	s.View(func(st *state.State) {
+		n, known := st.Node(req.WhileUp)
+		down = !known || !n.Status.Up()
+	})
+	return down
+}

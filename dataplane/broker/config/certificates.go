@@ -127,8 +127,8 @@ func (p *parser) finishCertificates() {
 	t := &p.c.ClientTLS
 	switch {
 	case !p.certificates.trustStore:
-	case len(p.c.SSLListeners) == 0:
-		p.warn("trust_store has no effect: there is no listeners.ssl")
+	case len(p.c.SSLListeners) == 0 && (p.stomp.noSSL || len(p.stomp.sslListeners) == 0):
+		p.warn("trust_store has no effect: there is no listeners.ssl and no stomp.listeners.ssl")
 		t.TrustStore = ""
 	case p.certificates.trustURL:
 		p.fail(errors.New("trust_store.providers: a provider other than file is not supported; put the certificates into trust_store.directory"))
@@ -136,5 +136,9 @@ func (p *parser) finishCertificates() {
 		p.fail(errors.New("a trust store without trust_store.directory is not supported; name the directory with the trusted certificates"))
 	default:
 		t.VerifyPeer, t.FailIfNoPeerCert = true, true
+		if web := p.c.STOMP.Web; web.SSL.Port != 0 && !web.TLS.FailIfNoPeerCert {
+			p.warn("trust_store does not apply to web_stomp.ssl.port, whose clients need no certificate; " +
+				"set web_stomp.ssl.verify, web_stomp.ssl.cacertfile and web_stomp.ssl.fail_if_no_peer_cert to ask for one")
+		}
 	}
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"warren/dataplane/info"
@@ -43,5 +44,17 @@ func TestSTOMPDefaultUserAsATerm(t *testing.T) {
 		if err != nil || cfg.STOMP.DefaultUser != want || string(cfg.STOMP.DefaultPassword) != want {
 			t.Errorf("%s: %+v, %v", term, cfg, err)
 		}
+	}
+}
+
+func TestTrustStoreGuardsSTOMPWithoutAMQP(t *testing.T) {
+	const store = "ssl_options.certfile = c\nssl_options.keyfile = k\ntrust_store.directory = /trusted\nstomp.listeners.ssl.1 = 2\n"
+	cfg, warnings, err := Parse("a.conf", []byte(store))
+	if err != nil || len(warnings) > 0 || cfg.ClientTLS.TrustStore != "/trusted" || !cfg.ClientTLS.FailIfNoPeerCert {
+		t.Errorf("%+v, %v, %v", cfg, warnings, err)
+	}
+	_, warnings, err = Parse("a.conf", []byte(store+"web_stomp.ssl.port = 3"))
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "does not apply to web_stomp.ssl.port") {
+		t.Errorf("%v, %v", warnings, err)
 	}
 }

@@ -292,6 +292,21 @@ func TestBlockedConnections(t *testing.T) {
 	expect[*connectionBlocked](r)
 }
 
+// What a blocked client holds may be what keeps the alarm on.
+func TestBlockedConnectionEndsWhenItIsReset(t *testing.T) {
+	s, addr := serve(t, newFakeBroker(), Config{ConsumerTimeout: 40 * time.Millisecond})
+	r := rawDial(t, addr)
+	r.begin(usualTune, Table{"connection.blocked": true})
+	r.openChannel(1)
+	s.Block("low on memory")
+	r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil))
+	expect[*connectionBlocked](r)
+	if err := errors.Join(r.nc.(*net.TCPConn).SetLinger(0), r.nc.Close()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the connection is gone", func() bool { return len(s.Connections()) == 0 })
+}
+
 // TestSlowRequestHoldsUpOnlyItsChannel, and its context ends with the connection.
 func TestSlowRequestHoldsUpOnlyItsChannel(t *testing.T) {
 	b := newFakeBroker()

@@ -257,6 +257,18 @@ func (c *Client) AwaitAlarm() {
 	}
 }
 
+// endIfBroken ends a blocked connection whose client is gone. Nobody reads its socket, so nobody else would notice, and
+// its open transaction could keep the memory alarm on for good. It may be called from any goroutine.
+func (c *Client) endIfBroken() {
+	gone := false
+	if c.held.Load() {
+		control(c.Socket.Conn, func(fd int) { gone = broken(fd) })
+	}
+	if gone {
+		c.conn.Fail(Errorf(ConnectionForced, "the client went away while it was blocked"))
+	}
+}
+
 // alarm is nil unless one holds for this client.
 func (c *Client) alarm() *alarm {
 	a := c.door.alarm.Load()

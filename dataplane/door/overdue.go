@@ -20,7 +20,8 @@ type mark struct {
 	tag uint64
 }
 
-// watchDeliveries closes channels with a delivery that has waited for its acknowledgement for too long, until stop.
+// watchDeliveries closes channels with a delivery that has waited for its acknowledgement for too long, and
+// blocked connections that are broken, until stop.
 func (d *Door) watchDeliveries(stop <-chan struct{}) {
 	tick := time.NewTicker(max(min(cmp.Or(d.cfg.ConsumerTimeout/4, shortestLook), shortestLook), time.Millisecond))
 	defer tick.Stop()
@@ -32,6 +33,7 @@ func (d *Door) watchDeliveries(stop <-chan struct{}) {
 		}
 		now := time.Now()
 		for _, c := range d.snapshot() {
+			c.endIfBroken()
 			for _, ch := range c.openChannels() {
 				ch.checkOverdue(now)
 			}

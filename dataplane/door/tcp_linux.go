@@ -10,3 +10,9 @@ func unacknowledged(fd int) uint64 {
 	}
 	return uint64(max(n, 0))
 }
+
+// broken reports whether a TCP connection was reset, or has timed out. One that the peer has only closed is not.
+func broken(fd int) bool {
+	about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err == nil && about.State == unix.BPF_TCP_CLOSE
+}

@@ -173,6 +173,9 @@ func TestSTOMPTransactions(t *testing.T) {
 		_, err := s.Answer(t.Context())
 		fails(t, err, "1 of its 1 messages were refused")
 		fails(t, s.ask("COMMIT", "", "transaction", "t"), "Invalid transaction identifier")
+		s.must("BEGIN", "", "transaction", "t").settle("ACK", tasks[0], "transaction", "t")
+		fails(t, s.ask("SEND", "1", "destination", "/queue/else", "persistent", "yes", "transaction", "t"), "true or false")
+		fails(t, s.ask("COMMIT", "", "transaction", "t"), "1 of its frames got an ERROR")
 		fails(t, s.must("BEGIN", "", "transaction", "t").ask("BEGIN", "", "transaction", "t"), "has begun already")
 		s.must("DISCONNECT", "")
 		c.empties("results", "2")
@@ -198,9 +201,10 @@ func TestSTOMPPropertiesCrossToAMQP(t *testing.T) {
 
 		check(t, c.Publish("", "q", false, false, rabbit.Publishing{ReplyTo: "amq.gen-a/b", Headers: rabbit.Table{
 			"n": int32(1), "list": []any{"x"}, "nul": "a\x00b", "content-length": "99", "user-id": "admin", "destination": "/queue/else",
+			"ack": "forged",
 		}}))
 		hasHeaders(t, s.gets("")[0], "reply-to", "/reply-queue/amq.gen-a/b", "n", "1", "list", "", "nul", "a\uFFFDb", "user-id", "",
-			"destination", "/queue/q")
+			"destination", "/queue/q", "ack", "")
 	})
 }
 
@@ -231,6 +235,7 @@ func TestSTOMPBadFramesGetAnError(t *testing.T) {
 			"Unknown destination": {"SEND", "destination", "/nowhere/a"},
 			"not a valid topic":   {"SEND", "destination", "/topic/a/b"},
 			"at most 255 bytes":   {"SEND", "destination", "/queue/" + strings.Repeat("q", 256)},
+			"no line breaks":      {"SEND", "destination", "/queue/a\nb"},
 			"from 0 to 255":       {"SEND", "destination", "/topic/t", "priority", "256"},
 			"true or false":       {"SEND", "destination", "/topic/t", "persistent", "yes"},
 			"'message-id' is not": {"SEND", "destination", "/topic/t", "message-id", "1"},

@@ -286,6 +286,7 @@ func (c *conn) answer(f *frame, err error) error {
 		c.refuse(soft)
 		return err
 	}
+	c.spoil(f)
 	level := slog.LevelWarn
 	if c.complaints++; c.complaints > loggedComplaints {
 		level = slog.LevelDebug

@@ -39,6 +39,9 @@ func parseDestination(text, topics string) (destination, error) {
 	if err == nil && !(validName(d.exchange) && validName(d.key)) {
 		err = complain("Invalid destination", "Names and routing keys are UTF-8 of at most %d bytes\n", maxName)
 	}
+	if err == nil && d.kind == toQueue && strings.ContainsAny(d.key, "\r\n") { // the declaration would drop them, and the route not
+		err = complain("Invalid destination", "The name of a queue has no line breaks\n")
+	}
 	return d, err
 }
 

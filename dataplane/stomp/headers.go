@@ -101,7 +101,8 @@ func (f *frame) addProperties(encoded []byte) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Headers)) {
-		if name == "user-id" { // the broker has checked the property of that name, and not this
+		switch name {
+		case "user-id", "ack", "subscription": // the broker vouches for these, also where it leaves them out
 			continue
 		}
 		switch value := p.Headers[name].(type) {

@@ -13,6 +13,7 @@ type transaction struct {
 	messages    []outgoing
 	settlements []settlement
 	size        door.Uncommitted
+	refused     int // frames that got an ERROR
 }
 
 // transactionOf is nil for a frame outside any transaction.
@@ -75,6 +76,14 @@ func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
 	return c.count(tx, len(s.tag))
 }
 
+// spoil notes that a frame has got an ERROR. A client need not wait for answers before its COMMIT, so the rest of that
+// frame's transaction must not be carried out.
+func (c *conn) spoil(f *frame) {
+	if tx, _ := c.transactionOf(f); tx != nil && (f.command == "SEND" || f.command == "ACK" || f.command == "NACK") {
+		tx.refused++
+	}
+}
+
 // endTransaction takes the transaction of a COMMIT or an ABORT from those that are open.
 func (c *conn) endTransaction(f *frame) (*transaction, error) {
 	name, err := transactionName(f)
@@ -101,6 +110,9 @@ func (c *conn) commit(f *frame) error {
 	tx, err := c.endTransaction(f)
 	if err != nil {
 		return err
+	}
+	if tx.refused > 0 {
+		return complain("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
 	}
 	var result outcome
 	for i := range tx.messages {

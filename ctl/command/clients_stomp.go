@@ -64,12 +64,22 @@ func listSTOMPCommand() command {
 				c.args, shown = nil, headers(stompColumns())
 			}
 			return streamed(c, stompColumns(), shown, func(row func(info.Connection) error) error {
-				return admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
+				found := false
+				err := admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
 					if _, _, ok := stompVersion(conn); !ok {
 						return nil
 					}
+					found = true
 					return row(conn)
 				})
+				if err != nil || found {
+					return err
+				}
+				// A version without forecasts passes on the connections of upgraded nodes as those of AMQP 0-9-1.
+				if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.CodeOf(err) == admin.CodeUnsupported {
+					return errorf(exitUnavailable, "node %s runs a version without STOMP: ask a node that is upgraded", c.node)
+				}
+				return nil
 			})
 		}),
 	}

@@ -85,6 +85,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 		c.warnOfListed(change.Disable)
 		return nil
 	}
+	_, before := c.enabledProtocols(ctx)
 	on, err := admin.SwitchPlugins.Ask(ctx, c.dialled, change)
 	if admin.CodeOf(err) == admin.CodeUnsupported && (len(change.Enable) == 0 || c.set["all"]) {
 		return nil // an older node has no such protocol
@@ -92,7 +93,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	if err != nil {
 		return err
 	}
-	if unsaved != nil && len(byName) > 0 {
+	if unsaved != nil && (len(byName) > 0 || !slices.Equal(before, on)) {
 		c.warn("the change lasts until the node stops, since the list of plugins cannot be written")
 	}
 	for _, name := range change.Disable {

@@ -33,6 +33,7 @@ const (
 	kernelsWork = "the system's setting applies"
 	goTLS       = "Go's TLS has no such setting"
 	byListener  = "listeners.tcp and listeners.ssl say where the node listens"
+	byOrigins   = "each origin has a numbered key, such as web_stomp.allow_origins.1"
 	notThere    = "Warren has no such setting"
 )
 
@@ -84,6 +85,9 @@ func foreign() []foreignKey {
 		{"web_stomp.ssl.*", goTLS, nil},
 		{"web_stomp.cowboy_opts.*", "the request for a WebSocket has 64 KiB and handshake_timeout", nil},
 		{"web_stomp.ws_opts.idle_timeout", "heart-beats and TCP's keep-alive find dead clients", nil},
+		{"web_stomp.allow_origins", byOrigins, never},
+		{"web_stomp.allow_origin", byOrigins, never},
+		{"web_stomp.allow_origin.**", byOrigins, never},
 		{"web_stomp.**", notThere, nil},
 		{"web_dispatch.**", noPlugins, nil},
 		{"stream.**", noPlugins, nil},

@@ -216,7 +216,10 @@ func parseOrigin(s string) (string, error) {
 	if _, err := path.Match(s, ""); err != nil || s != "*" && (!complete || host == "" || strings.Contains(host, "/")) {
 		return "", fmt.Errorf("%q is not an origin such as https://shop.example.com or https://*.example.com:8443", clip(s))
 	}
-	return s, nil
+	if strings.HasPrefix(s, "https:") { // browsers leave out the usual port
+		return strings.TrimSuffix(s, ":443"), nil
+	}
+	return strings.TrimSuffix(s, ":80"), nil
 }
 
 // finishSTOMP comes after finishSSL, whose certificate the listeners with TLS use.

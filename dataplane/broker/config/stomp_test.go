@@ -35,6 +35,14 @@ func TestSTOMPPorts(t *testing.T) {
 	}
 	refused(t, "stomp.listeners.ssl.1 = 61614", "needs ssl_options.certfile")
 	refused(t, "web_stomp.allow_origins.1 = shop.example.com", "is not an origin")
+	refused(t, "web_stomp.allow_origins = https://shop.example.com", "web_stomp.allow_origins.1")
+}
+
+func TestOriginsAreWrittenAsBrowsersDo(t *testing.T) {
+	cfg, _, err := Parse("a.conf", []byte("web_stomp.allow_origins.1 = https://a:443\nweb_stomp.allow_origins.2 = https://b:80"))
+	if err != nil || strings.Join(cfg.STOMP.Web.Origins, " ") != "https://a https://b:80" {
+		t.Errorf("%+v, %v", cfg, err)
+	}
 }
 
 // An empty default user is how RabbitMQ's operators keep out clients without a login.

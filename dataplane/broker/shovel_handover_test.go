@@ -281,3 +281,28 @@ func TestLargeMessagesOfShovelsTakeTurns(t *testing.T) {
 		until(t, "a stuck shovel does not stop the others", func() bool { return n[0].transfers.Held()/size == 3 })
 	})
 }
+
+func TestShovelFromANumberedOffsetRecognisesANewStream(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil)
+		c.publish("events", "old")
+		setShovel(n, sourceHere+`,"src-queue":"events","src-consumer-args":{"x-stream-offset":1}`)
+		_, err := c.QueueDelete("events", false, false, false)
+		check(t, err)
+		c.declare("events", streamArgs(nil)).publish("events", "1", "2")
+		time.Sleep(10 * time.Second)
+		c.empties("ha.to", "1", "2")
+	})
+}
+
+func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", roomForOne)
+		setShovel(n, sourceHere+`,"src-queue":"events"`)
+		c.publish("events", numbered(4)...)
+		awaitBlockedShovel(n)
+		_, err := c.QueueDelete("events", false, false, false)
+		check(t, err)
+		c.empties("ha.to", numbered(4)...)
+	})
+}

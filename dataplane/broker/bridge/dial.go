@@ -55,14 +55,21 @@ func (d Dialer) DialAny(ctx context.Context, all []parameter.URI, first int, vho
 	return c, err
 }
 
-// LeadsTo reports whether addresses lead to the same virtual host of the same cluster as c does.
-func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection) (bool, error) {
+// LeadsTo reports whether addresses lead to the same virtual host of the same cluster as c does. Clusters may have the
+// same name, so a queue that c has must be there, too.
+func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection, queue string) (bool, error) {
 	other, err := d.DialAny(ctx, all, 0, vhost, "Warren")
 	if err != nil {
 		return false, err
 	}
 	defer other.Close()
-	return other.VHost == c.VHost && other.Cluster() == c.Cluster(), nil
+	if other.VHost != c.VHost || other.Cluster() != c.Cluster() {
+		return false, nil
+	}
+	if _, err = other.Inspect(queue); amqp.Refused(err, amqp.NotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // vhostOf is the virtual host that Dial opens.

@@ -42,7 +42,9 @@ type Job struct {
 	Done func(ctx context.Context) error
 	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
 	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
-	Clean func(ctx context.Context) error
+	// The next job of the key waits for the first call, so Clean moves no messages until it has returned ErrEmptying. From
+	// then on it is called with emptying set, and has no time limit.
+	Clean func(ctx context.Context, emptying bool) error
 
 	// Set by After.
 	crashes int
@@ -71,9 +73,6 @@ type Progress struct {
 
 // Unwatched is the progress of work that has no status and no log.
 func Unwatched() *Progress { return &Progress{log: slog.New(slog.DiscardHandler)} }
-
-// HasMoved reports whether any message was counted.
-func (p *Progress) HasMoved() bool { return p.read().Moved > 0 }
 
 // Set changes the state.
 func (p *Progress) Set(state string) { p.change(func(s *Status) { s.State = state }) }
@@ -213,28 +212,25 @@ const (
 	longestEmptyingPause = 30 * time.Second
 )
 
-// These are from a Clean that has messages left to move. It is repeated for as long as the node runs.
-var (
-	ErrEmptying = errors.New("its messages are being moved")
-	ErrNotEmpty = errors.New("its messages cannot be moved now")
-)
-
 // clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
 func (r *Runner) clean(now *running, ended func()) {
 	defer ended()
+	emptying := false
 	for attempt, wait := 0, time.Second; r.life.Err() == nil; {
-		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
-		err := now.Clean(ctx)
-		cancel()
+		err := r.cleanOnce(now, emptying)
 		if ended(); err == nil || r.life.Err() != nil {
 			return
 		}
 		if errors.Is(err, ErrEmptying) {
+			if !emptying {
+				now.progress.log.Warn("messages wait in the queue at an earlier source", "error", err)
+			}
+			emptying = true
 			continue
 		}
 		if errors.Is(err, ErrNotEmpty) {
 			if wait == time.Second {
-				now.progress.log.Warn("messages wait in the queue at a shovel's earlier source", "error", err)
+				now.progress.log.Warn("messages wait in the queue at an earlier source", "error", err)
 			}
 			pause(r.life, wait, nil)
 			wait = min(2*wait, longestEmptyingPause)
@@ -248,6 +244,15 @@ func (r *Runner) clean(now *running, ended func()) {
 		pause(r.life, time.Second<<attempt, nil)
 		attempt++
 	}
+}
+
+func (r *Runner) cleanOnce(now *running, emptying bool) error {
+	if emptying {
+		return now.Clean(r.life, true)
+	}
+	ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
+	defer cancel()
+	return now.Clean(ctx, false)
 }
 
 func (r *Runner) ended(key Key, ended chan struct{}) {

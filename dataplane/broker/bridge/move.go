@@ -235,7 +235,9 @@ func (r *run) advance() error {
 	if err := r.Source.Err(); err != nil && r.failures == 0 && r.refusal == nil {
 		return closed("source", err)
 	}
-	if cancelled && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
+	_, unsent := r.transfer.Peek()
+	onlyCopy := unsent && r.fromStream() && r.Mode == transfer.OnConfirm // if the stream was deleted
+	if cancelled && !onlyCopy && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
 		return errCancelled
 	}
 	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay() == 0) {
@@ -308,10 +310,16 @@ func (r *run) endIfEmpty() error {
 }
 
 func (r *run) publish() error {
+	queueFound := false
 	for r.refusal == nil {
 		l, ok := r.transfer.Peek()
 		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
 			return nil
+		}
+		if !queueFound && r.hidesMissingQueue(l) {
+			if queueFound = r.findQueue(); !queueFound {
+				return nil
+			}
 		}
 		if _, ok = r.transfer.Next(); !ok {
 			return nil
@@ -330,6 +338,27 @@ func (r *run) publish() error {
 		}
 	}
 	return nil
+}
+
+// hidesMissingQueue reports whether the destination may confirm a letter although its queue is gone, because the header
+// CC routes it to another one.
+func (r *run) hidesMissingQueue(l Letter) bool {
+	if r.Depth == nil || r.Mode != transfer.OnConfirm || l.Err != nil {
+		return false
+	}
+	_, copied := amqp.EditProperties(l.Properties).Header("CC")
+	return copied
+}
+
+// findQueue asks for the destination queue. If that is gone, it is opened again when all publishes have their answers.
+func (r *run) findQueue() bool {
+	if _, err := r.Depth(); !amqp.Refused(err, amqp.NotFound) {
+		return true // the publish meets any other failure, too
+	}
+	if r.transfer.Unanswered() == 0 {
+		r.refusal, r.broken = errUnroutable, true
+	}
+	return false
 }
 
 // novel reports whether the destination might close the channel for a message because it is unlike those before it. Such a message waits for

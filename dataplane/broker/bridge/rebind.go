@@ -14,6 +14,9 @@ const (
 	rebindEach  = 100 * time.Millisecond
 )
 
+// renewEvery is how often a queue that waits for its turn is declared again.
+const renewEvery = 500 * time.Millisecond
+
 // Rebinder makes a job's bindings at its source again from time to time. An exchange that is deleted takes them along,
 // and AMQP tells nobody. One goroutine uses it, and closes it.
 type Rebinder struct {
@@ -21,9 +24,10 @@ type Rebinder struct {
 	Dial     func(context.Context) (*Connection, error) // opens a second connection to the source
 	Progress *Progress
 
-	aside  *Connection
-	last   time.Time
-	logged string
+	aside   *Connection
+	last    time.Time
+	renewed time.Time
+	logged  string
 }
 
 // Due reports whether it is time to make so many bindings again.
@@ -45,6 +49,30 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) 
 		r.Progress.Warn("could not renew the binding to the source exchange; trying again", err)
 	}
 	r.logged = fmt.Sprint(err)
+}
+
+// Renew keeps queues from expiring that have no consumer while an older one is emptied. Whoever comes to one of them
+// reports what is wrong with it.
+func (r *Rebinder) Renew(ctx context.Context, queues []string) {
+	if len(queues) == 0 || time.Since(r.renewed) < renewEvery {
+		return
+	}
+	r.renewed = time.Now()
+	c, err := r.connection(ctx)
+	if err != nil {
+		return
+	}
+	for _, name := range queues {
+		_, _ = c.Inspect(name)
+	}
+}
+
+// KeepRenewing calls Renew until ctx ends, and then Close.
+func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
+	defer r.Close()
+	for pause(ctx, renewEvery, nil) {
+		r.Renew(ctx, queues)
+	}
 }
 
 // connection is the second one while messages are held: waiting for an answer behind them could overflow the window.

@@ -55,30 +55,6 @@ func (c *Connection) DeleteQueue(name string) error {
 	return nil
 }
 
-// Retire empties a queue that gets no more messages, and deletes it. move is called with the number of ready messages
-// until there is none. If it wants no more, the queue stays.
-func (c *Connection) Retire(name string, move func(in *amqp.OutboundChannel, ready int64) (more bool, err error)) error {
-	for more := true; more; {
-		q, err := c.Inspect(name)
-		switch {
-		case err != nil:
-			return err
-		case q.Consumers > 0: // it may hold messages
-			return fmt.Errorf("queue '%s' is to be replaced, and still has a consumer", name)
-		case q.Messages == 0:
-			return c.DeleteQueue(name)
-		}
-		err = c.Do(func(in *amqp.OutboundChannel) (err error) {
-			more, err = move(in, int64(q.Messages))
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // FitName shortens a name that AMQP cannot carry. Different names stay different.
 func FitName(name string) string {
 	if len(name) <= math.MaxUint8 {

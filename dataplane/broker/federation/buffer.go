@@ -1,13 +1,11 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
@@ -17,11 +15,20 @@ import (
 // BufferPrefix begins the names of what a link declares at its upstream.
 const BufferPrefix = "federation: "
 
+// interims is how many queues can stand in for a buffer at once. Each of them has other arguments.
+const interims = 4
+
 // buffer is the queue at the upstream in which the messages for a federated exchange wait.
 type buffer struct {
 	name    string
 	control *amqp.OutboundChannel // for its bindings
 	bound   map[binding]bool
+	// interim: it stands in until the queue of the proper name, which has other arguments, is gone.
+	interim bool
+	// rival is the version of another link that reads this queue and wants other arguments; "" if there is none.
+	rival string
+	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
+	earlier []string
 }
 
 // presentSite stands for this cluster in the name that the buffer should have now.
@@ -30,9 +37,9 @@ func (l *link) presentSite() (site string) {
 	return site
 }
 
-// bufferNames are the buffer's name, and those that it may have had: while it was replaced, and in earlier releases.
-func (l *link) bufferNames(site, upstreamVHost string) (name, interim, legacy string) {
-	name = fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
+// bufferNames are the buffer's name followed by those of its interim queues, and its name in earlier releases.
+func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy string) {
+	name := fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
 	legacy = fmt.Sprintf("%s:%s:%s", name, l.VHost, l.Name)
 	switch {
 	case !l.RabbitNames || upstreamVHost != l.VHost:
@@ -40,59 +47,120 @@ func (l *link) bufferNames(site, upstreamVHost string) (name, interim, legacy st
 	case l.Source() != l.Name:
 		name += ":" + l.Name
 	}
-	return bridge.FitName(name), bridge.FitName(name + " (interim)"), bridge.FitName(legacy)
+	names = []string{bridge.FitName(name), bridge.FitName(name + " (interim)")}
+	for i := 2; i <= interims; i++ {
+		names = append(names, bridge.FitName(fmt.Sprintf("%s (interim %d)", name, i)))
+	}
+	return names, bridge.FitName(legacy)
 }
 
-// openBuffer declares and binds the buffer, and takes the messages of its predecessors. A queue's arguments cannot be changed, so one with
-// other arguments is emptied and deleted while an interim queue stands in. Each step can be repeated after a failure.
+// openBuffer binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
 func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*buffer, error) {
 	before := l.site.Name()
-	name, interim, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
-	b, err := l.declareBuffer(name, control)
-	if inequivalent(err) {
-		if _, err = l.declareBuffer(interim, control); inequivalent(err) { // it is bound since an earlier attempt
-			err = nil
-		}
-		if err == nil {
-			err = l.retire(ctx, name, control)
-		}
-		if err == nil {
-			b, err = l.declareBuffer(name, control)
-		}
-	}
+	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
+	b, err := l.chooseBuffer(ctx, names)
 	if err != nil {
 		return nil, err
 	}
-	l.dropInlets(name)
-	predecessors := []string{legacy, interim}
+	b.control = control
+	if err := l.bind(b, l.bindings()); err != nil {
+		return nil, err
+	}
+	l.dropInlets(b.name)
+	candidates := append([]string{legacy}, names...)
 	// The cluster may have been renamed since the link began, or have taken the name of one that it replaces.
 	for _, site := range slices.Compact([]string{l.Cluster, before}) {
-		renamed, _, _ := l.bufferNames(site, l.up.VHost)
-		if renamed == name {
+		renamed, _ := l.bufferNames(site, l.up.VHost)
+		if renamed[0] == names[0] {
 			continue
 		}
-		if q, err := l.up.Inspect(renamed); err == nil && q.Consumers == 0 {
-			predecessors = append(predecessors, renamed)
+		if q, err := l.up.Inspect(renamed[0]); err != nil || q.Consumers == 0 {
+			candidates = append(candidates, renamed...)
 		}
 	}
-	for _, earlier := range predecessors {
-		if earlier != name && err == nil {
-			err = l.retire(ctx, earlier, control)
+	candidates = slices.DeleteFunc(candidates, func(name string) bool { return name == b.name })
+	if b.earlier, err = l.existing(candidates); err != nil {
+		return nil, err
+	}
+	return b, l.unbind(b.earlier, control)
+}
+
+// chooseBuffer declares the first of the names that is free or has the arguments of the settings, since a queue's
+// arguments cannot be changed.
+func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error) {
+	for i, name := range names {
+		_, err := l.up.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs})
+		if err == nil {
+			return &buffer{name: name, interim: i > 0}, nil
+		}
+		if !inequivalent(err) {
+			return nil, fmt.Errorf("declare queue '%s' at the upstream: %w", name, err)
+		}
+		if i > 0 {
+			continue
+		}
+		if rival, ok := l.rival(ctx, name); ok {
+			l.progress.Warn("link shares a queue that has other settings", fmt.Errorf(
+				"upstream '%s' leads to queue '%s', too: give both the same settings, or remove one", rival.Upstream.Name, name))
+			return &buffer{name: name, rival: rival.Version}, nil
 		}
 	}
-	return b, err
+	last := names[len(names)-1]
+	l.progress.Warn("link keeps earlier settings until its messages have arrived",
+		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, interims))
+	return &buffer{name: last, interim: true}, nil
+}
+
+// rival finds another link of the exchange that has the same queue and wants other arguments. Each of the two would
+// unbind the queue of the other.
+func (l *link) rival(ctx context.Context, queue string) (Link, bool) {
+	for _, other := range l.siblings() {
+		if other.Upstream.Name == l.Upstream.Name || other.Source() != l.Source() ||
+			reflect.DeepEqual(other.Upstream.QueueArgs, l.Upstream.QueueArgs) {
+			continue
+		}
+		if same, _ := l.Dialer.LeadsTo(ctx, other.Upstream.URIs, l.VHost, l.up, queue); same { // who cannot connect is no rival
+			return other, true
+		}
+	}
+	return Link{}, false
+}
+
+// siblings are the links that the exchange has now, on all nodes.
+func (l *link) siblings() (all []Link) {
+	l.View(func(s *state.State) { all = linksOfExchange(s, l.VHost, l.Name) })
+	return all
 }
 
 func inequivalent(err error) bool {
 	return amqp.Refused(err, amqp.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
-func (l *link) declareBuffer(name string, control *amqp.OutboundChannel) (*buffer, error) {
-	if _, err := l.up.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}); err != nil {
-		return nil, fmt.Errorf("declare queue '%s' at the upstream: %w", name, err)
+// existing are those of some queues that the upstream has, each once. A queue that the user may not see was never declared.
+func (l *link) existing(names []string) (found []string, err error) {
+	for _, name := range names {
+		if slices.Contains(found, name) {
+			continue
+		}
+		switch _, err := l.up.Inspect(name); {
+		case err == nil:
+			found = append(found, name)
+		case !amqp.Refused(err, amqp.NotFound) && !amqp.Refused(err, amqp.AccessRefused):
+			return nil, err
+		}
 	}
-	b := &buffer{name: name, control: control}
-	return b, l.bind(b, l.bindings())
+	return found, nil
+}
+
+// unbind ends the supply of queues that are to be retired.
+func (l *link) unbind(queues []string, control *amqp.OutboundChannel) error {
+	for _, name := range queues {
+		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
+			return err
+		}
+		l.dropInlets(name)
+	}
+	return nil
 }
 
 // dropInlets deletes the exchanges through which a link of RabbitMQ has bound the queue. They would keep its bindings for ever.
@@ -103,58 +171,31 @@ func (l *link) dropInlets(queue string) {
 	}
 }
 
-// retire moves the messages of a queue whose successor is bound, and deletes it. What arrives in it later arrives in the successor, too.
-func (l *link) retire(ctx context.Context, name string, control *amqp.OutboundChannel) error {
-	if _, err := l.up.Inspect(name); amqp.Refused(err, amqp.NotFound) || amqp.Refused(err, amqp.AccessRefused) {
-		return nil
-	}
-	if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
-		return err
-	}
-	l.dropInlets(name)
-	return l.up.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
-		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, ready))
-		flow := l.flow(in, name, l.forward)
-		flow.Count, flow.Idle = ready, time.Second
-		return true, flow.Run(ctx)
-	})
-}
-
-// clean deletes the buffer unless a link on any node still needs it. Otherwise it would take a copy of every message for ever.
-func (l *link) clean(ctx context.Context) error {
-	var heirs []Link
-	l.View(func(s *state.State) { heirs = linksOfExchange(s, l.VHost, l.Name) })
-	heirs = slices.DeleteFunc(heirs, func(h Link) bool {
-		setAnew := l.Record.Site != "" && cmp.Or(h.Record.Site, l.Cluster) != l.Record.Site
-		return h.Source() != l.Source() || setAnew
-	})
-	if slices.ContainsFunc(heirs, func(h Link) bool { return reflect.DeepEqual(h.Upstream.URIs, l.Upstream.URIs) }) {
-		return nil
-	}
-	up, err := l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
-	if amqp.Refused(err, amqp.NotAllowed) {
-		return nil // the virtual host is gone
-	}
-	if err != nil {
-		return err
-	}
-	defer up.Close()
-	for _, h := range heirs {
-		if same, err := l.Dialer.LeadsTo(ctx, h.Upstream.URIs, l.VHost, up); same || err != nil {
-			return err
-		}
-	}
-	name, interim, legacy := l.bufferNames(l.site.Name(), up.VHost)
-	for _, queue := range []string{name, interim, legacy} {
-		if err := up.DeleteQueue(queue); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
+// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the exchange here refuses, so
+// meanwhile the buffer follows the bindings.
+func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
+	for i, name := range b.earlier {
+		waiting := append([]string{b.name}, b.earlier[i+1:]...)
+		keep := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
+		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// renamed reports whether presentSite would be another one.
-func (l *link) renamed() (is bool) {
+// retire moves the messages of a queue that is unbound, and deletes it.
+func (l *link) retire(ctx context.Context, name string) error {
+	return l.up.Retire(name, func(left bridge.Backlog) (more bool, err error) {
+		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
+		flow := l.flow(left.Source, name, l.forward)
+		flow.Started = l.connected
+		return true, flow.Empty(ctx, left)
+	})
+}
+
+// outdated reports whether the link would choose another buffer now: the cluster has another name, or the rival is gone.
+func (l *link) outdated(b *buffer) (is bool) {
 	l.View(func(s *state.State) { is = l.site.Outdated(s) })
-	return is
+	return is || b.rival != "" && !slices.ContainsFunc(l.siblings(), func(other Link) bool { return other.Version == b.rival })
 }

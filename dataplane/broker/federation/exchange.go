@@ -17,7 +17,7 @@ import (
 // bindingsEvery is how often the bindings here are compared with those at the upstream.
 const bindingsEvery = 250 * time.Millisecond
 
-var errRenamed = errors.New("the cluster has another name, and the link needs another queue")
+var errOtherBuffer = errors.New("the link needs another queue")
 
 // followExchange keeps a queue at the upstream with the bindings that the exchange has here, and publishes its messages to the exchange.
 func (l *link) followExchange(ctx context.Context) error {
@@ -40,19 +40,18 @@ func (l *link) followExchange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	run, stop := context.WithCancel(ctx)
-	defer stop()
-	following := make(chan error, 1)
-	go func() {
-		defer stop()
-		following <- l.followBindings(run, b)
-	}()
+	if err := l.retireEarlier(ctx, b); err != nil {
+		return err
+	}
+	if b.interim {
+		return errOtherBuffer
+	}
 	flow := l.flow(in, b.name, l.forward)
-	flow.Started = func() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
-	err = flow.Run(run)
-	stop()
-	return cmp.Or(<-following, err)
+	flow.Started = l.connected
+	return bridge.Beside(ctx, func(ctx context.Context) error { return l.followBindings(ctx, b, nil) }, flow.Run)
 }
+
+func (l *link) connected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
 // forward addresses a message to the exchange here, unless it has come far enough or has been here before.
 func (l *link) forward(d *amqp.Received) bridge.Letter {
@@ -93,10 +92,16 @@ func (l *link) ensureExchange() error {
 	return nil
 }
 
-func (l *link) followBindings(ctx context.Context, b *buffer) error {
-	again := bridge.Rebinder{Source: l.up, Progress: l.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
+func (l *link) rebinder() *bridge.Rebinder {
+	return &bridge.Rebinder{Source: l.up, Progress: l.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
 		return l.Dialer.Dial(ctx, l.up.URI, l.VHost, l.name())
 	}}
+}
+
+// followBindings keeps a buffer bound like the exchange here. waiting are the queues that must not expire while an earlier
+// one is emptied; without any, the buffer itself is being read.
+func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) error {
+	again := l.rebinder()
 	defer again.Close()
 	for {
 		select {
@@ -104,9 +109,10 @@ func (l *link) followBindings(ctx context.Context, b *buffer) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if l.renamed() {
-			return errRenamed
+		if waiting == nil && l.outdated(b) {
+			return errOtherBuffer
 		}
+		again.Renew(ctx, waiting)
 		if err := cmp.Or(b.control.Err(), l.bind(b, l.bindings())); err != nil {
 			return err
 		}

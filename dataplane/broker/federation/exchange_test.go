@@ -123,8 +123,8 @@ func TestBufferNames(t *testing.T) {
 		"federation: x -> c:/:old": {Link: Link{VHost: "/", Name: "old"}},
 	} {
 		l.Kind, l.Cluster, l.Upstream.Exchange = state.KindExchange, "c", &source
-		if got, _, _ := l.bufferNames(l.Cluster, "/"); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if got, _ := l.bufferNames(l.Cluster, "/"); got[0] != want {
+			t.Errorf("got %q, want %q", got[0], want)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (c Config) Job(l Link) bridge.Job {
 		site = bridge.NewSite(l.Record, c.Cluster)
 	}
 	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
-		j.Clean = (&link{Config: c, Link: l, site: site}).clean
+		j.Clean = (&cleaner{link: link{Config: c, Link: l, site: site}}).clean
 	}
 	attempts, sizes := 0, &bridge.Sizes{}
 	j.Run = func(ctx context.Context, p *bridge.Progress) error {
@@ -110,7 +110,7 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 		return l.followQueue(ctx)
 	}
 	for {
-		if err := l.followExchange(ctx); !errors.Is(err, errRenamed) {
+		if err := l.followExchange(ctx); !errors.Is(err, errOtherBuffer) {
 			return err
 		}
 	}

@@ -65,7 +65,7 @@ func (s *shovel) followExchange(ctx context.Context) error {
 	chosen := s.terms()
 	b, err := s.bindBuffer(buffer{})
 	for err == nil {
-		if err := s.retire(ctx, b.earlier); err != nil || s.count.reached() {
+		if err := s.retireEarlier(ctx, b); err != nil || s.count.reached() {
 			return err
 		}
 		var next *buffer
@@ -110,9 +110,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next 
 // awaitSuccessor binds the next buffer as soon as the terms change, also while the destination holds messages up.
 // Until then it keeps the present one bound.
 func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*buffer, error) {
-	again := bridge.Rebinder{Source: s.from, Progress: s.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
-		return s.dial(ctx, []parameter.URI{s.from.URI})
-	}}
+	again := s.rebinder()
 	defer again.Close()
 	for {
 		select {
@@ -126,9 +124,19 @@ func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*
 				return &next, err
 			}
 		}
-		if want := bindingOf(s.Source, b.name); s.mayLack(want, &again) {
-			again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return ch.QueueBind(want, false) })
-		}
+		s.keepBound(ctx, b, again)
+	}
+}
+
+func (s *shovel) rebinder() *bridge.Rebinder {
+	return &bridge.Rebinder{Source: s.from, Progress: s.progress, Dial: func(ctx context.Context) (*bridge.Connection, error) {
+		return s.dial(ctx, []parameter.URI{s.from.URI})
+	}}
+}
+
+func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
+	if want := bindingOf(s.Source, b.name); s.mayLack(want, again) {
+		again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return ch.QueueBind(want, false) })
 	}
 }
 
@@ -266,22 +274,41 @@ func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 	return found
 }
 
-// retire moves the messages of earlier buffers, and deletes them.
-func (s *shovel) retire(ctx context.Context, earlier []string) error {
-	for _, name := range earlier {
-		err := s.from.Retire(name, func(in *amqp.OutboundChannel, ready int64) (more bool, err error) {
-			s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, ready))
-			flow := s.flow(ctx, in, name)
-			flow.Count, flow.Idle, flow.Drained = ready, time.Second, nil
-			if s.count.known && s.count.left >= 0 {
-				flow.Count = min(ready, s.count.left)
+// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the destination refuses, so
+// meanwhile it keeps the buffer bound, and the waiting queues from expiring.
+func (s *shovel) retireEarlier(ctx context.Context, b buffer) error {
+	for i, name := range b.earlier {
+		waiting := append([]string{b.name}, b.earlier[i+1:]...)
+		keep := func(ctx context.Context) error {
+			again := s.rebinder()
+			defer again.Close()
+			for {
+				select {
+				case <-time.After(termsEvery):
+				case <-ctx.Done():
+					return nil
+				}
+				again.Renew(ctx, waiting)
+				s.keepBound(ctx, b, again)
 			}
-			err = flow.Run(ctx)
-			return !s.count.reached(), err
-		})
-		if err != nil {
+		}
+		err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return s.retire(ctx, name) })
+		if err != nil || s.count.reached() {
 			return err
 		}
 	}
 	return nil
+}
+
+// retire moves the messages of an earlier buffer, and deletes it.
+func (s *shovel) retire(ctx context.Context, name string) error {
+	return s.from.Retire(name, func(left bridge.Backlog) (more bool, err error) {
+		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
+		flow := s.flow(ctx, left.Source, name)
+		if !s.count.known {
+			flow.Count = -1
+		}
+		err = flow.Empty(ctx, left)
+		return !s.count.reached(), err
+	})
 }

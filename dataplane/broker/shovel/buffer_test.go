@@ -3,6 +3,8 @@ package shovel
 import (
 	"testing"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/metadata/state"
@@ -22,5 +24,44 @@ func TestBufferTakesItsArgumentsAndExpiresAfterAWeek(t *testing.T) {
 		if length, _ := amqp.Integer(args["x-max-length"]); !q.Durable || expires != 7*24*3600*1000 || length != 5 {
 			t.Errorf("durable: %t, arguments %v", q.Durable, args)
 		}
+	})
+}
+
+// The shovel's next job does not wait for the messages of its earlier source.
+func TestNewSourceIsReadWhileTheOldQueueWaits(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.here.Declare("full", bt.Full(0))
+		s.start(uris + `,"src-exchange":"amq.topic","src-exchange-key":"k","dest-queue":"full"`)
+		s.old.Publish("amq.topic", "k", "xy")
+		s.record.Version++
+		s.start(queues)
+		s.hold("", "abcde")
+		s.here.Delete("full") // the shovel declares it again, without a limit
+		bt.Pass(2 * retry)
+		s.here.Holds("full", "xy")
+	})
+}
+
+func TestBufferIsNeverWithoutABindingWhenItsKeyChanges(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.start(fromTopic + `"eu.*"`)
+		s.record.Version++
+		s.record.Doubt = true // the next job does not begin yet
+		s.start(fromTopic + `"#"`)
+		s.old.Publish("amq.topic", "eu.new", "x")
+		s.old.Holds("shovel: s -> (local):/", "x")
+	})
+}
+
+func TestCopyToAnotherQueueDoesNotHideADeletedDestination(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.here.Declare("audit", nil)
+		s.start(queues)
+		s.here.Delete("q")
+		s.old.Do(func(ch *rabbit.Channel) error {
+			return ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte("x"), Headers: rabbit.Table{"CC": []any{"audit"}}})
+		})
+		bt.Settle()
+		s.hold("", "x")
 	})
 }

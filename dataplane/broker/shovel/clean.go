@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
@@ -12,13 +11,21 @@ import (
 	"warren/metadata/state"
 )
 
-// emptyingTime is for how long one call of clean moves messages. The shovel's next job waits for the first.
-const emptyingTime = 3 * time.Second
+// cleaner is a shovel that has ended.
+type cleaner struct {
+	shovel
+	emptying bool
+	present  *state.Parameter // nil if the shovel was deleted
+	// elsewhere are addresses that do not lead to the buffer. Once the shovel runs there, a cluster of the same name looks
+	// like this one.
+	elsewhere []parameter.URI
+}
 
 // clean deals with the buffers of a shovel that was deleted or edited.
-func (s *shovel) clean(ctx context.Context) error {
+func (s *cleaner) clean(ctx context.Context, emptying bool) error {
 	var now *parameter.End
-	if p := s.Find(s.key.VHost, s.key.Name); p != nil {
+	s.emptying, s.present = emptying, s.Find(s.key.VHost, s.key.Name)
+	if p := s.present; p != nil {
 		next, err := parameter.ParseShovel(p.Value)
 		if now = &next.Source; err != nil || reflect.DeepEqual(*now, s.Source) {
 			return nil
@@ -50,7 +57,7 @@ func (s *shovel) clean(ctx context.Context) error {
 
 // cleanBuffer deletes the buffer of a shovel that is gone. If the shovel has the source now, it gives up the old binding,
 // and a buffer that it does not find there is emptied and deleted.
-func (s *shovel) cleanBuffer(ctx context.Context, c *bridge.Connection, name string, now *parameter.End) error {
+func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name string, now *parameter.End) error {
 	if now == nil {
 		return c.DeleteQueue(name)
 	}
@@ -62,6 +69,9 @@ func (s *shovel) cleanBuffer(ctx context.Context, c *bridge.Connection, name str
 	if unreachable != nil || used && reflect.DeepEqual(was, bindingOf(*now, name)) {
 		return unreachable
 	}
+	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
+		_ = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueBind(bindingOf(*now, name), false) })
+	}
 	err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
 	if used || err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
 		return err
@@ -69,42 +79,34 @@ func (s *shovel) cleanBuffer(ctx context.Context, c *bridge.Connection, name str
 	return s.empty(ctx, c, name)
 }
 
-// finds reports whether a shovel from a source would find a buffer that c has. Clusters may have the same name.
-func (s *shovel) finds(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
-	if source.Exchange == nil {
+// finds reports whether a shovel from a source would find a buffer that c has.
+func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
+	if source.Exchange == nil || reflect.DeepEqual(source.URIs, s.elsewhere) {
 		return false, nil
 	}
-	other, err := s.dial(ctx, source.URIs)
-	if err != nil {
-		return false, err
+	found, err := s.Dialer.LeadsTo(ctx, source.URIs, "/", c, name)
+	if !found && err == nil {
+		s.elsewhere = source.URIs
 	}
-	defer other.Close()
-	if other.VHost != c.VHost || other.Cluster() != c.Cluster() {
-		return false, nil
-	}
-	if _, err = other.Inspect(name); amqp.Refused(err, amqp.NotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	return found, err
 }
 
 // empty moves what a buffer holds to the destination that it was meant for, and then deletes the buffer.
-func (s *shovel) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
-	last := *s
+func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
+	if !s.emptying {
+		return c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })
+	}
+	last := s.shovel
 	last.from, last.progress = c, bridge.Unwatched()
 	last.count, last.position = &count{left: -1, known: true}, &position{}
 	if last.properties, err = amqp.NamedProperties(bridge.Table(s.Properties)); err != nil {
 		return err
 	}
 	defer last.closeDestination()
-	ctx, cancel := context.WithTimeout(ctx, emptyingTime)
-	defer cancel()
-	switch err := last.retire(ctx, []string{name}); {
-	case err == nil:
-		return nil
-	case last.progress.HasMoved():
-		return bridge.ErrEmptying
-	default: // it is not wrapped: a refusal by the destination must not look like one by the source
-		return fmt.Errorf("%w: %v", bridge.ErrNotEmpty, err)
-	}
+	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return last.retire(ctx, name) })
+}
+
+func (s *cleaner) edited() bool {
+	p := s.Find(s.key.VHost, s.key.Name)
+	return p == nil || p.Value != s.present.Value
 }

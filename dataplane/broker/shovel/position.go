@@ -263,6 +263,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 				state.FeatureRelease3))
 	}
 	_, named := start.(string)
+	offset, numbered := start.(int64)
 	atEnd := start == nil || start == "next" || named && start != "first" && end == 0
 	switch {
 	case unknown && (start == nil || named): // these starts move on with the stream or with the time
@@ -276,6 +277,8 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 		if at.Last = 0; at.Next == unknownEnd {
 			return args, nil
 		}
+	case !sameStream(at.Source, s.cursor.name) && numbered && offset >= 0 && offset <= end && end != unknownEnd:
+		at.Next, at.Last = offset, 0 // from now on a stream that is declared again is recognised
 	case !sameStream(at.Source, s.cursor.name):
 		return args, nil // the first delivery tells where that is
 	}

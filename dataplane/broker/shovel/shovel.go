@@ -74,7 +74,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 	}
 	s := shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key, site: bridge.NewSite(p, c.Cluster)}
 	if settings.Source.Exchange != nil {
-		j.Clean = s.clean
+		j.Clean = (&cleaner{shovel: s}).clean
 	}
 	s.position = &position{note: func(ctx context.Context, at state.Position) error {
 		n := bridge.NoteOf(p)

@@ -55,3 +55,17 @@ func TestMessagesArriveByteForByte(t *testing.T) {
 		}
 	})
 }
+
+func TestRetireKeepsAMessageThatTheCountHasMissed(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		b := bt.New(t, "b")
+		b.Declare("q", nil)
+		c := &Connection{Outbound: b.Outbound().Connection()}
+		retired := make(chan error)
+		go func() { retired <- c.Retire("q", func(Backlog) (bool, error) { return false, ErrEmptying }) }()
+		bt.Pass(stragglerTime / 2)
+		b.Publish("", "q", "a")
+		bt.Says(t, <-retired, ErrEmptying.Error())
+		b.Holds("q", "a")
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
@@ -174,14 +175,40 @@ func (l *link) dropInlets(queue string) {
 // retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the exchange here refuses, so
 // meanwhile the buffer follows the bindings.
 func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
+	began := time.Now()
 	for i, name := range b.earlier {
 		waiting := append([]string{b.name}, b.earlier[i+1:]...)
-		keep := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
+		follow := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
+		read := func(ctx context.Context) error { return l.readBeforeExpiry(ctx, b, began) }
+		keep := func(ctx context.Context) error { return bridge.Beside(ctx, read, follow) }
 		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readBeforeExpiry begins to read a buffer that has waited for half of its expiry at a RabbitMQ, although its messages
+// then overtake older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It lasts until ctx ends.
+func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
+	var due <-chan time.Time
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqp.TakesResends(l.up.Server) {
+		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
+	}
+	select {
+	case <-due:
+	case <-ctx.Done():
+		return nil
+	}
+	err := l.up.Do(func(in *amqp.OutboundChannel) error {
+		flow := l.flow(in, b.name, l.forward)
+		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
+		return flow.Run(ctx)
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
 // retire moves the messages of a queue that is unbound, and deletes it.

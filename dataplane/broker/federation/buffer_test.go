@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/broker/brokertest"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -121,5 +122,23 @@ func TestTwoUpstreamsWithOneQueueAndOtherSettings(t *testing.T) {
 		up.Publish("x", "k", "c")
 		here.federate("x", "")
 		arrives(t, here, up, "abc")
+	})
+}
+
+func TestNewQueueAtARabbitMQIsReadBeforeItExpires(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		a, b := bt.New(t, "here"), bt.NewForeign(t, "up")
+		here, up := newSite(t, "here", a, b), newSite(t, "up", b, a)
+		here.Declare("full", bt.Full(0))
+		here.Bind("full", "x", "k")
+		here.Bind("q", "x", "other")
+		here.federate("x", "")
+		up.Publish("x", "k", "a")
+		here.federate("x", `,"expires":60000`)
+		up.Publish("x", "other", "b")
+		here.Holds("q", "")
+		bt.Pass(30 * time.Second)
+		here.Holds("q", "b")
+		arrives(t, here, up, "ab")
 	})
 }

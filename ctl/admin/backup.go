@@ -92,6 +92,8 @@ type BackupDefinitions struct {
 // BackupDefined is the answer to BackupDefine.
 type BackupDefined struct {
 	Report ImportReport `msgpack:"report"`
+	// Refused are the subjects of all objects that are left out. The report may not have room for them.
+	Refused []string `msgpack:"refused"`
 	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
 	Limited []BackupQueue `msgpack:"limited"`
 	// Reached answers Origins.
@@ -123,6 +125,9 @@ type BackupQueue struct {
 	// Beyond MaxLength messages or MaxBytes of bodies, the queue drops its oldest messages. nil: it has no such limit.
 	MaxLength *int64 `msgpack:"max_length"`
 	MaxBytes  *int64 `msgpack:"max_bytes"`
+	// At FullLength messages or FullBytes of bodies, it refuses publishes instead.
+	FullLength *int64 `msgpack:"full_length"`
+	FullBytes  *int64 `msgpack:"full_bytes"`
 	// TTL is the queue's message-ttl, and MaxAge a stream's max-age, in milliseconds. nil: it has none.
 	TTL    *int64 `msgpack:"ttl"`
 	MaxAge *int64 `msgpack:"max_age"`

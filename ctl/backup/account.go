@@ -38,6 +38,9 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 	if p.Account.Consumed > 0 {
 		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
 	}
+	if p.Account.PassedOn > 0 || q.rules.Moves && !p.Account.Holding {
+		note += "; what it had passed on reaches its targets again"
+	}
 	if isStream(q.source.Type) {
 		note += "; its readers get the messages again, at new offsets"
 	}
@@ -84,13 +87,17 @@ func (r *restoration) account() {
 			r.out.Rival = "Another restore has taken some of the queues, so let it end; " + rivalCure
 		}
 		r.noteOffsets(q)
-		if line.Dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
+		r.accountForLetters(q, line)
+		if dropped := line.Dropped - line.Unrouted; dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
-				"publishes have pushed them over its limit; the backup still has them", q.Name, line.Dropped-q.excess)
+				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.excess)
 		}
 		if q.refusal == "" && line.Lacking() > 0 {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
 		}
+	}
+	if r.out.Failures = append(r.out.Failures, r.waits...); r.ForwardAnyway {
+		r.accountForGaps()
 	}
 }
 
@@ -102,11 +109,18 @@ func (q *destination) line(dryRun bool) RestoredQueue {
 	case dryRun:
 		line.Dropped = min(q.excess, q.readable())
 		line.Messages = q.readable() - line.Dropped
+		if q.rules.Moves {
+			line.Waiting, line.Dropped = line.Dropped, 0
+		}
 	default:
 		held := min(q.account.Held, line.InBackup)
 		line.Consumed = min(q.account.Consumed, line.InBackup-held)
 		line.Messages = held + line.Consumed
-		line.Dropped = min(q.account.Dropped, line.InBackup-line.Messages)
+		left := min(q.account.Dropped, line.InBackup-line.Messages)
+		line.Waiting = min(q.account.Waiting, left)
+		line.PassedOn = min(q.account.PassedOn, left-line.Waiting)
+		line.Dropped = left - line.Waiting - line.PassedOn
+		line.Unrouted = min(q.account.Unrouted, line.Dropped)
 	}
 	return line
 }

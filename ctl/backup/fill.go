@@ -30,8 +30,8 @@ func (r *restoration) fill(ctx context.Context) error {
 	}
 }
 
-// fillRound claims the queues first, since what expires in one becomes dead letters in another. For the same reason it
-// fills those last that pass messages on, and only when no queue is left to be purged.
+// fillRound claims the queues first, since a running shovel or a consumer's rejection moves messages from one to another.
+// For the same reason it fills those last that pass messages on, and only when no queue is left to be purged.
 func (r *restoration) fillRound(ctx context.Context) error {
 	unclaimed := filter(r.unfilled(), func(q *destination) bool { return !q.claimed })
 	unclaimed, err := r.round(ctx, queuesAtOnce, unclaimed, patience, r.claim)
@@ -70,7 +70,7 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 		step = snapshot.StepBegin
 	}
 	alone := step == snapshot.StepAppend && r.IfNotEmpty != Append
-	p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: step, Alone: alone, Turn: q.turn})
+	p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: step, Alone: alone, Turn: q.turn, Hold: r.moves(q)})
 	switch {
 	case err != nil:
 		return err

@@ -64,10 +64,11 @@ func (r *restoration) announceDrops(ctx context.Context, limited []admin.BackupQ
 		rules[archive.Name{VHost: l.VHost, Name: l.Name}] = l
 	}
 	for _, q := range r.active() {
+		q.rules = rules[q.Name]
 		for _, foresee := range []func(context.Context, *destination, admin.BackupQueue) error{
-			r.foreseeLength, r.foreseeBytes, r.foreseeExpiry, r.foreseeAge,
+			r.foreseeLength, r.foreseeBytes, r.foreseeExpiry, r.foreseeAge, r.foreseeFull,
 		} {
-			if err := foresee(ctx, q, rules[q.Name]); err != nil {
+			if err := foresee(ctx, q, q.rules); err != nil {
 				return err
 			}
 		}
@@ -150,9 +151,36 @@ func (r *restoration) foreseeExpiry(ctx context.Context, q *destination, rules a
 		r.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (a dead letter "+
 			"exchange of the queue gets them)", q.Name, n, q.readable()))
 	}
-	if n := q.contents.timeless; n > 0 && rules.TTL != nil {
+	if n := q.readable() - min(q.contents.expired, q.readable()); n > 0 && rules.TTL != nil && *rules.TTL == 0 {
+		q.excess = q.readable()
+		r.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once (remove the "+
+			"TTL, and restore it again)", q.Name, n))
+	} else if n := q.contents.timeless; n > 0 && rules.TTL != nil {
 		r.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one (remove the TTL first)",
 			q.Name, *rules.TTL, n))
+	}
+	return nil
+}
+
+// foreseeFull names a queue that takes the backup's messages beyond a limit at which it refuses those of others.
+func (r *restoration) foreseeFull(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	const text = "%s: its %s is %d; it gets all %d messages, and refuses publishes and dead letters until it is below " +
+		"that (raise the limit)"
+	messages, bytes := int64(q.readable()), int64(0)
+	if !r.purges(q) {
+		messages, bytes = messages+int64(q.occupied), q.bytes
+	}
+	if most := rules.FullLength; most != nil && messages > *most {
+		r.announce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
+	}
+	if rules.FullBytes == nil {
+		return nil
+	}
+	if err := r.readAhead(ctx, q); err != nil {
+		return err
+	}
+	if bytes+q.contents.bytes > *rules.FullBytes {
+		r.announce(fmt.Sprintf(text, q.Name, "max-length-bytes", *rules.FullBytes, q.readable()))
 	}
 	return nil
 }

@@ -99,6 +99,7 @@ func (r *restoration) restFits(ctx context.Context, q *destination, limits admin
 	if q.kept() == 0 {
 		given = min(p.Account.Held, uint64(p.Messages))
 	}
+	given = min(given+p.Account.Waiting, uint64(p.Messages)) // dead letters do not count towards the limit
 	messages := int64(uint64(p.Messages) - given + q.remaining())
 	if limits.MaxLength != nil && messages > *limits.MaxLength {
 		return false, nil

@@ -52,6 +52,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 		return err
 	}
 	r.planPositions()
+	r.planPauses()
 	r.foreseeOffsets()
 	return nil
 }
@@ -227,6 +228,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.present = present
 	foreign := b.Cluster != r.cluster.info.ID
 	absent, _ := catalog.Compare(r.wanted, present, foreign)
 	if err := r.noteDifferences(present, foreign); err != nil {

@@ -107,9 +107,17 @@ func (q *destination) kept() uint64 {
 // remaining is how many messages a queue has still to get.
 func (q *destination) remaining() uint64 { return q.readable() - q.readableOf(q.kept()) }
 
+// outstanding is how many of the backup's messages have yet to move on, at most.
+func (q *destination) outstanding() uint64 {
+	if a := q.earlier.Account; a.Holding {
+		return min(q.readable(), q.remaining()+a.Held+a.Waiting)
+	}
+	return q.remaining()
+}
+
 // holdBackQueues adds up, for each queue with a limit, what all restored queues can pass on to it.
 func (r *restoration) holdBackQueues(ctx context.Context) error {
-	queues := filter(r.active(), func(q *destination) bool { return q.remaining() > 0 })
+	queues := filter(r.active(), func(q *destination) bool { return q.outstanding() > 0 })
 	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}
 	for i, q := range queues {
 		origins[i], byName[q.Name] = catalog.Object{Kind: catalog.Queue, VHost: q.VHost, Name: q.Name.Name}, q
@@ -129,8 +137,8 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 			if err := r.readAhead(ctx, q); err != nil {
 				return err
 			}
-			if senders[q] = q.remaining(); n >= len(to.ByAll) {
-				senders[q] = min(q.remaining(), q.letters(rules[q.Name]))
+			if senders[q] = q.outstanding(); n >= len(to.ByAll) {
+				senders[q] = min(q.outstanding(), q.letters(rules[q.Name]))
 			}
 		}
 		self := byName[nameOf(to.Queue)]

@@ -35,6 +35,8 @@ type RestoreOptions struct {
 	DryRun     bool
 	// AllowOverflow lets the restore push other messages over a length limit.
 	AllowOverflow bool
+	// ForwardAnyway lets messages move on although the restore is not whole.
+	ForwardAnyway bool
 	Meter
 	// Waiting, if not nil, is told why a queue has begun to wait. It may be called from several goroutines.
 	Waiting func(queue archive.Name, reason string)
@@ -65,12 +67,16 @@ type RestoredQueue struct {
 	InBackup uint64
 	// Messages were restored: they were counted in the queue, or are among the Consumed.
 	Messages, Consumed uint64
-	// Dropped have expired, exceeded a limit of the queue, or fallen due.
-	Dropped uint64
+	// PassedOn have reached another queue, as dead letters or when they were due. Waiting are still to go there.
+	PassedOn, Waiting uint64
+	// Dropped have expired or exceeded a limit of the queue, and are in no queue. Of them, Unrouted were to be passed on.
+	Dropped, Unrouted uint64
 }
 
 // Lacking is how many of the backup's messages are not accounted for.
-func (q RestoredQueue) Lacking() uint64 { return q.InBackup - q.Messages - q.Dropped }
+func (q RestoredQueue) Lacking() uint64 {
+	return q.InBackup - q.Messages - q.PassedOn - q.Waiting - q.Dropped
+}
 
 // NotEmptyError refuses a restore because queues have messages. Nothing was changed.
 type NotEmptyError struct{ Queues []RestoredQueue }
@@ -100,7 +106,12 @@ type restoration struct {
 	queues    []*destination
 	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
 	wanted, early, late []catalog.Object
-	// twins are the shovels and upstreams that the cluster has already. paused are removed while their streams are filled.
+	// present are the cluster's objects at the time of the plan.
+	present []catalog.Object
+	// waits say what is not set going because of gaps.
+	gaps  gaps
+	waits []string
+	// twins are the shovels and upstreams that the cluster has already. paused are removed while their sources are filled.
 	twins  []catalog.Twin
 	paused []catalog.Object
 	// revokes: guest is to lose the permission that a new cluster gives it.
@@ -227,8 +238,19 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 }
 
-// settle returns when each queue has failed, or was counted and has its messages.
+// settle returns when each queue has failed, or was counted and has its messages or has passed them on.
 func (r *restoration) settle(ctx context.Context) error {
+	for {
+		if err := r.fillAndCount(ctx); err != nil {
+			return err
+		}
+		if err := r.forward(ctx); err != nil || len(r.unfilled()) == 0 {
+			return err
+		}
+	}
+}
+
+func (r *restoration) fillAndCount(ctx context.Context) error {
 	for len(r.unfilled()) > 0 {
 		if err := r.fill(ctx); err != nil {
 			return err
@@ -244,12 +266,12 @@ func (r *restoration) settle(ctx context.Context) error {
 }
 
 func (r *restoration) unfinished() bool {
-	return slices.ContainsFunc(r.queues, func(q *destination) bool {
+	return len(r.waits) > 0 || slices.ContainsFunc(r.queues, func(q *destination) bool {
 		return !q.skipped && (q.failure != nil || q.behind || !q.filled)
 	})
 }
 
-// defineLate creates what publishes to the queues, except where that is about a queue that has failed.
+// defineLate creates what publishes to the queues, except what has to wait for an unfinished restore.
 func (r *restoration) defineLate(ctx context.Context) error {
 	failed := map[string]bool{} // by name alone: a shovel's address may lead to any virtual host
 	for _, q := range r.queues {
@@ -262,6 +284,8 @@ func (r *restoration) defineLate(ctx context.Context) error {
 			tried = append(tried, o)
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when its queues have their messages")
+		case r.withholds(o):
+			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when the restore is finished")
 		default:
 			now = append(now, o)
 		}
@@ -295,6 +319,9 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	}
 	if survey {
 		if err := r.announceDrops(ctx, defined.Limited); err != nil {
+			return err
+		}
+		if err := r.foreseeGaps(ctx, defined.Refused); err != nil {
 			return err
 		}
 	}

@@ -61,6 +61,7 @@ type destination struct {
 	earlier  snapshot.Progress // of an earlier attempt, if that has begun here
 	turn     uint64            // its snapshot.Progress.Turn at that time
 	excess   uint64            // of the backup's messages, which its rules are known to drop
+	rules    admin.BackupQueue // its limits once the definitions are restored
 	contents *contents         // nil until its messages in the backup are read ahead
 	unknown  bool              // it did not say whether it has any
 	skipped  bool              // it is left as it is

@@ -103,6 +103,19 @@ func (r *restoration) globals(ctx context.Context) (all []info.Parameter, err er
 	return all, nil
 }
 
+// otherRuns returns the runs of the other unfinished restores.
+func (r *restoration) otherRuns(ctx context.Context) (runs []uint64, _ error) {
+	all, err := r.globals(ctx)
+	for _, p := range all {
+		var record runRecord
+		isRecord := strings.HasPrefix(p.Name, admin.RestoreParameters) && json.Unmarshal([]byte(p.Value), &record) == nil
+		if isRecord && record.Run != r.run.Run {
+			runs = append(runs, record.Run)
+		}
+	}
+	return runs, err
+}
+
 // checkAlone fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
 func (r *restoration) checkAlone(ctx context.Context) error {
 	if !slices.ContainsFunc(r.queues, func(q *destination) bool {
@@ -182,7 +195,9 @@ func (r *restoration) begin(ctx context.Context) error {
 // out, this cluster is that one's successor.
 func (r *restoration) conclude(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
-	counted := !slices.ContainsFunc(r.queues, func(q *destination) bool { return q.skipped || len(q.damaged) > 0 })
+	counted := !slices.ContainsFunc(r.queues, func(q *destination) bool {
+		return q.skipped || len(q.damaged) > 0 || q.account.Unrouted > 0
+	})
 	if counted && len(r.out.Losses) == 0 && len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
 		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster, b.Cluster + "/" + b.ID})
 		slices.Sort(ids)

@@ -82,7 +82,7 @@ func (r *restoration) pauseShovels(ctx context.Context) error {
 			return admin.ClearParameter.Do(ctx, n, admin.ParameterName{VHost: o.VHost, Component: o.Detail, Name: o.Name})
 		})
 		if err != nil && admin.CodeOf(err) != admin.CodeNotFound {
-			return fmt.Errorf("remove %s until its stream is filled: %w", catalog.Describe(o), err)
+			return fmt.Errorf("remove %s until its source is filled: %w", catalog.Describe(o), err)
 		}
 	}
 	return nil

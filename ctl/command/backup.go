@@ -95,6 +95,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
 				&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although other messages may be pushed over a length limit"},
+				&cli.BoolFlag{Name: "forward-anyway", Usage: "start shovels and send due messages although the restore is not whole"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "read the backup, say what would be restored, and change nothing"},
 			})...),
 		},
@@ -305,6 +306,7 @@ func (c *backupCall) restore(ctx context.Context) error {
 		Selection:  backup.Selection{ID: c.cc.String("id"), VHosts: c.vhosts, Queue: c.cc.String("queue"), ToQueue: c.cc.String("to-queue")},
 		IfNotEmpty: backup.IfNotEmpty(c.cc.String("if-not-empty")), DryRun: c.cc.Bool("dry-run"), Waiting: progress.waiting,
 		AllowOverflow: c.cc.Bool("allow-overflow"),
+		ForwardAnyway: c.cc.Bool("forward-anyway"),
 		Obstacle:      func(text string) { c.say("Warning: %s", text) },
 		Change:        func(text string) { c.say("Note: %s", text) },
 	}

@@ -206,8 +206,17 @@ func accountText(q backup.RestoredQueue, restored string) string {
 	if q.Consumed > 0 {
 		text += fmt.Sprintf(" (%d of them consumed since)", q.Consumed)
 	}
-	if q.Dropped > 0 {
-		text += fmt.Sprintf(", %d dropped by the queue's own rules", q.Dropped)
+	if q.PassedOn > 0 {
+		text += fmt.Sprintf(", %d passed on to other queues", q.PassedOn)
+	}
+	if q.Waiting > 0 {
+		text += fmt.Sprintf(", %d waiting to be passed on", q.Waiting)
+	}
+	if q.Dropped > q.Unrouted {
+		text += fmt.Sprintf(", %d dropped by the queue's own rules", q.Dropped-q.Unrouted)
+	}
+	if q.Unrouted > 0 {
+		text += fmt.Sprintf(", %d passed on to NO queue", q.Unrouted)
 	}
 	if q.Lacking() > 0 {
 		text += fmt.Sprintf(", %d NOT %s", q.Lacking(), restored)
@@ -226,7 +235,10 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 		all.InBackup += q.InBackup
 		all.Messages += q.Messages
 		all.Consumed += q.Consumed
+		all.PassedOn += q.PassedOn
+		all.Waiting += q.Waiting
 		all.Dropped += q.Dropped
+		all.Unrouted += q.Unrouted
 	}
 	if len(r.Queues) > 1 {
 		c.say("In all: %s", accountText(all, restored))

@@ -139,6 +139,8 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		b.MaxBytes = limitValue(settings.Retention.MaxBytes)
 	case settings.Overflow == queue.DropHead:
 		b.MaxLength, b.MaxBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+	default:
+		b.FullLength, b.FullBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
 	}
 	for _, m := range q.Members {
 		place := admin.BackupCopy{Node: m.Node, JoinIndex: m.JoinIndex}
@@ -162,13 +164,14 @@ func limitValue(l queue.Limit) *int64 {
 	return &l.Value
 }
 
-// limitedQueues describes those of the queues that drop their oldest messages beyond a length or an age.
+// limitedQueues describes those of the queues that have a limit of length or age.
 func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	for _, q := range queues {
 		b := backupQueue(q)
-		if cmp.Or(b.MaxLength, b.MaxBytes, b.TTL, b.MaxAge) != nil && len(limited) < admin.MaxImportLines {
+		if cmp.Or(b.MaxLength, b.MaxBytes, b.FullLength, b.FullBytes, b.TTL, b.MaxAge) != nil && len(limited) < admin.MaxImportLines {
 			limited = append(limited, admin.BackupQueue{
 				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL, MaxAge: b.MaxAge,
+				FullLength: b.FullLength, FullBytes: b.FullBytes, Moves: b.Moves,
 			})
 		}
 	}

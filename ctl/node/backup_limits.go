@@ -37,6 +37,9 @@ func (a *adapter) checkRestore(ctx context.Context, objects []catalog.Object, no
 			r.Report.Lines = slices.Concat(withheld, r.Report.Lines, changes[:named])
 			r.Report.More += len(changes) - named
 			r.Report.Refused += len(withheld)
+			for _, line := range withheld {
+				r.Refused = append(r.Refused, line.Subject)
+			}
 			return r, nil
 		}
 		var kept []catalog.Object

@@ -40,6 +40,7 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 	}
 	o := check.Options{
 		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
+		MaxQueues: a.cfg.Config.Replication.MaxQueues(),
 	}
 	for attempt := 1; ; attempt++ {
 		now, err := a.currentImage(ctx)
@@ -67,7 +68,7 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 				return out, accessRefusal(err)
 			}
 		}
-		out.Report = r.Report
+		out.Report, out.Refused = r.Report, r.Refused
 		if d.DryRun {
 			return out, nil
 		}

@@ -144,6 +144,11 @@ func (p *Process) get(n *node, m *protocol.Call) {
 
 // purge removes what is ready: everything but the unacked, and what leaves with this Flush.
 func (p *Process) purge() int {
+	letters := p.purgeHeldLetters(func(*openRestore) bool { return true })
+	return letters + p.purgeReady()
+}
+
+func (p *Process) purgeReady() int {
 	stats := p.b.Stats()
 	count := p.readyCount()
 	if count == 0 {

@@ -21,6 +21,8 @@ type Letter struct {
 	Again    bool // an earlier master may have sent it
 	Reason   Reason
 	Message  message.Message
+	// Restored: the message is of a restore that has not ended. Its targets are to keep it on disk, also if it is transient.
+	Restored bool
 }
 
 // ID is the origin under which a letter of the queue is published.
@@ -37,6 +39,7 @@ type pendingLetter struct {
 	size   int64 // body
 	sent   bool
 	parked bool // sent, and takes no room in the window
+	lost   bool // no queue has taken it
 	// The Ack that rejected it, if any: it is stable only when the message is removed.
 	node    *node
 	session uint64
@@ -140,6 +143,11 @@ func (p *Process) sendLetters() {
 		if d == nil || d.sent {
 			continue
 		}
+		restore := p.restoreOf(seq)
+		if restore != nil && restore.holds && !d.byConsumer() {
+			p.heldLetters = append(p.heldLetters, seq)
+			continue
+		}
 		e, ok, err := p.b.Get(seq)
 		if err != nil {
 			p.fail("read a message", err)
@@ -155,6 +163,7 @@ func (p *Process) sendLetters() {
 		epoch := p.b.EpochOf(seq)
 		p.outs = append(p.outs, Output{Kind: DeadLetter, Letter: Letter{
 			Position: protocol.Position{Epoch: epoch, Seq: seq}, Again: epoch != p.epoch, Reason: d.reason, Message: e.Message,
+			Restored: restore != nil,
 		}})
 	}
 }
@@ -242,7 +251,7 @@ func (p *Process) LetterAt(at protocol.Position) (l Letter, ok bool) {
 		p.forgetDeadLetter(at.Seq, d)
 		return l, false
 	}
-	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message}, true
+	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message, Restored: p.restoreOf(at.Seq) != nil}, true
 }
 
 // LettersDone says that letters of this term are stable in all their targets, or have none. LettersBuried follows for each.
@@ -250,6 +259,7 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 	if !p.active() {
 		return p.err
 	}
+	p.countLetters(positions)
 	byReason := map[Reason][]backingqueue.Range{}
 	for _, at := range positions {
 		if d := p.deadLetters[at.Seq]; d != nil && d.sent {

@@ -155,6 +155,8 @@ type Process struct {
 
 	discards info.Discards
 	restores []openRestore
+	// heldLetters are the positions of deadLetters that a restore keeps from being sent, in their order.
+	heldLetters []uint64
 
 	consumers   consumers
 	moments     uint64 // see moment; it outlives a term
@@ -244,7 +246,7 @@ func (p *Process) reset() {
 	}
 	p.unacked, p.unackedBytes = map[uint64]unacked{}, 0
 	p.deadLetters, p.deadLetterBytes = map[uint64]*pendingLetter{}, 0
-	p.behindBarrier, p.barrier = 0, 0
+	p.behindBarrier, p.barrier, p.heldLetters = 0, 0, nil
 	p.unsentLetters, p.lettersOut, p.letterBytes = deque.Deque[uint64]{}, 0, 0
 	p.removedLetters = deque.Deque[removedLetter]{}
 	p.tried, p.expiring, p.nextExpiry, p.waiting = 0, false, 0, false

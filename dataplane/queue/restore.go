@@ -54,8 +54,8 @@ func (p *Process) RestoreState(id backingqueue.OriginID) (RestoreState, error) {
 }
 
 // BeginRestore opens the origin, after RestoreState has succeeded. With purge the ready messages are dropped first, and unfinished
-// restores lose their progress.
-func (p *Process) BeginRestore(id backingqueue.OriginID, purge bool) error {
+// restores lose their progress. With hold the dead letters of its messages wait for ReleaseLetters.
+func (p *Process) BeginRestore(id backingqueue.OriginID, purge, hold bool) error {
 	if purge {
 		p.purge()
 		for _, line := range p.table.Origins() {
@@ -65,6 +65,9 @@ func (p *Process) BeginRestore(id backingqueue.OriginID, purge bool) error {
 		}
 	}
 	p.lastUse = p.now + restoreLease
+	if hold { // first, so that no crash leaves the restore open without it
+		p.fail("hold the dead letters of a restore", p.b.AttachOrigin(counterOf(id, holdMark), 1))
+	}
 	p.fail("begin a restore", p.b.AttachOrigin(id, 1))
 	p.findRestores()
 	return p.err
@@ -151,8 +154,8 @@ func (p *Process) holdsOthers(id backingqueue.OriginID) bool {
 
 // EndRestore forgets the origin and its counts, after RestoreState has succeeded.
 func (p *Process) EndRestore(id backingqueue.OriginID) error {
-	for _, origin := range []backingqueue.OriginID{counterOf(id, consumedMark), counterOf(id, droppedMark), id} {
-		p.fail("end a restore", p.b.CloseOrigin(origin))
+	for _, mark := range []uint64{holdMark, passedOnMark, unroutedMark, consumedMark, droppedMark, 0} {
+		p.fail("end a restore", p.b.CloseOrigin(counterOf(id, mark)))
 	}
 	p.used()
 	p.findRestores()

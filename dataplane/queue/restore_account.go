@@ -15,6 +15,11 @@ import (
 const (
 	consumedMark = 1 << 61
 	droppedMark  = 1 << 60
+	passedOnMark = 1 << 59
+	unroutedMark = 1 << 58
+	holdMark     = 1 << 57 // it counts nothing: see restore_letters.go
+
+	allMarks = consumedMark | droppedMark | passedOnMark | unroutedMark | holdMark
 )
 
 // OriginIndex is what a Backing offers to restores.
@@ -28,13 +33,20 @@ type openRestore struct {
 	id                backingqueue.OriginID
 	ref               uint64
 	consumed, dropped uint64
+	// passedOn and unrouted are those of dropped whose dead letters have reached a queue, or none.
+	passedOn, unrouted uint64
+	holds              bool
 }
 
 // RestoreAccount is what has become of the messages that a restore has given the queue.
 type RestoreAccount struct {
 	Held, Consumed, Dropped uint64
+	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still here.
+	PassedOn, Unrouted, Waiting uint64
 	// Delivering: consumers have messages of the queue that they have not acknowledged.
 	Delivering bool
+	// Holding: the dead letters wait for ReleaseLetters.
+	Holding bool
 }
 
 func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
@@ -45,6 +57,7 @@ func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
 // findRestores reads the open restores from the table of origins.
 func (p *Process) findRestores() {
 	p.restores = nil
+	p.reviewHeldLetters()
 	if p.table == nil {
 		return
 	}
@@ -54,10 +67,12 @@ func (p *Process) findRestores() {
 		numbers[line.ID] = line.Number
 	}
 	for _, line := range lines {
-		if line.ID.Channel&(consumedMark|droppedMark) == 0 {
+		if line.ID.Channel&allMarks == 0 {
+			_, holds := numbers[counterOf(line.ID, holdMark)]
 			p.restores = append(p.restores, openRestore{
-				id: line.ID, ref: line.Ref,
+				id: line.ID, ref: line.Ref, holds: holds,
 				consumed: numbers[counterOf(line.ID, consumedMark)], dropped: numbers[counterOf(line.ID, droppedMark)],
+				passedOn: numbers[counterOf(line.ID, passedOnMark)], unrouted: numbers[counterOf(line.ID, unroutedMark)],
 			})
 		}
 	}
@@ -104,8 +119,12 @@ func (p *Process) countRemovals(rs []backingqueue.Range, reason Reason) {
 			count, mark = &r.consumed, consumedMark
 		}
 		*count += n
-		p.fail("count the messages of a restore", p.b.AttachOrigin(counterOf(r.id, mark), *count+1))
+		p.storeCount(r.id, mark, *count)
 	}
+}
+
+func (p *Process) storeCount(id backingqueue.OriginID, mark, count uint64) {
+	p.fail("count the messages of a restore", p.b.AttachOrigin(counterOf(id, mark), count+1))
 }
 
 // CountRestore counts the messages of a restore, after RestoreState has succeeded. Those that wait for their dead
@@ -116,14 +135,17 @@ func (p *Process) CountRestore(id backingqueue.OriginID) RestoreAccount {
 		return RestoreAccount{}
 	}
 	runs, held := p.restoredIn(r, allPositions)
-	a := RestoreAccount{Held: held, Consumed: r.consumed, Dropped: r.dropped, Delivering: len(p.unacked) > 0}
+	a := RestoreAccount{
+		Held: held, Consumed: r.consumed, Dropped: r.dropped, PassedOn: r.passedOn, Unrouted: r.unrouted,
+		Delivering: len(p.unacked) > 0, Holding: r.holds,
+	}
 	for seq, letter := range p.deadLetters {
 		switch {
 		case !inRuns(runs, seq):
-		case letter.reason == ReasonRejected:
+		case letter.reason == ReasonRejected && letter.byConsumer():
 			a.Held, a.Consumed = a.Held-1, a.Consumed+1
 		default:
-			a.Held, a.Dropped = a.Held-1, a.Dropped+1
+			a.Held, a.Dropped, a.Waiting = a.Held-1, a.Dropped+1, a.Waiting+1
 		}
 	}
 	return a
@@ -159,11 +181,12 @@ func inRuns(runs []backingqueue.Range, seq uint64) bool {
 
 // RewindRestore removes the ready messages of a restore and begins it anew, after RestoreState has succeeded. Other
 // messages stay.
-func (p *Process) RewindRestore(id backingqueue.OriginID) error {
+func (p *Process) RewindRestore(id backingqueue.OriginID, hold bool) error {
 	r, ok := p.openRestore(id)
 	if !ok {
 		return p.err
 	}
+	p.purgeHeldLetters(func(of *openRestore) bool { return of.id == id })
 	runs, _ := p.restoredIn(r, allPositions)
 	var ready []backingqueue.Range
 	for _, run := range runs {
@@ -177,5 +200,5 @@ func (p *Process) RewindRestore(id backingqueue.OriginID) error {
 	if err := p.EndRestore(id); err != nil {
 		return err
 	}
-	return p.BeginRestore(id, false)
+	return p.BeginRestore(id, false, hold)
 }

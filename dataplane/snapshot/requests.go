@@ -72,6 +72,8 @@ const (
 	StepCount Step = "count"
 	// StepRewind removes the restore's messages from the queue, and begins it anew.
 	StepRewind Step = "rewind"
+	// StepForward ends the Hold of this restore, and of every other that is not among Unfinished.
+	StepForward Step = "forward"
 	// StepEnd is StepCount, and then forgets the restore.
 	StepEnd Step = "end"
 )
@@ -85,6 +87,10 @@ type RestoreRequest struct {
 	// With Alone, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn.
 	Alone bool   `msgpack:"alone"`
 	Turn  uint64 `msgpack:"turn"`
+	// With Hold, a step that begins the restore has the queue keep the dead letters of its messages.
+	Hold bool `msgpack:"hold"`
+	// Unfinished are the runs of other restores that may go on.
+	Unfinished []uint64 `msgpack:"unfinished"`
 
 	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first one. After is the number that the
 	// queue must have reached: the one before First, or less if damaged blocks are skipped.
@@ -139,8 +145,14 @@ type Account struct {
 	Consumed uint64 `msgpack:"consumed"`
 	// Dropped have expired, exceeded a limit, or fallen due.
 	Dropped uint64 `msgpack:"dropped"`
+	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still here.
+	PassedOn uint64 `msgpack:"passed_on"`
+	Unrouted uint64 `msgpack:"unrouted"`
+	Waiting  uint64 `msgpack:"waiting"`
 	// Delivering: consumers have messages of the queue that they have not acknowledged.
 	Delivering bool `msgpack:"delivering"`
+	// Holding: the dead letters wait for StepForward.
+	Holding bool `msgpack:"holding"`
 }
 
 // Total is how many messages are accounted for.

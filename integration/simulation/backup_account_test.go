@@ -121,9 +121,9 @@ func TestRestoreCountsWhatRulesDrop(t *testing.T) {
 		must(t, order(b.node, admin.SetPolicy, info.Policy{VHost: "/", Name: "cap", Pattern: "^capped$", Definition: `{"max-length":2}`}))
 		var got []string
 		for _, q := range b.restore(backup.RestoreOptions{}).Queues {
-			got = append(got, fmt.Sprintf("%s %d=%d+%d", q.Name.Name, q.InBackup, q.Messages, q.Dropped))
+			got = append(got, fmt.Sprintf("%s %d=%d+%d+%d", q.Name.Name, q.InBackup, q.Messages, q.PassedOn, q.Dropped))
 		}
-		if want := []string{"brief 3=0+3", "capped 5=2+3", "dead 2=2+0"}; !slices.Equal(got, want) {
+		if want := []string{"brief 3=0+3+0", "capped 5=2+0+3", "dead 2=2+0+0"}; !slices.Equal(got, want) {
 			t.Errorf("the account is %q, want %q", got, want)
 		}
 		time.Sleep(time.Second)

@@ -177,7 +177,7 @@ func checkAccount(t *testing.T, r *backup.Restored) {
 		t.Errorf("the restore reports %q", r.Losses)
 	}
 	for _, q := range r.Queues {
-		if q.Messages != q.InBackup || q.Consumed+q.Dropped > 0 {
+		if q.Messages != q.InBackup || q.Consumed+q.PassedOn+q.Waiting+q.Dropped > 0 {
 			t.Errorf("the account of a queue without consumers is %+v", q)
 		}
 	}

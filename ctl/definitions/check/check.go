@@ -37,6 +37,8 @@ type Options struct {
 	Excused []state.Code
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
+	// MaxQueues is how many queues the cluster may have after Restore; 0: any number.
+	MaxQueues int
 	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
 	Interrupted func() error
 	// Hash salts and hashes a password.
@@ -53,6 +55,8 @@ type Result struct {
 	NoRoom bool
 	// Differing names the exchanges and queues that exist with other properties.
 	Differing []string
+	// Refused are the subjects of the objects that Restore leaves out.
+	Refused []string
 }
 
 // File checks the entries of a file, which are in the order of definitions.Parse, against the metadata.

@@ -35,6 +35,7 @@ func Restore(objects []Restorable, now *state.Image, quotas state.Quotas, o Opti
 		if err := c.restore(one, quotas); err != nil {
 			c.out.Commands = c.out.Commands[:before]
 			c.out.Report.Refused++
+			c.out.Refused = append(c.out.Refused, one.Subject)
 			reason, cure := explainRestore(err)
 			c.note(admin.ImportRefused, one.Subject, reason, cure)
 			continue
@@ -97,7 +98,18 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 		}
 	case *state.SetPolicy:
 		c.mapNodes(subject, cmd.Policy.Definition)
+	case *state.Bind:
+		b := cmd.Binding
+		if q, ok := c.s.Queue(b.Vhost, b.Destination); ok && b.Kind == state.KindQueue && q.Exclusive {
+			return &obstacle{"an exclusive queue has the name of its destination", "close the connection that owns that queue"}
+		}
 	case *state.DeclareQueue:
+		if _, exists := c.s.Queue(cmd.Vhost, cmd.Name); !exists && c.o.MaxQueues > 0 && c.s.QueueCount() >= c.o.MaxQueues {
+			return &obstacle{
+				state.QueueLimitError(cmd.Name, c.o.MaxQueues).Error(),
+				"raise " + state.ClusterQueueLimit + " in the configuration of all nodes",
+			}
+		}
 		cmd.Node, cmd.Locator = c.o.Node.Name, placement.MinMasters
 		if !c.s.FeatureEnabled(state.FeatureRelease3) {
 			cmd.GroupSize = 0

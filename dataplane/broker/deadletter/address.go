@@ -29,6 +29,13 @@ var reasons = map[queue.Reason]string{
 
 // address makes the message of a letter that died at a time, and finds the queues that it goes to at present.
 func (o *Outbox) address(l *queue.Letter, died time.Time) addressed {
+	a := o.route(l, died)
+	// A restore counts the letter as passed on, and would not notice that a crash of the target has lost it.
+	a.message.Persistent = a.message.Persistent || l.Restored
+	return a
+}
+
+func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 	q, to := o.q, o.to
 	if !to.On {
 		return undeliverable(o.losses.abandoned.miss("dead letter dropped: the queue has no dead letter exchange any more"))

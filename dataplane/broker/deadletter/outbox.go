@@ -30,6 +30,7 @@ type Targets interface {
 // Source is the queue whose letters an Outbox sends; see queue.Process.
 type Source interface {
 	LetterAt(protocol.Position) (queue.Letter, bool)
+	LetterLost(protocol.Position)
 }
 
 // Outbox follows the letters of one queue that are on their way from its master here. It is used by one goroutine at a time.
@@ -74,6 +75,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	a := o.address(l, now)
 	o.lose(now, a.misses...)
 	if len(a.targets) == 0 && !to.Keep {
+		o.source.LetterLost(l.Position)
 		return false
 	}
 	if o.underway == nil {
@@ -193,6 +195,9 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	}
 	if len(l.missing) > 0 {
 		return Pending, at
+	}
+	if !l.arrived {
+		o.source.LetterLost(l.at)
 	}
 	return Delivered, l.at
 }

@@ -36,6 +36,8 @@ func (f *fakeTargets) Route(vhost string, m *message.Message, _ *exchange.Scratc
 	return nil
 }
 
+func (f *fakeTargets) LetterLost(protocol.Position) {}
+
 func (f *fakeTargets) LetterAt(at protocol.Position) (queue.Letter, bool) {
 	l := dead
 	l.Position = at

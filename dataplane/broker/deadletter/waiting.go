@@ -180,6 +180,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	}
 	if !l.arrived {
 		o.lose(l.died, a.misses...)
+		o.source.LetterLost(l.at)
 	}
 	o.done = append(o.done, l.at)
 }

@@ -51,14 +51,16 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 				return nil
 			}
 			c.restoreTurn++
-			return c.process.BeginRestore(re.origin, r.Step == snapshot.StepReplace)
+			return c.process.BeginRestore(re.origin, r.Step == snapshot.StepReplace, r.Hold)
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
 	case snapshot.StepSettle:
 		return re.settle(ctx, func(queue.RestoreState) error { return nil })
 	case snapshot.StepRewind:
-		return re.settle(ctx, func(queue.RestoreState) error { return c.process.RewindRestore(re.origin) })
+		return re.settle(ctx, func(queue.RestoreState) error { return c.process.RewindRestore(re.origin, r.Hold) })
+	case snapshot.StepForward:
+		return re.settle(ctx, func(queue.RestoreState) error { return c.process.ReleaseLetters(r.Unfinished) })
 	case snapshot.StepCount, snapshot.StepEnd:
 		return re.count(ctx, r.Step == snapshot.StepEnd)
 	}

@@ -1,0 +1,339 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/dataplane/broker/config"
+	snap "warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// Messages that move on by themselves, while a restore meets obstacles, crashes and operators.
+
+const fanoutShovel = `{"src-uri":"amqp://","src-queue":"source","dest-uri":"amqp://","dest-exchange":"amq.fanout"}`
+
+// forwarders give a cluster a way to the queue "target" by amq.fanout, and three transient messages that are on it.
+var forwarders = map[string]func(*testing.T, *Node, *rabbit.Channel){
+	"delayed": func(t *testing.T, _ *Node, ch *rabbit.Channel) {
+		args := rabbit.Table{"x-delayed-type": "fanout"}
+		must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, args))
+		must(t, ch.ExchangeBind("amq.fanout", "", "later", false, nil))
+		sendTransient(t, ch, "later", "", rabbit.Table{"x-delay": 20_000})
+	},
+	"expired": func(t *testing.T, _ *Node, ch *rabbit.Channel) {
+		declareQueue(t, ch, "source", rabbit.Table{"x-dead-letter-exchange": "amq.fanout", "x-message-ttl": 20_000})
+		sendTransient(t, ch, "", "source", nil)
+	},
+	"shovelled": func(t *testing.T, n *Node, ch *rabbit.Channel) {
+		declareQueue(t, ch, "source", nil)
+		sendTransient(t, ch, "", "source", nil)
+	},
+}
+
+func sendTransient(t *testing.T, ch *rabbit.Channel, exchange, key string, headers rabbit.Table) {
+	for i := range 3 {
+		d, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, rabbit.Publishing{Headers: headers, Body: fmt.Append(nil, i)})
+		if must(t, err); !d.Wait() {
+			t.Fatalf("message %d was nacked", i)
+		}
+	}
+}
+
+// backUpForwarder returns a tool at a new cluster, with a backup whose messages are due. "target" has none of its own.
+func backUpForwarder(t *testing.T, kind string, settings ...func(*config.Config)) tool {
+	c := serving(t, 1, 1)
+	n, ch := c.Nodes[0], c.Nodes[0].channel()
+	declareQueue(t, ch, "target", nil)
+	must(t, ch.QueueBind("target", "", "amq.fanout", false, nil))
+	forwarders[kind](t, n, ch)
+	b := tool{node: n, dir: t.TempDir()}
+	if kind == "shovelled" { // after the cut, so that the messages are still in the source
+		b.before = func(request string, _ any) {
+			if request == string(admin.ExportDefinitions) {
+				n.putTransfer("shovel", "s", fanoutShovel)
+			}
+		}
+	}
+	if created := b.create(); created.Messages() != 3 {
+		t.Fatalf("the backup has %d messages", created.Messages())
+	}
+	c.close()
+	time.Sleep(time.Minute)
+	return tool{node: serving(t, 2, 1, settings...).Nodes[0], dir: b.dir}
+}
+
+func forEachForwarder(t *testing.T, test func(t *testing.T, kind string)) {
+	for kind := range forwarders {
+		t.Run(kind, func(t *testing.T) { inBubble(t, func(t *testing.T) { test(t, kind) }) })
+	}
+}
+
+// finish repeats the restore, after which the target must have each message once.
+func (b tool) finish(kind string) {
+	t := b.node.c.t
+	t.Helper()
+	r := b.restore(backup.RestoreOptions{})
+	if q := r.Queues[0]; kind != "shovelled" && q.PassedOn != 3 || q.Dropped+q.Waiting+q.Lacking() > 0 {
+		t.Errorf("the account is %+v", q)
+	}
+	t.Logf("the restore notes %q", r.Notes)
+	time.Sleep(5 * time.Second)
+	b.node.holdsNumbers("target", 0, 3)
+}
+
+// obstacles keep "target" from being restored, and return their cures.
+var obstacles = map[string]func(*testing.T, *Node) (cure func()){
+	"max-queues": func(t *testing.T, n *Node) func() {
+		must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":1}`}))
+		return func() {
+			must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":9}`}))
+		}
+	},
+	"transient": occupying(false, false, nil),
+	"exclusive": occupying(true, true, nil),
+	"stream":    occupying(true, false, rabbit.Table{"x-queue-type": "stream"}),
+}
+
+func occupying(durable, exclusive bool, args rabbit.Table) func(*testing.T, *Node) func() {
+	return func(t *testing.T, n *Node) func() {
+		ch := n.channel()
+		_, err := ch.QueueDeclare("target", durable, false, exclusive, false, args)
+		must(t, err)
+		return func() {
+			if exclusive && slices.ContainsFunc(n.metadataNow().Bindings("/"), leadsToTarget) {
+				t.Error("the restore has bound a client's exclusive queue")
+			}
+			_, err := ch.QueueDelete("target", false, false, false)
+			must(t, err)
+		}
+	}
+}
+
+func leadsToTarget(b *state.Binding) bool { return b.Destination == "target" }
+
+func TestNothingMovesOnBeforeItsTargetIsRestored(t *testing.T) {
+	for name, obstruct := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			forEachForwarder(t, func(t *testing.T, kind string) {
+				b := backUpForwarder(t, kind)
+				cure := obstruct(t, b.node)
+				r, _ := b.foretold(backup.RestoreOptions{})
+				says(t, r.Failures, `not in place as the backup has it: queue "target"`)
+				time.Sleep(5 * time.Second)
+				cure()
+				b.finish(kind)
+			})
+		})
+	}
+}
+
+func TestRunningShovelPoursNothingIntoAGap(t *testing.T) {
+	for _, name := range []string{"s", "another"} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := backUpForwarder(t, "shovelled")
+				declareQueue(t, b.node.channel(), "source", nil)
+				b.node.putTransfer("shovel", name, fanoutShovel)
+				cure := obstacles["max-queues"](t, b.node)
+				r, _ := b.foretold(backup.RestoreOptions{})
+				says(t, r.Failures, "not in place")
+				if held := len(b.node.peekAll("/", "source")); (held == 3) != (name == "s") {
+					t.Errorf("the source has %d messages", held)
+				}
+				time.Sleep(5 * time.Second)
+				cure()
+				b.restore(backup.RestoreOptions{})
+				time.Sleep(5 * time.Second)
+				if got := len(b.node.takeAll("target")); got != 3 {
+					t.Errorf("the target has %d messages, want 3", got)
+				}
+			})
+		})
+	}
+}
+
+// stopAt runs a restore, and ends it before the first step of a kind.
+func (b tool) stopAt(step snap.Step) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	b.before = nth(1, stepIs(step), func(snap.RestoreRequest) { cancel() })
+	if _, err := b.tryRestore(ctx, backup.RestoreOptions{}); err == nil {
+		b.node.c.t.Fatal("the restore was not interrupted")
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func TestForwardedMessagesOutliveAnInterruption(t *testing.T) {
+	for name, between := range map[string]func(*Node){
+		"crash": func(n *Node) { n.crash("target") },
+		"purge": func(n *Node) { n.purge("target") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachForwarder(t, func(t *testing.T, kind string) {
+				b := backUpForwarder(t, kind)
+				b.stopAt(snap.StepCount)
+				between(b.node)
+				b.finish(kind)
+			})
+		})
+	}
+}
+
+func TestPassedOnMessagesOutliveACrashBeforeTheEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := backUpForwarder(t, "expired")
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		first := b
+		first.before = func(_ string, args any) {
+			if concludes(args) {
+				cancel()
+			}
+		}
+		if _, err := first.tryRestore(ctx, backup.RestoreOptions{}); err == nil {
+			t.Fatal("the restore was not interrupted")
+		}
+		time.Sleep(time.Second)
+		b.node.crash("target")
+		b.finish("expired")
+	})
+}
+
+func TestHeldLettersGoWithTheirRestore(t *testing.T) {
+	for _, how := range []backup.IfNotEmpty{backup.Replace, backup.Skip} {
+		t.Run(string(how), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := backUpForwarder(t, "expired")
+				b.stopAt(snap.StepCount)
+				for _, g := range b.node.metadataNow().Globals() {
+					if strings.HasPrefix(g.Name, admin.RestoreParameters) {
+						must(t, order(b.node, admin.ClearGlobalParameter, admin.Named{Name: g.Name}))
+					}
+				}
+				publish(t, b.node.channel(), "source", 7, 8)
+				time.Sleep(30 * time.Second)
+				b.node.holdsNumbers("target", 7, 8) // the letters of others do not wait
+				b.restore(backup.RestoreOptions{IfNotEmpty: how})
+				time.Sleep(5 * time.Second)
+				b.node.holdsNumbers("target", 0, 3)
+			})
+		})
+	}
+}
+
+func TestLettersThatReachNoQueueAreNoSuccess(t *testing.T) {
+	for name, o := range map[string]backup.RestoreOptions{
+		"one queue": {Selection: backup.Selection{Queue: "source"}}, "anyway": {ForwardAnyway: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := backUpForwarder(t, "expired")
+				obstacles["max-queues"](t, b.node)
+				r, err := b.tryRestore(t.Context(), o)
+				if must(t, err); r.Queues[0].Unrouted != 3 || len(r.Failures) > 0 {
+					t.Errorf("the account is %+v, with the failures %q", r.Queues, r.Failures)
+				}
+				says(t, r.Losses, "3 due or dead messages of queue \"source\" in vhost \"/\" have reached no queue")
+			})
+		})
+	}
+}
+
+func TestAccountTellsWaitingLettersFromDropped(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := backUpForwarder(t, "delayed")
+		b.node.putPolicy("closed", "^target$", 0, `{"max-length":1,"overflow":"reject-publish"}`)
+		r := b.restore(backup.RestoreOptions{})
+		if q := r.Queues[0]; q.PassedOn != 1 || q.Waiting != 2 || q.Dropped > 0 {
+			t.Errorf("the account is %+v", q)
+		}
+		says(t, r.Notes, "keeps 2 due or dead messages until their targets take them")
+	})
+}
+
+func TestHeldLettersPushNothingOutLater(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := backUpForwarder(t, "expired")
+		b.stopAt(snap.StepCount)
+		b.node.putPolicy("cap", "^target$", 0, `{"max-length":3}`)
+		publish(t, b.node.channel(), "target", 10, 12)
+		r, _ := b.foretold(backup.RestoreOptions{})
+		says(t, r.Failures, `push out the 2 of queue "target"`)
+		b.node.holdsNumbers("target", 10, 12)
+		b.finish("expired")
+	})
+}
+
+func TestExpiredMessagesWaitForTheirDeadLetterPolicy(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b, ch := tool{node: c.Nodes[0], dir: t.TempDir()}, c.Nodes[0].channel()
+		b.node.putPolicy("letters", "^(source|live)$", 0,
+			`{"dead-letter-exchange":"","dead-letter-routing-key":"target","max-length":3}`)
+		declareQueue(t, ch, "target", nil)
+		declareQueue(t, ch, "source", rabbit.Table{"x-message-ttl": 20_000})
+		sendTransient(t, ch, "", "source", nil)
+		b.create()
+		c.close()
+		time.Sleep(time.Minute)
+
+		b.node = serving(t, 2, 1).Nodes[0]
+		b.node.c.fill(b.node, "live", 4)
+		r, _ := b.foretold(backup.RestoreOptions{})
+		says(t, r.Failures, `policy "letters"`)
+		b.node.purge("live")
+		b.finish("expired")
+	})
+}
+
+func TestRestoreForeseesTheClustersQueueLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		c.fill(b.node, "a", 2)
+		c.fill(b.node, "b", 2)
+		b.create()
+		c.close()
+
+		b.node = serving(t, 2, 1, func(c *config.Config) { c.Replication.QueueLimit = 1 }).Nodes[0]
+		for _, dryRun := range []bool{true, false} {
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{DryRun: dryRun})
+			if must(t, err); r.Queues[0].Messages != 2 || r.Queues[1].Lacking() != 2 {
+				t.Errorf("the account is %+v", r.Queues)
+			}
+			says(t, r.Losses, "raise cluster_queue_limit")
+		}
+		b.node.holdsNumbers("a", 0, 2)
+	})
+}
+
+func TestDryRunKnowsTheRulesOfExistingQueues(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		c.fill(b.node, "at once", 3)
+		c.fill(b.node, "full", 3)
+		b.create()
+		c.close()
+
+		b.node = serving(t, 2, 1).Nodes[0]
+		ch := b.node.channel()
+		declareQueue(t, ch, "at once", rabbit.Table{"x-message-ttl": 0})
+		declareQueue(t, ch, "full", rabbit.Table{"x-max-length": 2, "x-overflow": "reject-publish-dlx"})
+		var said []string
+		r := b.restore(backup.RestoreOptions{DryRun: true, Obstacle: func(text string) { said = append(said, text) }})
+		if r.Queues[0].Dropped != 3 || r.Queues[1].Messages != 3 {
+			t.Errorf("the account is %+v", r.Queues)
+		}
+		says(t, said, "its max-length is 2; it gets all 3 messages")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"weak"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
@@ -23,6 +24,26 @@ type window struct {
 	b         []byte
 	ahead     int
 	end       uint32 // where the last record read ended
+	// large stands in for b between reads, if b is one record above windowMax. Nothing counts a window's memory, and a
+	// queue that is read no further would keep it for ever. Its head may well be read again soon, for its expiry.
+	large weak.Pointer[[]byte]
+}
+
+// recall takes a large record back, unless the garbage collector has taken it.
+func (w *window) recall() {
+	if b := w.large.Value(); b != nil && w.b == nil {
+		w.b = *b
+	}
+}
+
+// release leaves a large record to the garbage collector.
+func (w *window) release() {
+	if len(w.b) <= windowMax {
+		return
+	}
+	b := w.b
+	w.large = weak.Make(&b)
+	w.b = nil
 }
 
 // reading is what one reader of a queue remembers.
@@ -96,6 +117,8 @@ func (h *handle) unreadable(seq uint64, at slot, why error) error {
 // load reads an entry from its place on disk.
 func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, error) {
 	w := &by.read
+	w.recall()
+	defer w.release()
 	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(w.b) {
 		n := int(s.size)
 		if w.file == s.file && w.end == s.off {

@@ -28,12 +28,13 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 		return nil
 	}
 	lost := q.readable() - p.Account.Total()
-	if q.rewinds == maxRewinds {
+	if q.rewinds >= maxRewinds {
 		return admin.Errorf(admin.CodeRefused, "it has lost %d messages of the backup again, after %d new beginnings", lost, maxRewinds)
 	}
-	q.rewinds++
-	q.claimed, q.filled = false, false
-	q.redelivered = q.redelivered || p.Account.Consumed > 0 || p.Account.Delivering
+	q.rewind()
+	r.mu.Lock()
+	r.emptied[q.VHost] = true
+	r.mu.Unlock()
 	note := fmt.Sprintf("%s had lost %d of its restored messages, by a purge or a crash, so it was restored anew", q.Name, lost)
 	if p.Account.Consumed > 0 {
 		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
@@ -46,6 +47,13 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 	}
 	r.note("%s", note)
 	return nil
+}
+
+// rewind has a queue that was counted filled anew.
+func (q *destination) rewind() {
+	q.rewinds++
+	q.claimed, q.filled = false, false
+	q.redelivered = q.redelivered || q.account.Consumed > 0 || q.account.Delivering
 }
 
 // countFailed asks the queues that were given up how many messages of the backup they have so far.

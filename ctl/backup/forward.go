@@ -50,6 +50,19 @@ func (g gaps) in(vhosts ...string) (text string) {
 	return "not in place as the backup has it: " + text[len(", "):]
 }
 
+// routesOf adds to the objects of some virtual hosts those of the others in which their shovels publish or read.
+func routesOf(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
+	var others []string
+	for _, t := range transfersOf(wanted) {
+		others = append(others, t.Near...)
+	}
+	others = slices.DeleteFunc(others, func(vhost string) bool { return len(vhosts) == 0 || slices.Contains(vhosts, vhost) })
+	if len(others) == 0 {
+		return wanted
+	}
+	return slices.Concat(wanted, catalog.OfVHosts(all, others))
+}
+
 func transfersOf(objects []catalog.Object) (transfers []catalog.Transfer) {
 	for _, o := range objects {
 		if t, ok := catalog.TransferOf(o); ok {
@@ -65,11 +78,11 @@ func readBy(t catalog.Transfer, queues []*destination) []*destination {
 }
 
 // planPauses removes the backup's own shovels from the cluster while the queues that they read are restored. That loses
-// nothing, since such a shovel has no queue of its own. Shovels from streams are the business of planPositions.
+// nothing, since such a shovel has no queue of its own and waits for confirms. planPositions sees to those from streams.
 func (r *restoration) planPauses() {
 	for _, twin := range r.twins {
 		t, ok := catalog.TransferOf(twin.Object)
-		if !ok || !t.Local || twin.Saved.Value != twin.There.Value {
+		if !ok || !t.Local || !t.Confirms || twin.Saved.Value != twin.There.Value {
 			continue
 		}
 		if queues := readBy(t, r.active()); len(queues) > 0 && !isStream(queues[0].source.Type) {
@@ -100,7 +113,7 @@ func (r *restoration) foreseeGaps(ctx context.Context, refused []string) error {
 			q.failure = errNoQueue
 		}
 	}
-	r.gaps = gapsOf(r.wanted, present)
+	r.gaps = gapsOf(r.routes, present)
 	if r.ForwardAnyway {
 		return nil
 	}
@@ -201,7 +214,7 @@ func (r *restoration) findGaps(ctx context.Context) error {
 		return nil
 	}
 	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
-	r.gaps = gapsOf(r.wanted, present)
+	r.gaps = gapsOf(r.routes, present)
 	return err
 }
 
@@ -290,8 +303,13 @@ func (r *restoration) awaitLetters(ctx context.Context) error {
 	return nil
 }
 
-// withholds reports whether a shovel or an upstream has to wait for the end of an unfinished restore. One that neither
-// reads a queue of the restore nor leads into a gap need not.
+// waitsForGap reports whether an object is a shovel or an upstream that could lead into a gap.
+func (r *restoration) waitsForGap(o catalog.Object) bool {
+	t, ok := catalog.TransferOf(o)
+	return ok && !r.ForwardAnyway && r.gaps.in(t.VHosts...) != ""
+}
+
+// withholds reports whether an object is a shovel that reads a queue of an unfinished restore.
 func (r *restoration) withholds(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
 	if !ok || !r.unfinished() {
@@ -301,7 +319,7 @@ func (r *restoration) withholds(o catalog.Object) bool {
 	if r.ForwardAnyway {
 		return slices.ContainsFunc(readBy(t, queues), func(q *destination) bool { return q.failure != nil })
 	}
-	return len(readBy(t, queues)) > 0 || r.gaps.in(t.VHosts...) != ""
+	return len(readBy(t, queues)) > 0
 }
 
 // accountForLetters says what has become of the dead letters and due messages that no other queue has got.
@@ -313,6 +331,10 @@ func (r *restoration) accountForLetters(q *destination, line RestoredQueue) {
 	default:
 		r.note("%s keeps %d due or dead messages until their targets take them; if that lasts, those are missing, "+
 			"down, full or short of copies", q.Name, line.Waiting)
+	}
+	if n := min(q.earlier.Account.PassedOn, line.PassedOn); n > 0 && q.rewinds == 0 {
+		r.note("%s had passed %d messages on in the earlier attempt; if their targets were purged since, restore it again "+
+			"with --queue", q.Name, n)
 	}
 	if line.Unrouted == 0 {
 		return

@@ -39,6 +39,9 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.planObjects(ctx); err != nil {
 		return err
 	}
+	if err := r.planResend(ctx); err != nil {
+		return err
+	}
 	if err := r.foreseeLimits(ctx); err != nil {
 		return err
 	}
@@ -228,7 +231,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.present = present
+	r.present, r.routes = present, routesOf(all, r.wanted, r.VHosts)
 	foreign := b.Cluster != r.cluster.info.ID
 	absent, _ := catalog.Compare(r.wanted, present, foreign)
 	if err := r.noteDifferences(present, foreign); err != nil {

@@ -98,7 +98,7 @@ func (q *destination) readableOf(n uint64) (readable uint64) {
 // kept is the number of the last message that need not be sent again. It is 0 for a queue that has lost messages of an
 // earlier attempt, since the count has that filled anew.
 func (q *destination) kept() uint64 {
-	if p := q.earlier; p.Begun && p.Account.Total() >= q.readableOf(p.Number) {
+	if p := q.earlier; p.Begun && q.rewinds == 0 && p.Account.Total() >= q.readableOf(p.Number) {
 		return p.Number
 	}
 	return 0

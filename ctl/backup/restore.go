@@ -106,8 +106,12 @@ type restoration struct {
 	queues    []*destination
 	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
 	wanted, early, late []catalog.Object
-	// present are the cluster's objects at the time of the plan.
+	// present are the cluster's objects at the time of the plan, and the late ones once they are created.
 	present []catalog.Object
+	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
+	routes []catalog.Object
+	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
+	emptied map[string]bool
 	// waits say what is not set going because of gaps.
 	gaps  gaps
 	waits []string
@@ -123,7 +127,7 @@ type restoration struct {
 	listed  time.Time
 	records map[archive.Name]admin.BackupQueue
 
-	mu  sync.Mutex // guards out and records while queues are filled
+	mu  sync.Mutex // guards out, emptied and records while queues are filled
 	out Restored
 }
 
@@ -261,6 +265,7 @@ func (r *restoration) fillAndCount(ctx context.Context) error {
 		if err := r.insist(ctx, r.active(), patience, r.count); err != nil {
 			return err
 		}
+		r.resendPassedOn()
 	}
 	return nil
 }
@@ -284,13 +289,14 @@ func (r *restoration) defineLate(ctx context.Context) error {
 			tried = append(tried, o)
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when its queues have their messages")
+		case r.waitsForGap(o): // the account names it
 		case r.withholds(o):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when the restore is finished")
 		default:
 			now = append(now, o)
 		}
 	}
-	r.late = nil
+	r.late, r.present = nil, append(r.present, now...)
 	if err := r.define(ctx, now, defineMode{count: true}); err != nil {
 		return err
 	}

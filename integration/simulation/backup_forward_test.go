@@ -188,21 +188,101 @@ func TestForwardedMessagesOutliveAnInterruption(t *testing.T) {
 	}
 }
 
+// stopBeforeTheEnd runs a restore, and ends it when the messages have moved on.
+func (b tool) stopBeforeTheEnd() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	b.before = func(_ string, args any) {
+		if concludes(args) {
+			cancel()
+		}
+	}
+	if _, err := b.tryRestore(ctx, backup.RestoreOptions{}); err == nil {
+		b.node.c.t.Fatal("the restore was not interrupted")
+	}
+	time.Sleep(time.Second)
+}
+
+func TestPassedOnMessagesComeAgainIfTheirTargetHasGone(t *testing.T) {
+	forEachForwarder(t, func(t *testing.T, kind string) {
+		b := backUpForwarder(t, kind)
+		b.stopBeforeTheEnd()
+		b.node.c.Eventually(time.Minute, "the messages arrive", func() bool { return len(b.node.peekAll("/", "target")) == 3 })
+		_, err := b.node.channel().QueueDelete("target", false, false, false)
+		must(t, err)
+		b.finish(kind)
+	})
+}
+
+func TestPassedOnMessagesComeAgainIfTheirTargetIsPurged(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		c.fill(b.node, "target", 2)
+		args := lettersTo("target")
+		args["x-message-ttl"] = 20_000
+		declareQueue(t, b.node.channel(), "source", args)
+		publish(t, b.node.channel(), "source", 10, 13)
+		b.create()
+		c.close()
+		time.Sleep(time.Minute)
+
+		b.node = serving(t, 2, 1).Nodes[0]
+		b.stopBeforeTheEnd()
+		b.node.purge("target")
+		b.restore(backup.RestoreOptions{})
+		b.node.holdsNumbers("target", 0, 2, 10, 13)
+	})
+}
+
+func TestHoldOutlivesAFailover(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := backUpForwarder(t, "expired")
+		b.node.c.close()
+		c := serving(t, 3, 3)
+		b.node = c.Nodes[0]
+		must(t, setPolicy(b.node, `{"ha-mode":"all"}`))
+		b.stopAt(snap.StepCount)
+		source, _ := b.node.metadataNow().Queue("/", "source")
+		master := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Name() == source.Master })
+		b.node = c.Nodes[(master+1)%3]
+		c.Nodes[master].Kill()
+		time.Sleep(20 * time.Second)
+		b.node.holdsNumbers("target")
+		b.finish("expired")
+	})
+}
+
+func TestShovelWaitsForTheOtherVHost(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		must(t, b.node.importFile([]byte(`{"vhosts":[{"name":"far"}],
+			"queues":[{"vhost":"far","name":"target","durable":true}],
+			"bindings":[{"vhost":"far","source":"amq.fanout","destination":"target","destination_type":"queue","routing_key":""}],
+			"parameters":[{"vhost":"/","component":"shovel","name":"s","value":
+				{"src-uri":"amqp://","src-queue":"source","dest-uri":"amqp:///far","dest-exchange":"amq.fanout"}}]}`)))
+		b.create()
+		c.close()
+
+		b.node = serving(t, 2, 1).Nodes[0]
+		only := func(vhost string) backup.RestoreOptions {
+			return backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{vhost}}}
+		}
+		r, _ := b.foretold(only("/"))
+		says(t, r.Failures, `not in place as the backup has it: queue "target" in vhost "far"`)
+		b.restore(only("far"))
+		b.restore(only("/"))
+		if _, exists := b.node.metadataNow().Parameter("/", "shovel", "s"); !exists {
+			t.Error("the shovel is not created")
+		}
+	})
+}
+
 func TestPassedOnMessagesOutliveACrashBeforeTheEnd(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := backUpForwarder(t, "expired")
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		first := b
-		first.before = func(_ string, args any) {
-			if concludes(args) {
-				cancel()
-			}
-		}
-		if _, err := first.tryRestore(ctx, backup.RestoreOptions{}); err == nil {
-			t.Fatal("the restore was not interrupted")
-		}
-		time.Sleep(time.Second)
+		b.stopBeforeTheEnd()
 		b.node.crash("target")
 		b.finish("expired")
 	})

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"net"
 	"slices"
 	"strings"
 
@@ -72,8 +73,12 @@ type Transfer struct {
 	Object Object
 	// VHosts are those of both ends, and its own.
 	VHosts []string
+	// Near are those of them that are surely of its own cluster, or at least of its machine.
+	Near []string
 	// Local: it reads a queue, by an address that means its own cluster.
 	Local bool
+	// Confirms: it leaves a message in its source until the destination has confirmed it.
+	Confirms bool
 
 	sourceVHosts []string
 	sourceQueue  *string
@@ -84,7 +89,7 @@ func TransferOf(o Object) (t Transfer, ok bool) {
 	if !Transfers(o) {
 		return t, false
 	}
-	t = Transfer{Object: o, VHosts: []string{o.VHost}}
+	t = Transfer{Object: o, VHosts: []string{o.VHost}, Near: []string{o.VHost}}
 	set, ok := command[*state.SetParameter](o)
 	if !ok || o.Detail != parameter.ComponentShovel {
 		return t, ok
@@ -95,6 +100,11 @@ func TransferOf(o Object) (t Transfer, ok bool) {
 	}
 	t.sourceVHosts, t.sourceQueue = vhostsOf(s.Source, o.VHost), s.Source.Queue
 	t.VHosts = slices.Concat(t.VHosts, t.sourceVHosts, vhostsOf(s.Destination, o.VHost))
+	near := slices.DeleteFunc(slices.Concat(s.Source.URIs, s.Destination.URIs), func(u parameter.URI) bool {
+		return !u.Local && u.Host != "localhost" && !net.ParseIP(u.Host).IsLoopback()
+	})
+	t.Near = append(t.Near, vhostsOf(parameter.End{URIs: near}, o.VHost)...)
+	t.Confirms = s.AckMode == "on-confirm"
 	t.Local = s.Source.Queue != nil && !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
 	return t, true
 }

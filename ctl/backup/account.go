@@ -32,9 +32,7 @@ func (r *restoration) count(ctx context.Context, q *destination) error {
 		return admin.Errorf(admin.CodeRefused, "it has lost %d messages of the backup again, after %d new beginnings", lost, maxRewinds)
 	}
 	q.rewind()
-	r.mu.Lock()
-	r.emptied[q.VHost] = true
-	r.mu.Unlock()
+	r.noteLoss(q)
 	note := fmt.Sprintf("%s had lost %d of its restored messages, by a purge or a crash, so it was restored anew", q.Name, lost)
 	if p.Account.Consumed > 0 {
 		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)

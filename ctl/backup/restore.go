@@ -111,7 +111,7 @@ type restoration struct {
 	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
 	routes []catalog.Object
 	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
-	emptied map[string]bool
+	emptied map[string]loss
 	// waits say what is not set going because of gaps.
 	gaps  gaps
 	waits []string

@@ -154,7 +154,7 @@ func (p *Process) holdsOthers(id backingqueue.OriginID) bool {
 
 // EndRestore forgets the origin and its counts, after RestoreState has succeeded.
 func (p *Process) EndRestore(id backingqueue.OriginID) error {
-	for _, mark := range []uint64{holdMark, passedOnMark, unroutedMark, consumedMark, droppedMark, 0} {
+	for _, mark := range []uint64{holdMark, purgedMark, passedOnMark, unroutedMark, consumedMark, droppedMark, 0} {
 		p.fail("end a restore", p.b.CloseOrigin(counterOf(id, mark)))
 	}
 	p.used()

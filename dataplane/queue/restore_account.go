@@ -9,7 +9,7 @@ import (
 
 // While a restore is open, the queue counts the messages of it that consumers take and that its own rules drop. Each
 // count is the number of a further origin, so it is stored and replicated in order with the removals. A message that
-// is neither held nor counted was purged or lost (backup.md, The account).
+// is neither held nor counted so was purged or lost (backup.md, The account).
 
 // Marks in the channel number of the origins that are counters.
 const (
@@ -17,9 +17,10 @@ const (
 	droppedMark  = 1 << 60
 	passedOnMark = 1 << 59
 	unroutedMark = 1 << 58
+	purgedMark   = 1 << 56
 	holdMark     = 1 << 57 // it counts nothing: see restore_letters.go
 
-	allMarks = consumedMark | droppedMark | passedOnMark | unroutedMark | holdMark
+	allMarks = consumedMark | droppedMark | passedOnMark | unroutedMark | purgedMark | holdMark
 )
 
 // OriginIndex is what a Backing offers to restores.
@@ -35,6 +36,7 @@ type openRestore struct {
 	consumed, dropped uint64
 	// passedOn and unrouted are those of dropped whose dead letters have reached a queue, or none.
 	passedOn, unrouted uint64
+	purged             uint64
 	holds              bool
 }
 
@@ -43,6 +45,8 @@ type RestoreAccount struct {
 	Held, Consumed, Dropped uint64
 	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still here.
 	PassedOn, Unrouted, Waiting uint64
+	// Purged are not accounted for, like those that a crash has lost.
+	Purged uint64
 	// Delivering: consumers have messages of the queue that they have not acknowledged.
 	Delivering bool
 	// Holding: the dead letters wait for ReleaseLetters.
@@ -73,6 +77,7 @@ func (p *Process) findRestores() {
 				id: line.ID, ref: line.Ref, holds: holds,
 				consumed: numbers[counterOf(line.ID, consumedMark)], dropped: numbers[counterOf(line.ID, droppedMark)],
 				passedOn: numbers[counterOf(line.ID, passedOnMark)], unrouted: numbers[counterOf(line.ID, unroutedMark)],
+				purged: numbers[counterOf(line.ID, purgedMark)],
 			})
 		}
 	}
@@ -105,9 +110,6 @@ var allPositions = backingqueue.Range{First: 1, Last: math.MaxUint64}
 
 // countRemovals is called before messages are removed. A crash between the two must not look like a loss.
 func (p *Process) countRemovals(rs []backingqueue.Range, reason Reason) {
-	if reason == ReasonPurged {
-		return
-	}
 	for i := range p.restores {
 		r := &p.restores[i]
 		_, n := p.restoredIn(*r, rs...)
@@ -115,8 +117,11 @@ func (p *Process) countRemovals(rs []backingqueue.Range, reason Reason) {
 			continue
 		}
 		count, mark := &r.dropped, uint64(droppedMark)
-		if reason == ReasonAcked || reason == ReasonRejected {
+		switch reason {
+		case ReasonAcked, ReasonRejected:
 			count, mark = &r.consumed, consumedMark
+		case ReasonPurged:
+			count, mark = &r.purged, purgedMark
 		}
 		*count += n
 		p.storeCount(r.id, mark, *count)
@@ -137,7 +142,7 @@ func (p *Process) CountRestore(id backingqueue.OriginID) RestoreAccount {
 	runs, held := p.restoredIn(r, allPositions)
 	a := RestoreAccount{
 		Held: held, Consumed: r.consumed, Dropped: r.dropped, PassedOn: r.passedOn, Unrouted: r.unrouted,
-		Delivering: len(p.unacked) > 0, Holding: r.holds,
+		Purged: r.purged, Delivering: len(p.unacked) > 0, Holding: r.holds,
 	}
 	for seq, letter := range p.deadLetters {
 		switch {

@@ -149,6 +149,8 @@ type Account struct {
 	PassedOn uint64 `msgpack:"passed_on"`
 	Unrouted uint64 `msgpack:"unrouted"`
 	Waiting  uint64 `msgpack:"waiting"`
+	// Purged are not accounted for, like those that a crash has lost.
+	Purged uint64 `msgpack:"purged"`
 	// Delivering: consumers have messages of the queue that they have not acknowledged.
 	Delivering bool `msgpack:"delivering"`
 	// Holding: the dead letters wait for StepForward.

@@ -214,11 +214,18 @@ func TestPassedOnMessagesComeAgainIfTheirTargetHasGone(t *testing.T) {
 	})
 }
 
-func TestPassedOnMessagesComeAgainIfTheirTargetIsPurged(t *testing.T) {
+func TestPassedOnMessagesComeAgainOnlyIfTheirTargetIsPurged(t *testing.T) {
+	t.Run("purge", func(t *testing.T) { loseTargetsOwn(t, (*Node).purge, 0, 3, 10, 13) })
+	t.Run("crash", func(t *testing.T) { loseTargetsOwn(t, (*Node).crash, 10, 13, 0, 3) })
+}
+
+// loseTargetsOwn has a target lose its own restored messages 0 to 2 after it has got the letters 10 to 12.
+func loseTargetsOwn(t *testing.T, lose func(*Node, string), holds ...int) {
 	inBubble(t, func(t *testing.T) {
 		c := serving(t, 1, 1)
 		b := tool{node: c.Nodes[0], dir: t.TempDir()}
-		c.fill(b.node, "target", 2)
+		declareQueue(t, b.node.channel(), "target", nil)
+		sendTransient(t, b.node.channel(), "", "target", nil)
 		args := lettersTo("target")
 		args["x-message-ttl"] = 20_000
 		declareQueue(t, b.node.channel(), "source", args)
@@ -229,9 +236,9 @@ func TestPassedOnMessagesComeAgainIfTheirTargetIsPurged(t *testing.T) {
 
 		b.node = serving(t, 2, 1).Nodes[0]
 		b.stopBeforeTheEnd()
-		b.node.purge("target")
+		lose(b.node, "target")
 		b.restore(backup.RestoreOptions{})
-		b.node.holdsNumbers("target", 0, 2, 10, 13)
+		b.node.holdsNumbers("target", holds...)
 	})
 }
 

@@ -79,7 +79,9 @@ func goClientTests(t *testing.T) string {
 // goClient runs the tests against node 1.
 func goClient(t *testing.T, binary string, c *cluster.Cluster) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout", "10m")
+	// This one talks to no broker, and gives the client's own goroutines a millisecond.
+	const racy = "^TestNotifyClosesAllChansAfterConnectionClose$"
+	cmd := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout", "10m", "-test.skip", racy)
 	cmd.Dir = filepath.Dir(binary)
 	cmd.Env = append(os.Environ(), "AMQP_URL=amqp://guest:guest@"+c.Address(1)+"/", "XDG_RUNTIME_DIR="+c.Dir, "RABBITMQ_NODENAME="+c.Name(1),
 		"RABBITMQ_RABBITMQCTL_PATH="+filepath.Join(filepath.Dir(cluster.Binary(t)), "rabbitmqctl"))

@@ -32,7 +32,7 @@ func clientKeys() []key {
 		value("product.name", func(c *Config) *string { return &c.Product.Name }, optional(text())),
 		value("product.version", func(c *Config) *string { return &c.Product.Version }, optional(text())),
 		value("consumer_timeout", func(c *Config) *time.Duration { return &c.ConsumerTimeout }, consumerTimeout()),
-		value("warren.default_prefetch.count", func(c *Config) *uint16 { return &c.Prefetch }, optional(number[uint16](0, 65535))),
+		lenient(value("warren.default_prefetch.count", func(c *Config) *uint16 { return &c.Prefetch }, optional(number[uint16](0, 65535))))[0],
 		value("warren.default_prefetch.global", func(c *Config) *bool { return &c.GlobalPrefetch }, optional(flag())),
 
 		value("default_user", func(c *Config) *string { return &c.DefaultUser }, text()),
@@ -108,8 +108,8 @@ func clusterKeys() []key {
 
 		value("vm_memory_high_watermark.relative", func(c *Config) *Limit { return &c.MemoryLimit }, relative(1)),
 		value("vm_memory_high_watermark.absolute", func(c *Config) *Limit { return &c.MemoryLimit }, absolute()),
-		value("total_memory_available_override_value", func(c *Config) *uint64 { return &c.MemoryTotal },
-			form[uint64]{ParseBytes, given[uint64]}),
+		lenient(value("total_memory_available_override_value", func(c *Config) *uint64 { return &c.MemoryTotal },
+			form[uint64]{ParseBytes, given[uint64]}))[0],
 		value("disk_free_limit.relative", func(c *Config) *Limit { return &c.DiskFree }, relative(1000)),
 		value("disk_free_limit.absolute", func(c *Config) *Limit { return &c.DiskFree }, absolute()),
 

@@ -121,7 +121,7 @@ func TestLogKeys(t *testing.T) {
 		"log.dir = /l\nlog.file.formatter = json":      func(l *Log) { l.Dir, l.FileJSON = "/l", true },
 		"log.file = a\nlog.file = false\nlog.dir = /l": func(*Log) {},
 		"log.dir = /l\nlog.file = false\nlog.file = a": func(l *Log) { l.Dir, l.File = "/l", "a" },
-		"log.file.rotation.size = 1048576":             func(l *Log) { l.MaxSize = 1 << 20 },
+		"log.file.rotation.size = 500000":              func(l *Log) { l.MaxSize = 500000 },
 		"log.file.rotation.count = 3":                  func(l *Log) { l.MaxFiles = 3 },
 	} {
 		c, want := mustParse(t, text), defaultLog()

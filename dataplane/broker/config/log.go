@@ -24,7 +24,7 @@ func logKeys() []key {
 			}
 		}},
 		value("log.file.formatter", func(c *Config) *bool { return &c.Log.FileJSON }, either("plaintext", "json")),
-		bounded(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1<<20, 1<<40)),
+		bounded(value("log.file.rotation.size", func(c *Config) *int64 { return &c.Log.MaxSize }, number[int64](1, 1<<40)),
 			"0", fmt.Sprint(defaultLog().MaxSize)),
 		bounded(value("log.file.rotation.count", func(c *Config) *int { return &c.Log.MaxFiles }, number(1, 10_000)),
 			"0", "1"),

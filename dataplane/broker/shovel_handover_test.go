@@ -306,3 +306,23 @@ func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
 		c.empties("ha.to", numbered(4)...)
 	})
 }
+
+func TestShovelRefusesAQueueThatWasDeclaredInItsPlace(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		const buffer = "shovel: s -> (local):/"
+		c := n[0].client().declare(buffer, rabbit.Table{"x-dead-letter-exchange": "amq.direct"})
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+			Value: `{"src-uri":"amqp://","src-exchange":"amq.fanout","dest-uri":"amqp://","dest-queue":"ha.to"}`,
+		})
+		until(t, "the shovel says why it fails", func() bool {
+			return strings.Contains(fmt.Sprint(n[0].shovelStatus()), "another x-dead-letter-exchange")
+		})
+		_, err := c.QueueDelete(buffer, false, false, false)
+		check(t, err)
+		until(t, "the shovel has bound a queue of its own", func() (bound bool) {
+			n[0].View(func(s *state.State) { bound = len(s.BindingsFrom("/", "amq.fanout")) > 0 })
+			return bound
+		})
+	})
+}

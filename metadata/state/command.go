@@ -226,6 +226,8 @@ type DeclareQueue struct {
 	Seed           uint64     `msgpack:"sd"` // for the locator random
 	// GroupSize (FeatureRelease3) is how many members a restored quorum queue or stream had; 0: its arguments and policies decide.
 	GroupSize int `msgpack:"gs,omitempty"`
+	// Sources (FeatureRelease3) are Queue.Sources of a restored queue.
+	Sources []string `msgpack:"so,omitempty"`
 
 	Match         Match  `msgpack:"m"`
 	PolicyVersion uint64 `msgpack:"pv"`

@@ -17,6 +17,7 @@ var update = flag.Bool("update", false, "write the golden files of a new version
 // laterFields were added to released commands, behind a feature flag. Without them a command keeps its bytes.
 var laterFields = map[string]bool{
 	"DeclareQueue.GroupSize":         true,
+	"DeclareQueue.Sources":           true,
 	"DeleteMember.View":              true,
 	"EnableFeature.Vhosts":           true,
 	"MirrorUnsynchronised.Unwritten": true,

@@ -34,6 +34,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	}
 	q.setEffective(effective)
 	s.restoreGroupSize(q, c.GroupSize)
+	s.restoreSources(q, c.Sources)
 	q.setMatch(c.Match)
 	if c.Exclusive {
 		q.Owner = c.Owner

@@ -34,6 +34,25 @@ func (s *State) noteSource(b *Binding) {
 	s.putQueue(q)
 }
 
+// SourcesOf are the exchanges that a queue is or was bound to, sorted.
+func (s *State) SourcesOf(vhost, queue string) (sources []string) {
+	if q, ok := s.Queue(vhost, queue); ok {
+		sources = append(sources, q.Sources...)
+	}
+	for _, b := range s.BindingsTo(vhost, KindQueue, queue) {
+		sources = append(sources, b.Source)
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
+
+// restoreSources lets the exchanges that guarded a queue in another cluster guard it here.
+func (s *State) restoreSources(q *Queue, sources []string) {
+	if s.FeatureEnabled(FeatureRelease3) {
+		q.Sources = sources[:min(len(sources), mostSources)]
+	}
+}
+
 // MayRevoke says whether a command can take a right from somebody who has it now.
 func (s *State) MayRevoke(cmd Command) bool {
 	switch c := cmd.(type) {

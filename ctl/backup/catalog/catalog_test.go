@@ -52,6 +52,17 @@ func TestOwedHistoryStaysOwed(t *testing.T) {
 	}
 }
 
+func TestFormerSourcesStillGuardAShovelsQueue(t *testing.T) {
+	const buffer = state.ShovelBuffer + "s -> (local):/"
+	all := state.SupportedFeatures()
+	b := state.Binding{Vhost: "/", Source: "amq.fanout", Kind: state.KindQueue, Destination: buffer}
+	from := cluster(t, all, &state.DeclareQueue{Vhost: "/", Name: buffer}, &state.Bind{Binding: b}, &state.Unbind{Binding: b})
+	r := restore(t, from, cluster(t, all), state.Quotas{Vhosts: state.NoQuota})
+	if got := cluster(t, all, r.Commands...).SourcesOf("/", buffer); len(got) != 1 || got[0] != b.Source {
+		t.Errorf("the restored queue is guarded by %v", got)
+	}
+}
+
 func TestWhatAClusterCannotHoldIsNamedWithTheCure(t *testing.T) {
 	stream := []state.Argument{{Key: state.ArgQueueType, Type: "longstr", Text: "stream"}}
 	from := cluster(t, state.SupportedFeatures(), &state.PutVhost{Name: "second"},

@@ -132,6 +132,9 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 	if !e.unsized {
 		cmd.GroupSize = q.GroupSize
 	}
+	if state.IsBuffer(q.Name) { // also those of now: a restore may give the bindings to a queue of another name
+		cmd.Sources = e.s.SourcesOf(q.Vhost, q.Name)
+	}
 	return cmd
 }
 

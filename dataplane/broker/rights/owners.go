@@ -60,13 +60,6 @@ func (p *Principal) checkBoundKeys(vhost, queue string) error {
 
 // SourcesOf are the exchanges that a queue is or was bound to.
 func (p *Principal) SourcesOf(vhost, queue string) (sources []string) {
-	p.meta.View(func(s *state.State) {
-		if q, ok := s.Queue(vhost, queue); ok {
-			sources = append(sources, q.Sources...)
-		}
-		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
-			sources = append(sources, b.Source)
-		}
-	})
+	p.meta.View(func(s *state.State) { sources = s.SourcesOf(vhost, queue) })
 	return sources
 }

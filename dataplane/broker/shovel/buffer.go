@@ -202,6 +202,9 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 		args := map[string]any{"x-expires": bufferExpiry.Milliseconds()}
 		maps.Copy(args, defaults)
 		maps.Copy(args, s.Source.QueueArgs)
+		if err := s.checkUnused(s.bufferName(site), bridge.Table(args)); err != nil {
+			return amqp.QueueInfo{}, err
+		}
 		return s.from.EnsureQueue(s.bufferName(site), false, args)
 	}
 	if !s.from.URI.Local {
@@ -221,6 +224,28 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 		return ensure(s.site.Name(), nil)
 	}
 	return q, err
+}
+
+// checkUnused refuses a queue of this cluster that somebody has declared in the shovel's place, with arguments that may
+// drop or divert its messages. One that the shovel has bound before is its own, whatever was edited since.
+func (s *shovel) checkUnused(name string, want amqp.Table) (err error) {
+	if !s.from.URI.Local {
+		return nil
+	}
+	s.View(func(st *state.State) {
+		q, exists := st.Queue(s.from.VHost, name)
+		if !exists || slices.Contains(st.SourcesOf(q.Vhost, name), *s.Source.Exchange) {
+			return
+		}
+		args, _ := amqp.DecodeTable(q.Arguments) // they were checked at the declaration
+		for _, key := range slices.Sorted(maps.Keys(args)) {
+			if key != state.ArgQueueType && key != state.ArgMirrored && fmt.Sprint(args[key]) != fmt.Sprint(want[key]) {
+				err = fmt.Errorf("queue '%s' exists with another %s than the shovel's; delete it, or put that into src-queue-args", name, key)
+				return
+			}
+		}
+	})
+	return err
 }
 
 // predecessors are the queues that the shovel had before the one of this name.

@@ -101,6 +101,27 @@ func TestRestrictingSettings(t *testing.T) {
 		}
 	}
 	c.checkClientLimits(t)
+
+	late := ours.client(67, "guest")
+	waiting, err := tls.Dial("tcp", address, &tls.Config{
+		InsecureSkipVerify: true, Certificates: []tls.Certificate{late},
+		MaxVersion: tls.VersionTLS12, // with 1.3, Dial returns before the node has seen the certificate
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer waiting.Close()
+	ours.revoke(67)
+	cluster.Eventually(t, hang, "the new list is read", func() bool {
+		conn, err := dialWithCertificate(address, "/", password, late)
+		if err == nil {
+			conn.Close()
+		}
+		return err != nil
+	})
+	if _, err := amqp.Open(waiting, amqp.Config{Vhost: "/", SASL: []amqp.Authentication{password}}); !errors.Is(err, amqp.ErrCredentials) {
+		t.Errorf("a login with a certificate that was revoked after the handshake: %v", err)
+	}
 }
 
 func (c rightsCluster) checkPasswordSettings(t *testing.T) {

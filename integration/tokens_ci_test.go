@@ -105,4 +105,9 @@ func TestRenewedTokenWithFewerRightsEndsAConsumer(t *testing.T) {
 	cluster.Eventually(t, hang, "the held message is ready again", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "name", "messages_ready", "consumers"), "lost\t1\t0")
 	})
+
+	must(conn.UpdateSecret(issuer.token("a", time.Hour, "rabbitmq.read:elsewhere/*"), "another virtual host"))
+	if _, err := channelOf(t, conn).QueueDeclarePassive("kept", true, false, false, false, nil); err == nil {
+		t.Error("a token without a scope for the virtual host counts a queue's messages")
+	}
 }

@@ -139,7 +139,13 @@ func TestImpersonatorEndsWithItsTag(t *testing.T) {
 		asGuest := rabbit.Publishing{UserId: "guest", Body: []byte("m")}
 		check(t, app.Publish("", "q", false, false, asGuest))
 		next(t, n[0].client().consume("q"))
+		open, err := n[0].app().conn.Channel()
+		check(t, err)
+		check(t, open.Tx())
+		check(t, open.Publish("", "q", false, false, asGuest))
+		check(t, open.Qos(0, 0, false)) // answered when the message has joined the transaction
 		n[0].do(&state.SetUserTags{Name: "app"})
+		fails(t, open.TxCommit(), "has lost the tag impersonator")
 		check(t, app.Publish("", "q", false, false, asGuest))
 		fails(t, next(t, ends), "user_id property set to 'guest'")
 	})

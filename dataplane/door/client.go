@@ -80,11 +80,14 @@ func (c *Client) Read(b []byte) (int, error) {
 	return c.Socket.Read(b)
 }
 
+// upgrader is a connection that begins with the request for a WebSocket.
+type upgrader interface{ Upgrade() error }
+
 // Handshake runs the handshakes below the protocol, as far as the listener has them: that of TLS, and that of a WebSocket.
 func (c *Client) Handshake() error {
 	c.waiting.Store(time.Now().UnixMilli())
 	defer c.waiting.Store(0)
-	web, ok := c.Socket.Conn.(interface{ Upgrade() error })
+	web, ok := c.Socket.Conn.(upgrader)
 	if err := c.handshakeTLS(); err != nil || !ok {
 		return err
 	}
@@ -145,8 +148,24 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 		c.Info.User = *c.Local
 		return nil
 	}
-	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
-	return err
+	if c.Info.User, err = c.door.backend.Authenticate(c.Context, cred); err != nil {
+		return err
+	}
+	return c.checkCertificate()
+}
+
+// checkCertificate refuses a certificate that was revoked since the TLS handshake. Until the login the connection was
+// nobody's, so an operator who has closed its user's connections has missed it.
+func (c *Client) checkCertificate() error {
+	check, secure := c.door.cfg.CheckCertificate, c.Info.TLS
+	if check == nil || secure == nil || len(secure.PeerCertificates) == 0 {
+		return nil
+	}
+	_, web := c.Socket.Conn.(upgrader)
+	if err := check(secure, web); err != nil {
+		return Errorf(AccessRefused, "the client's certificate is refused: %v", err)
+	}
+	return nil
 }
 
 // Open begins the use of a virtual host. If another cluster serves that, it calls passThrough; a protocol that cannot be

@@ -2,6 +2,7 @@ package door
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
 	"time"
@@ -37,6 +38,8 @@ type Config struct {
 	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for; nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
+	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. web: on a port for WebSockets.
+	CheckCertificate func(s *tls.ConnectionState, web bool) error
 }
 
 // orDefault gives a setting that is not positive its default.

@@ -13,6 +13,8 @@ type Claims struct{ UserID, Expiration []byte }
 type Accepted struct {
 	publish Publish
 	ttl     int64 // milliseconds from Channel.Publish on, or noTTL
+	// foreign: it names another user as its sender. The right to that may end before a transaction's commit.
+	foreign bool
 }
 
 // noTTL is the time to live of a message whose publisher set no expiration.
@@ -33,7 +35,7 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 	}
 	ttl, err := ch.checkClaims(claims)
 	if err == nil {
-		return Accepted{p, ttl}, nil
+		return Accepted{p, ttl, claims.UserID != nil && string(claims.UserID) != ch.client.Info.User.Name}, nil
 	}
 	// RabbitMQ tells of a missing exchange or permission first.
 	if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
@@ -59,6 +61,9 @@ func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
 // Publish starts the message's time to live, and is ChannelBackend.Publish with seq as Publish.Seq. The protocol keeps
 // to Config.MaxUnconfirmed.
 func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err error) {
+	if user := &ch.client.Info.User; a.foreign && !user.MayImpersonate() {
+		return nil, Errorf(PreconditionFailed, "user_id property names another user, and '%s' has lost the tag impersonator", user.Name)
+	}
 	a.publish.Seq = seq
 	if a.ttl != noTTL {
 		a.publish.Message.Expiry = ch.client.door.cfg.Now() + a.ttl

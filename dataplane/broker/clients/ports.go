@@ -59,6 +59,14 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	return ln, nil
 }
 
+// CheckCertificate is door.Config.CheckCertificate.
+func (l *Listeners) CheckCertificate(s *tls.ConnectionState, web bool) error {
+	if web {
+		return l.webFiles.Check(s)
+	}
+	return l.files.Check(s)
+}
+
 // protocolAt is what a port speaks.
 func (s *Server) protocolAt(p config.Port, v *serving) door.Protocol {
 	c := &s.cfg.Listeners.cfg.STOMP

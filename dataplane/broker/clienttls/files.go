@@ -75,6 +75,9 @@ func (f *Files) ServerConfig() *tls.Config {
 	}
 }
 
+// Check repeats the checks of a finished handshake with the files and lists of now.
+func (f *Files) Check(s *tls.ConnectionState) error { return f.newest(time.Now()).VerifyConnection(*s) }
+
 // newest reads the files again if they have changed.
 func (f *Files) newest(now time.Time) *tls.Config {
 	f.mu.Lock()

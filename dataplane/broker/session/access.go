@@ -19,9 +19,9 @@ type access struct {
 }
 
 // enter is for what needs no permission but one of any kind in the virtual host: passive declarations and direct
-// replies. Other services are asked that at the login only.
+// replies. Other services are asked that at the login only, but a token may be renewed with fewer scopes.
 func (a *access) enter() error {
-	if !a.principal.Internal() || a.principal.MayEnter(a.vhost) {
+	if !a.principal.Internal() && a.principal.User().Pass == nil || a.principal.MayEnter(a.vhost) {
 		return nil
 	}
 	return amqp.Errorf(amqp.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)

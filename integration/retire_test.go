@@ -21,11 +21,12 @@ func TestRetireNodes(t *testing.T) {
 		t.Errorf("after the refusals: %s", text)
 	}
 
-	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"manual"}`)
+	c.Ctl(1, "set_policy", "two", "^orders", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"manual"}`)
 	cluster.Eventually(t, hang, "the queue has a mirror", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "slave_pids"), "rabbit")
 	})
-	c.Ctl(1, retire...)
+	httpAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
+	refusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
 	cluster.Eventually(t, hang, "one node is left", func() bool {
 		_, nodes := httpAPI(t, c, 1, "GET", "nodes?columns=name", "")
 		return nodes == `[{"name":"`+c.Name(1)+`"}]`

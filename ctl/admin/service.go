@@ -4,6 +4,18 @@ package admin
 // and finding about that goes by it.
 const Refusals List[None, Refusal] = "refusals"
 
+// DiskFault has the node make a small synced write now, and says why it could not.
+const DiskFault Query[None, Fault] = "disk_fault"
+
+// Fault is what has gone wrong; its Text is empty if nothing has.
+type Fault struct {
+	Text string `msgpack:"text"`
+}
+
+// ShortOfDescriptors lists the nodes that have used up their file descriptors for clients. It asks the node that Name
+// names, or for "" all that answer.
+const ShortOfDescriptors List[Named, Named] = "short_of_descriptors"
+
 // Refusal is one reason for which a node turns clients away.
 type Refusal struct {
 	Kind string `msgpack:"kind"`
@@ -24,6 +36,7 @@ const (
 	RefusalConnections = "connections"
 	RefusalChannels    = "channels"
 	RefusalCertificate = "certificate"
+	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send
 	RefusalAdoption    = "adoption"
 )
 

@@ -77,7 +77,11 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if local {
 				of = c.node
 			}
-			for _, a := range health.Alarms(cluster, of) {
+			raised, err := health.Alarms(ctx, node, cluster, of)
+			if err != nil {
+				return err
+			}
+			for _, a := range raised {
 				all = append(all, a.Text)
 			}
 			kind := "alarms, local or clusterwide"
@@ -219,6 +223,14 @@ func checkPortConnectivityCommand() command {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
 				return err
+			}
+			// The system completes a connection that the node has no descriptor for.
+			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})
+			if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+				return err
+			}
+			if len(short) > 0 {
+				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
 			}
 			var failed []string
 			for _, l := range s.Listeners {

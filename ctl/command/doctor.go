@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 	"unicode"
 
@@ -86,6 +88,10 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 		return diagnosis, nil, err
 	}
 	diagnosis, err = admin.Examine.Ask(ctx, node, admin.Scope{})
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		return doctor.Unavailable(c.node, "It closed the connection before it answered, so it has stopped or is restarting.",
+			"Read in its log why, or ask another node with --node.", "journalctl --unit warren"), nil, nil
+	}
 	return diagnosis, node, err
 }
 

@@ -90,12 +90,12 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	return late // without a member that answers, the reset itself is refused
 }
 
-// reportFailovers names the queues that go on without the messages that only a forgotten node had.
+// reportFailovers names the queues that go on from a copy that was not synchronised when a node was forgotten.
 func (c *call) reportFailovers(lose admin.Fates, node string) {
 	for _, q := range lose.Queues {
 		if q.To != "" {
-			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' goes on from its copy on %s, without the messages that only %s had",
-				q.Name, q.VHost, q.To, node))
+			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' goes on from its copy on %s, which may lack messages that %s had confirmed. "+
+				"If a node that is away has them, it sets them aside for 'rabbitmqctl salvage' when it returns", q.Name, q.VHost, q.To, node))
 		}
 	}
 	if more := lose.Count - len(lose.Queues); more > 0 {

@@ -57,6 +57,9 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil {
 		return err
 	}
+	if err := r.warnOfTransient(ctx); err != nil {
+		return err
+	}
 	for _, n := range nodes {
 		if err := r.message("Taking node " + n.Name + " out of the cluster ..."); err != nil {
 			return err
@@ -130,8 +133,8 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 	return step(ctx, &there, node)
 }
 
-// masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
-func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
+// queues are those of all virtual hosts.
+func (r retirement) queues(ctx context.Context) (all []info.Queue, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
 	if err != nil {
 		return nil, err
@@ -141,15 +144,41 @@ func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, 
 		if err != nil {
 			return nil, err
 		}
-		for _, q := range queues {
-			switch {
-			case q.Exclusive || !q.Durable && !q.Mirrored:
-			case q.State == "down":
-				return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
-					node, q.Name, q.VHost)
-			case q.Node == node:
-				on = append(on, q)
-			}
+		all = append(all, queues...)
+	}
+	return all, nil
+}
+
+// warnOfTransient names the queues that end with their nodes, as they would at a restart.
+func (r retirement) warnOfTransient(ctx context.Context) error {
+	queues, err := r.queues(ctx)
+	queues = slices.DeleteFunc(queues, func(q info.Queue) bool {
+		return q.Exclusive || q.Durable || q.Mirrored || !slices.Contains(r.leaving, q.Node)
+	})
+	for _, q := range queues[:min(len(queues), shownSubjects)] {
+		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
+			q.Name, q.VHost, q.Node))
+	}
+	if more := len(queues) - shownSubjects; more > 0 {
+		r.warn(fmt.Sprintf("%d more transient queues are deleted", more))
+	}
+	return err
+}
+
+// masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
+func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
+	queues, err := r.queues(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range queues {
+		switch {
+		case q.Exclusive || !q.Durable && !q.Mirrored:
+		case q.State == "down":
+			return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
+				node, q.Name, q.VHost)
+		case q.Node == node:
+			on = append(on, q)
 		}
 	}
 	return on, nil

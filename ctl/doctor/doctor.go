@@ -50,6 +50,7 @@ type Facts struct {
 type Report struct {
 	Status       admin.NodeStatus
 	Refusals     []admin.Refusal
+	DiskFault    string // why a test write has just failed
 	Certificates []admin.Certificate
 	Lists        []admin.RevocationList
 	Shovels      []info.Shovel
@@ -58,7 +59,7 @@ type Report struct {
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
-	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "partition", "alarm",
+	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "alarm",
 	"clients_refused", "adoption_refusing", "vhost_full", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
@@ -73,6 +74,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e := &examination{Facts: f}
 	e.majority()
 	e.nodes()
+	e.disks()
 	e.alarms()
 	e.refusals()
 	e.fullVHosts()

@@ -100,6 +100,8 @@ func TestFindings(t *testing.T) {
 		{reporting(func(r *Report) {
 			r.Certificates = []admin.Certificate{{NotBefore: now.Add(time.Hour), NotAfter: now.AddDate(1, 0, 0)}}
 		}), "critical certificate"},
+		{reporting(func(r *Report) { r.DiskFault = "disk quota exceeded" }), "critical disk_unwritable"},
+		{reporting(func(r *Report) { r.DiskFault, r.Status.Running = "input/output error", false }), "critical disk_unwritable"},
 		{refusing(admin.Refusal{Kind: admin.RefusalDescriptors}, "b"), "critical clients_refused"},
 		{refusing(admin.Refusal{Kind: admin.RefusalLogins}, "a", "b", "c"), "critical no_service, critical clients_refused"},
 		{refusing(admin.Refusal{Kind: admin.RefusalAdoption, VHost: "/"}, "a", "b", "c"), "critical adoption_refusing"},
@@ -173,6 +175,17 @@ func TestNamesStayArguments(t *testing.T) {
 	f.Outlook.Queues[0].Name, f.Outlook.Queues[0].Status = "-q; it's", state.QueueDown
 	if got, want := Examine(f).Findings[0].Command, `rabbitmqctl -n a why -p / -- '-q; it'\''s'`; got != want {
 		t.Errorf("the command is %s, want %s", got, want)
+	}
+}
+
+func TestDownQueueWaitsForItsLastMasterOnly(t *testing.T) {
+	f := healthy()
+	q := f.Outlook.Queues[0]
+	q.Status, q.Master, q.LastSynchronised = state.QueueDown, "c", []state.Place{{Node: "c"}, {Node: "b"}}
+	f.Cluster.Nodes[2].Status = "down"
+	got := Examine(f).Findings[0].Subjects[0].Detail
+	if !strings.Contains(got, "waits for its last master c;") || !strings.Contains(got, "the copy on b") {
+		t.Errorf("the queue %s", got)
 	}
 }
 

@@ -59,7 +59,7 @@ func (e *examination) noService() {
 			f.Command = Command("rabbitmq-upgrade", node, "revive")
 		case status.Suspended, e.refuses(node, admin.RefusalClosed):
 			f.Command = Command("rabbitmqctl", node, "resume_listeners")
-		case len(e.Reports[node].Refusals) > 0 && f.Command == startCommand:
+		case (len(e.Reports[node].Refusals) > 0 || e.Reports[node].DiskFault != "") && f.Command == startCommand:
 			f.Command = Command("rabbitmq-diagnostics", node, "status")
 		}
 	}
@@ -70,7 +70,9 @@ func (e *examination) noService() {
 func (e *examination) serves(n info.Node) bool {
 	report := e.Reports[n.Name]
 	all := slices.Concat(health.RefusalsOfState(report.Status), report.Refusals)
-	return !n.Witness && !slices.ContainsFunc(all, func(r admin.Refusal) bool { return r.VHost == "" && r.Kind != admin.RefusalUnknown })
+	return !n.Witness && !slices.ContainsFunc(all, func(r admin.Refusal) bool {
+		return r.VHost == "" && r.Kind != admin.RefusalUnknown && r.Kind != admin.RefusalDisk
+	})
 }
 
 func (e *examination) lostMajority() {
@@ -84,6 +86,11 @@ func (e *examination) lostMajority() {
 	recover := e.RecoverCommand + " --dry-run"
 	for _, node := range slices.Concat(missing, e.Empty) {
 		recover += " --lost " + why.Quote(node)
+	}
+	for _, node := range e.nodesThat(func(n info.Node) bool { return n.Name != e.Cluster.Node }) {
+		if !slices.Contains(missing, node) && !slices.Contains(e.Empty, node) { // a recovery keeps one node
+			recover += " --lost " + why.Quote(node)
+		}
 	}
 	emptied := e.nodesThat(func(n info.Node) bool { return n.Voter && slices.Contains(e.Empty, n.Name) })
 	switch {
@@ -177,6 +184,7 @@ func (e *examination) nodes() {
 				Cause: "An operator has run suspend_listeners.",
 				Cure:  "Open its listeners again.", Command: Command("rabbitmqctl", n.Name, "resume_listeners"),
 			})
+		case report.DiskFault != "": // it has a finding of its own
 		case !status.Running || !n.Running():
 			e.starting(n, status)
 		}
@@ -247,6 +255,19 @@ func (e *examination) partitions(n info.Node, k admin.Knowledge) {
 	}
 }
 
+func (e *examination) disks() {
+	for _, n := range e.Cluster.Nodes {
+		if fault := e.Reports[n.Name].DiskFault; fault != "" {
+			e.add(admin.Finding{
+				Kind: "disk_unwritable", Severity: admin.SeverityCritical, Node: n.Name, Summary: "The disk of " + n.Name + " takes no writes",
+				Cause:   "The node says: " + fault + ". It can store no messages and no metadata, so stop no other node.",
+				Cure:    "Check the space, inodes (df -i), quota and mount of its data directory. The node then goes on by itself.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+			})
+		}
+	}
+}
+
 func (e *examination) alarms() {
 	for _, n := range e.Cluster.Nodes {
 		status := e.Reports[n.Name].Status
@@ -261,6 +282,9 @@ func (e *examination) alarms() {
 			if resource == "disk" {
 				f.Summary = "Free disk space alarm on node " + n.Name + ": all publishers wait"
 				f.Cause = fmt.Sprintf("The node has %d MiB free, and its limit is %d MiB.", status.DiskFree>>20, status.DiskFreeLimit>>20)
+				if status.DiskFree >= status.DiskFreeLimit {
+					f.Cause = fmt.Sprintf("The node has %d MiB free, but no room for what it has to write.", status.DiskFree>>20)
+				}
 				f.Cure = "Free space on its disk, or consume or purge the largest queues."
 				f.Command = e.ctl("list_queues", "name", "message_bytes", "messages", "consumers")
 			}

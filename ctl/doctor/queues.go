@@ -28,7 +28,7 @@ func (e *examination) queues() {
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
 		switch {
 		case q.Status == state.QueueDown:
-			t.down.add(q.Vhost, q.Name, awaited(q))
+			t.down.add(q.Vhost, q.Name, e.awaited(q))
 		case e.Cluster.Knowledge.Stale || !figures.Known:
 			t.unknown.add(q.Vhost, q.Name, "its master was last on "+q.Master)
 		case copies < q.MinCopies():
@@ -67,7 +67,13 @@ func lossOf(f info.Figures) string {
 	return fmt.Sprint(f.Lost)
 }
 
-func awaited(q *state.Queue) string {
+func (e *examination) awaited(q *state.Queue) string {
+	running := e.nodesThat(info.Node.Running)
+	standsBy := func(p state.Place) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
+	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {
+		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
+			" may go on instead"
+	}
 	var nodes []string
 	for _, p := range q.LastSynchronised {
 		if m, ok := q.Member(p.Node); !ok || m.State == state.MemberAway || !q.Type.ByMajority() {
@@ -91,7 +97,7 @@ func (e *examination) explain(s admin.Subject) string { return e.ctlAbout("why",
 func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
 		Kind: "queues_down", Severity: admin.SeverityCritical,
-		Cause: "No copy that has all messages is on a running node, so nobody can publish or consume.",
+		Cause: "No copy on a running node is known to have all messages, so nobody can publish or consume.",
 		Cure:  "Start the nodes that they wait for. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
 	}, e.explain)
 	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{

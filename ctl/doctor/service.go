@@ -29,7 +29,7 @@ func (e *examination) refusals() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, r := range report.Refusals {
-			if r.Kind != admin.RefusalState && (r.VHost == "" || e.sees(r.VHost)) {
+			if r.Kind != admin.RefusalState && r.Kind != admin.RefusalDisk && (r.VHost == "" || e.sees(r.VHost)) {
 				e.add(e.refusal(n.Name, r))
 			}
 		}

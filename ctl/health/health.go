@@ -14,9 +14,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Alarms returns the alarms of one node, or of all for "".
-func Alarms(c admin.Cluster, node string) []info.NodeText {
-	return slices.DeleteFunc(slices.Clone(c.Alarms), func(a info.NodeText) bool { return node != "" && a.Node != node })
+// DescriptorAlarm begins the text of the alarm of a node that has used up its file descriptors. It blocks no publisher.
+const DescriptorAlarm = "File descriptor limit"
+
+// Alarms returns the alarms of the node named of, or of all for "". c is what the node asked says of its cluster.
+func Alarms(ctx context.Context, node admin.Node, c admin.Cluster, of string) ([]info.NodeText, error) {
+	all := slices.DeleteFunc(slices.Clone(c.Alarms), func(a info.NodeText) bool { return of != "" && a.Node != of })
+	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		return all, nil
+	}
+	for _, n := range short {
+		all = append(all, info.NodeText{Node: n.Name, Text: DescriptorAlarm + " alarm on node " + n.Name})
+	}
+	return all, err
 }
 
 // protocolAliases are other names of the protocols of listeners.

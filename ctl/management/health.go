@@ -34,11 +34,17 @@ type alarm struct {
 // alarms returns those of one node, or of all for "".
 func (r *request) alarms(node string) ([]alarm, error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	raised, err := health.Alarms(r.Context(), r.node(), cluster, node)
 	var all []alarm
-	for _, a := range health.Alarms(cluster, node) {
+	for _, a := range raised {
 		resource := "disk"
 		if strings.HasPrefix(a.Text, "Memory") {
 			resource = "memory"
+		} else if strings.HasPrefix(a.Text, health.DescriptorAlarm) {
+			resource = "file descriptors"
 		}
 		all = append(all, alarm{Node: a.Node, Resource: resource})
 	}
@@ -92,6 +98,8 @@ func (r *request) checkNode() (any, error) {
 		return unhealthy(cluster.Knowledge.Doubt(), nil)
 	}
 	all, err := r.alarms(name)
+	// Orchestrators restart a node that fails this check, which many clients are no reason for.
+	all = slices.DeleteFunc(all, func(a alarm) bool { return a.Resource == "file descriptors" })
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
 	}

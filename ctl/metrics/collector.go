@@ -218,7 +218,8 @@ func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
 	}
 	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
 	return slices.DeleteFunc(queues, func(q info.Queue) bool {
-		return slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
+		return q.Node == f.cluster.Node || // it counts among the local ones, whatever the state of this node
+			slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
 	}), err
 }
 

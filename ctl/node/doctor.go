@@ -22,7 +22,10 @@ const (
 )
 
 func (a *adapter) doctorHandlers() []admin.Handler {
-	return []admin.Handler{admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles)}
+	return []admin.Handler{
+		admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles),
+		admin.DiskFault.By(a.diskFault), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
+	}
 }
 
 // examine gathers the facts for package doctor.
@@ -84,7 +87,7 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 
 // reports asks all members at once, whatever the metadata say of them. One that does not answer is not in the result.
 func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doctor.Report {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	describing, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -94,9 +97,12 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 			continue
 		}
 		asking.Go(func() {
-			report, err := askReport(ctx, a.member(n.Name))
+			report, err := askReport(describing, a.member(n.Name))
 			if err == nil && report.Status.Running {
-				report.Refusals, err = a.refusalsOf(ctx, n.Name)
+				report.Refusals, err = a.refusalsOf(describing, n.Name)
+			}
+			if err == nil && report.Status.State != "paused" { // the cause of a pause says more
+				report.DiskFault, err = a.diskFaultOf(ctx, n.Name)
 			}
 			if err != nil {
 				a.cfg.Log.Debug("node did not describe itself", "peer", n.Name, "error", err)

@@ -64,8 +64,12 @@ func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row fu
 			queues = append(queues, s.VhostQueues(vhost)...)
 		}
 	})
+	var known admin.Knowledge
+	if query.Online || query.Offline {
+		known = a.knowledge()
+	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
-		down := q.Status == state.QueueDown
+		down := q.Status == state.QueueDown || statusAsKnown(q, known) == admin.StateUnknown
 		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
 	})
 	if !query.Figures {

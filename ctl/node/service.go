@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -41,6 +42,9 @@ func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, 
 	}
 	if refusal, short := shortages[server.Shortage()]; short {
 		all = append(all, refusal)
+	}
+	if err := a.n.Unwritable(); err != nil {
+		all = append(all, admin.Refusal{Kind: admin.RefusalDisk, Text: "its disk takes no writes (" + withoutPaths(err) + ")"})
 	}
 	if server.ChannelsUsedUp() {
 		all = append(all, admin.Refusal{Kind: admin.RefusalChannels, Text: "it has as many channels as channel_max_per_node allows"})
@@ -160,6 +164,28 @@ func (a *adapter) refusalsOf(ctx context.Context, name string) ([]admin.Refusal,
 		return []admin.Refusal{shortages[door.ShortOfDescriptors]}, nil
 	}
 	return a.tryListeners(ctx, s), nil
+}
+
+// shortOfDescriptors answers admin.ShortOfDescriptors. A node that does not answer shows in the asker's Knowledge.
+func (a *adapter) shortOfDescriptors(ctx context.Context, of admin.Named) ([]admin.Named, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.n.HearingLimit())
+	defer cancel()
+	nodes := a.n.Masters.OutlookOf().Nodes
+	short := make([]admin.Named, len(nodes))
+	var asking sync.WaitGroup
+	for i, n := range nodes {
+		if of.Name != "" && of.Name != n.Name || n.Name != a.cfg.Node && !a.n.Hears(n.Name) {
+			continue
+		}
+		asking.Go(func() {
+			all, _ := admin.Refusals.All(ctx, a.member(n.Name), admin.None{})
+			if slices.Contains(all, shortages[door.ShortOfDescriptors]) {
+				short[i].Name = n.Name
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(short, func(n admin.Named) bool { return n.Name == "" }), nil
 }
 
 var untried = admin.Refusal{Kind: admin.RefusalUnknown, Text: "it runs an older version, and its client ports cannot be tried from here"}

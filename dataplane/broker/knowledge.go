@@ -117,6 +117,12 @@ func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
 func (n *Node) DiskTrouble() string { return n.storage.Unfit(n.meta.Stalled()) }
 
+// Unwritable is why this node's disk took no write when it was last tried; nil if it did.
+func (n *Node) Unwritable() error { return n.storage.Unwritable() }
+
+// ProveDisk is Unwritable after a new test write.
+func (n *Node) ProveDisk(ctx context.Context) error { return n.storage.Prove(ctx) }
+
 // Stale says whether this node is out of touch with a majority, so that its metadata may be out of date. age is for how
 // long; it is negative if they are from before the node's start.
 func (n *Node) Stale() (age time.Duration, stale bool) {

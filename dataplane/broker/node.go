@@ -140,6 +140,7 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.members.WatchCallers(detecting, func() { n.claimChanged(detecting) }) })
 	background.Go(func() { n.data.FollowTime(detecting, n.detector.Time, n.log) })
 	background.Go(func() { n.Alarms.Run(detecting) })
+	background.Go(func() { n.storage.RunProofs(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
 	background.Go(func() {
 		select {

@@ -55,7 +55,8 @@ func (n *Node) open() (err error) {
 	if n.links, err = link.New(links); err != nil {
 		return err
 	}
-	opening := storage.New(storage.Config{Dir: messages, Files: n.files, Log: n.log, Low: func() {
+	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
+	opening := storage.New(storage.Config{Dir: messages, OtherDirs: others, Files: n.files, Log: n.log, Low: func() {
 		select {
 		case flood <- struct{}{}: // the alarms look at once
 		default:

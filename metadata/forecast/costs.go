@@ -1,10 +1,17 @@
 package forecast
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // ClusterCosts says what the cluster as a whole would suffer, in clauses without a full stop; nothing if it goes on.
 func (o Outcome) ClusterCosts() []string {
 	switch {
+	case (o.NoMajority || o.NoService) && len(o.Unwritable) > 0:
+		note := " (the disk of " + strings.Join(o.Unwritable, " and of ") + " takes no writes)"
+		o.Unwritable = nil
+		return []string{o.ClusterCosts()[0] + note}
 	case o.NoMajority:
 		return []string{fmt.Sprintf("the cluster would be without its majority (%d of %d voters up, %d needed), so all nodes would pause",
 			o.Votes.Up, o.Votes.Voters, o.Votes.Needed())}

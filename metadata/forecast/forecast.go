@@ -17,6 +17,9 @@ type Cluster struct {
 	Voters   []string
 	// Silent are the nodes that the metadata count as up, but that do not answer. They count as failed.
 	Silent []string
+	// Unwritable are the nodes whose disks take no writes. They count as failed, except in a forecast about them: they
+	// still serve what they have, so their going has a cost.
+	Unwritable []string
 	// Stopping are the nodes that have announced their stop. They count as stopped.
 	Stopping []string
 	// Closed are the nodes that take no clients although the metadata would let them, as after suspend_listeners.
@@ -83,6 +86,8 @@ type Outcome struct {
 	NoMajority bool
 	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
+	// Unwritable are the nodes that were counted as failed because of their disks.
+	Unwritable []string
 	// Queues are those that have a copy on one of the steps' nodes.
 	Queues []Fate
 }
@@ -98,6 +103,8 @@ func Of(c Cluster, steps ...Step) Outcome {
 	})
 	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
 	r.Close(state.ReasonFailure, c.Silent...)
+	r.Unwritable = slices.DeleteFunc(slices.Clone(c.Unwritable), func(node string) bool { return slices.Contains(touched, node) })
+	r.Close(state.ReasonFailure, r.Unwritable...)
 	for _, node := range c.Stopping {
 		r.stop(node)
 	}

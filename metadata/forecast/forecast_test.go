@@ -65,6 +65,12 @@ func TestVotes(t *testing.T) {
 		"another node is silent": {
 			func(_ cluster, o *forecast.Cluster) { o.Silent = []string{"c"} }, []forecast.Step{forecast.Stop(a)}, false, true,
 		},
+		"another node cannot write": {
+			func(_ cluster, o *forecast.Cluster) { o.Unwritable = []string{"c"} }, []forecast.Step{forecast.Stop(a)}, false, true,
+		},
+		"the node that stops cannot write": {
+			func(_ cluster, o *forecast.Cluster) { o.Unwritable = []string{a} }, []forecast.Step{forecast.Stop(a)}, true, true,
+		},
 		"the others are stopping": {
 			func(_ cluster, o *forecast.Cluster) { o.Stopping = []string{"b", "c"} }, []forecast.Step{forecast.Stop(a)}, true, false,
 		},

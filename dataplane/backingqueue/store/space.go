@@ -221,3 +221,6 @@ func (s *Store) SetLow(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60)
 func noRoom(err error) bool {
 	return errors.Is(err, backingqueue.ErrFull) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
 }
+
+// Full is why what the store has accepted waits for room on the disk, or nil.
+func (s *Store) Full() error { return s.j.Full() }

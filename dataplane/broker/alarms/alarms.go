@@ -31,6 +31,7 @@ const (
 type Store interface {
 	Usage() (store.Usage, error)
 	Flooded() bool
+	NoRoom() error
 	SetBudget(bytes int64)
 	SetLow(diskFree uint64)
 }
@@ -163,7 +164,7 @@ func (a *Alarms) measure() (hurry bool) {
 }
 
 func (a *Alarms) usage(memoryLimit uint64) usage {
-	u := usage{flooded: a.cfg.Store.Flooded()}
+	u := usage{flooded: a.cfg.Store.Flooded(), noRoom: a.cfg.Store.NoRoom() != nil}
 	used, err := a.cfg.Machine.MemoryUsed()
 	if err == nil && used > memoryLimit {
 		// Memory that is free but was not given back yet is no shortage.

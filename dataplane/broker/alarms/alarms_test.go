@@ -91,6 +91,7 @@ func (n *node) Usage() (store.Usage, error) {
 }
 func (n *node) Flooded() bool         { return false }
 func (n *node) SetBudget(bytes int64) { n.budget = bytes }
+func (n *node) NoRoom() error         { return nil }
 func (n *node) SetLow(bytes uint64)   { n.low = bytes }
 
 func (n *node) HandleFrame(kind link.FrameKind, h func(link.PeerID, []byte)) {

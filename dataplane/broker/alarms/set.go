@@ -8,7 +8,7 @@ type Set byte
 const (
 	// Memory: the node uses more than its limit.
 	Memory Set = 1 << iota
-	// Disk: the file system of its data directory has less free space than its limit.
+	// Disk: the file system of its data directory has less free space than its limit, or refuses writes for lack of room.
 	Disk
 )
 
@@ -44,6 +44,7 @@ type usage struct {
 	memoryKnown, freeKnown bool
 	needed                 uint64 // free space without which messages are refused
 	flooded                bool   // bodies come faster than they are paged out
+	noRoom                 bool   // the disk refuses writes whatever is free, as without inodes or beyond a quota
 }
 
 // judge decides what a node with these limits, in bytes, is short of; hurry says that a limit is near, so that the next look must
@@ -57,6 +58,9 @@ func (u usage) judge(memoryLimit, diskFreeLimit uint64) (now Set, hurry bool) {
 	}
 	if u.flooded {
 		now, hurry = now|Memory, true
+	}
+	if u.noRoom {
+		now |= Disk
 	}
 	if u.freeKnown {
 		diskFreeLimit = max(diskFreeLimit, u.needed)

@@ -11,6 +11,8 @@ import (
 	"warren/dataplane/broker/datadir"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
+
+	"warren/dataplane/broker/storage"
 )
 
 // ErrChanged: a running node wrote its metadata while they were copied, so the copy may be torn.
@@ -112,7 +114,8 @@ func copyTree(to, from string) error {
 	names, err := source.Readdirnames(0)
 	err = errors.Join(err, os.Mkdir(to, 0o700))
 	for _, name := range names {
-		if err == nil && name != "lost+found" { // the root of a volume has one, which only root may read
+		// Only root may read the lost+found of a volume, and the test write of a running node vanishes.
+		if err == nil && name != "lost+found" && name != storage.ProofFile {
 			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
 		}
 	}

@@ -172,6 +172,7 @@ func TestGivenUp(t *testing.T) {
 		return raftstore.Member{Peer: raftstore.Peer{Name: name, Addr: name + ":1"}, Voter: voter}
 	}
 	three := []raftstore.Member{member("a", true), member("b", true), member("c", true)}
+	five := append(slices.Clone(three), member("d", true), member("e", true))
 	type answer struct {
 		hasData bool
 		err     error
@@ -187,6 +188,8 @@ func TestGivenUp(t *testing.T) {
 	}{
 		{"both others are lost", three, "b c", false, nil, "b c", ""},
 		{"one is not named", three, "b", false, nil, "", "c is a member, too"},
+		{"a second survivor runs", five, "c d e", false, map[string]answer{"b": {hasData: true}}, "", "stop b, save its messages"},
+		{"a second survivor is stopped", five, "c d e", false, nil, "", "name it with --lost as well"},
 		{"one is alive", three, "b c", false, map[string]answer{"c": {hasData: true}}, "", "c answers at c:1: start this node"},
 		{"one is alive without its data", three, "b c", false, map[string]answer{"c": {}}, "b c", ""},
 		{"one does not say", three, "b c", false, map[string]answer{"b": {err: errors.New("wrong cookie")}}, "", "does not say whether it has data: wrong cookie"},

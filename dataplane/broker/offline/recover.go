@@ -154,13 +154,15 @@ func givenUp(
 	}
 	voters, left := 0, 0
 	for _, m := range members {
-		named := slices.Contains(lost, m.Name)
 		if m.Voter {
 			voters++
-			if !named {
+			if !slices.Contains(lost, m.Name) {
 				left++
 			}
 		}
+	}
+	for _, m := range members {
+		named := slices.Contains(lost, m.Name)
 		if m.Name == self {
 			continue
 		}
@@ -168,6 +170,10 @@ func givenUp(
 		switch {
 		case err != nil:
 			return nil, refuse("%s answers at %s, but does not say whether it has data: %v", m.Name, m.Addr, err)
+		case !empty && !named && left <= voters/2:
+			return nil, refuse("%s is a member, too, and the nodes that are not named have only %d of %d votes. A recovery keeps one node: "+
+				"stop %[1]s, save its messages with %[4]s, name it with --lost as well, and start it empty afterwards",
+				m.Name, left, voters, membership.RescueCommand)
 		case hasData:
 			return nil, refuse("%s answers at %s: start this node, and the cluster decides by its majority", m.Name, m.Addr)
 		case empty && answers:

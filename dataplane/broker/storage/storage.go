@@ -30,7 +30,9 @@ type Config struct {
 	Dir   string // of the messages
 	Files *vfs.Watched
 	Log   *slog.Logger
-	// Low is called when bodies come faster than they are paged out, or the disk fills fast. It must not wait.
+	// OtherDirs are the other directories in which the node has to be able to write.
+	OtherDirs []string
+	// Low is called when bodies come faster than they are paged out, or the room on the disk changes fast. It must not wait.
 	Low func()
 }
 
@@ -41,6 +43,9 @@ type Storage struct {
 	store   atomic.Pointer[store.Store]
 	fatal   <-chan error            // why the present store has failed
 	failure atomic.Pointer[failure] // nil: the disk works
+
+	disproof atomic.Pointer[failure] // of the last test write; nil: it succeeded
+	proofs   chan (<-chan struct{})  // receiving begins a test write, whose end closes what was received
 }
 
 // failure is why a disk does not work, and since when.
@@ -65,7 +70,7 @@ func IsDisk(err error) bool {
 }
 
 // New makes a Storage; Open has to follow.
-func New(cfg Config) *Storage { return &Storage{cfg: cfg} }
+func New(cfg Config) *Storage { return &Storage{cfg: cfg, proofs: make(chan (<-chan struct{}))} }
 
 // Open opens the store, whose bodies may use budget bytes of memory.
 func (s *Storage) Open(budget int64) error {
@@ -101,7 +106,7 @@ func (s *Storage) Note(cause error) {
 
 // Unfit says why a node cannot do its part, "" if it can. stalled is for how long its disk has not answered.
 func (s *Storage) Unfit(stalled time.Duration) string {
-	if f := s.failure.Load(); f != nil {
+	if f := s.failing(); f != nil {
 		return "its disk failed: " + f.err.Error()
 	}
 	if stalled > Timeout {
@@ -112,7 +117,7 @@ func (s *Storage) Unfit(stalled time.Duration) string {
 
 // Hangs says whether closing the node's files would wait for nobody knows how long.
 func (s *Storage) Hangs(stalled time.Duration) bool {
-	return s.failure.Load() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
+	return s.failing() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
 // AwaitClosing runs closeAll and waits for it, but gives up once the disk hangs: the end of the process, which follows, need not wait.
@@ -131,7 +136,7 @@ func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() err
 
 // Stalled is for how long nothing could be written to the node's files.
 func (s *Storage) Stalled() time.Duration {
-	if f := s.failure.Load(); f != nil {
+	if f := s.failing(); f != nil {
 		return time.Since(f.since)
 	}
 	return s.cfg.Files.Stalled()
@@ -160,6 +165,7 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 		}
 		s.cfg.Log.Error("the disk still fails", "error", err, "again_in", min(2*pause, pauseMax))
 	}
+	s.noteProof(s.tryDisk())
 	s.cfg.Log.Info("the disk works again")
 	s.failure.Store(nil)
 	return true

@@ -1,0 +1,168 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/vfs"
+)
+
+// A node that has nothing to write would not learn that its disk has failed until the others need it. So it proves that
+// it can write: it makes a small file in each of its directories, syncs it and removes it.
+
+const (
+	// ProofFile ends like the remains of a dropped journal file, which a start of any version removes without a warning.
+	ProofFile = "write-test.dropped"
+	// proofSize is too large for a file system to keep it in the inode.
+	proofSize = 4 << 10
+
+	proofInterval = 5 * time.Second
+	proofRetry    = time.Second // after a proof that failed
+	// proofPatience is how long Prove waits.
+	proofPatience = 3 * time.Second
+)
+
+// ErrSlow is the error of Prove on a disk that may be hanging.
+var ErrSlow = errors.New("a small write has not finished after " + proofPatience.String())
+
+// RunProofs tries the disk at intervals and for Prove, until ctx ends. A disk that hangs shows in Stalled.
+func (s *Storage) RunProofs(ctx context.Context) {
+	for {
+		pause := proofInterval
+		if s.Unwritable() != nil {
+			pause = proofRetry
+		}
+		done := make(chan struct{})
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		case s.proofs <- done:
+		}
+		s.shareProof(done)
+		if s.failure.Load() == nil { // otherwise Recover tries the disk
+			s.noteProof(s.tryDisk())
+		}
+		close(done)
+	}
+}
+
+// shareProof lets all who wait for a proof have the one that begins.
+func (s *Storage) shareProof(done <-chan struct{}) {
+	for {
+		select {
+		case s.proofs <- done:
+		default:
+			return
+		}
+	}
+}
+
+// Prove is Unwritable after a write that began during the call.
+func (s *Storage) Prove(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, proofPatience, ErrSlow)
+	defer cancel()
+	select {
+	case done := <-s.proofs:
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	case <-ctx.Done():
+	}
+	if err := s.Unwritable(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// Unwritable is why the disk took no write when it was last tried; nil if it did.
+func (s *Storage) Unwritable() error {
+	if f := s.failing(); f != nil {
+		return f.err
+	}
+	return s.NoRoom()
+}
+
+// NoRoom is why the disk takes nothing new although it works, whatever it reports as free; nil if it has room.
+func (s *Storage) NoRoom() error {
+	if f := s.disproof.Load(); f != nil && noRoom(f.err) {
+		return f.err
+	}
+	return s.Store().Full()
+}
+
+// failing is the failure of the store or of the last proof. A lack of room is none, since consumers have to go on.
+func (s *Storage) failing() *failure {
+	if f := s.failure.Load(); f != nil {
+		return f
+	}
+	if f := s.disproof.Load(); f != nil && !noRoom(f.err) {
+		return f
+	}
+	return nil
+}
+
+func noRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+
+func (s *Storage) noteProof(err error) {
+	before := s.disproof.Load()
+	switch {
+	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE), errors.Is(err, unix.ENOMEM):
+		return // these say nothing about the disk
+	case err == nil && before == nil:
+		return
+	case err == nil:
+		s.disproof.Store(nil)
+		s.cfg.Log.Info("the disk takes a test write again")
+	case before != nil && noRoom(before.err) == noRoom(err):
+		return
+	default:
+		s.disproof.Store(&failure{err, time.Now()})
+		s.cfg.Log.Error("the disk refuses a test write", "error", err)
+	}
+	s.cfg.Low()
+}
+
+// tryDisk writes in all directories at once. The result is the worst error.
+func (s *Storage) tryDisk() (worst error) {
+	dirs := append([]string{s.cfg.Dir, s.cfg.Dir + "/journal"}, s.cfg.OtherDirs...)
+	errs := make([]error, len(dirs))
+	var trying sync.WaitGroup
+	for i, dir := range dirs {
+		trying.Go(func() {
+			if errs[i] = s.tryDir(dir); errs[i] != nil { // one error alone takes no node out of service
+				errs[i] = s.tryDir(dir)
+			}
+		})
+	}
+	trying.Wait()
+	for i, err := range errs {
+		// Not every machine keeps its metadata in these files.
+		absent := errors.Is(err, fs.ErrNotExist) && i >= len(dirs)-len(s.cfg.OtherDirs)
+		if err != nil && !absent && (worst == nil || noRoom(worst)) {
+			worst = err
+		}
+	}
+	return worst
+}
+
+func (s *Storage) tryDir(dir string) error {
+	name := dir + "/" + ProofFile
+	err := vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
+	if errors.Is(err, fs.ErrExist) { // a crash has left it
+		if err = vfs.Forget(s.cfg.Files, name); err == nil {
+			err = vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
+		}
+	}
+	removal := vfs.Forget(s.cfg.Files, name)
+	if err != nil {
+		return err
+	}
+	return removal
+}

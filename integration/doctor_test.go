@@ -155,6 +155,9 @@ func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	if got := c.Ctl(1, "-s", "list_queues", "name", "state", "messages"); got != "orders\tunknown\t\nvotes\tunknown\t\n" {
 		t.Errorf("the queue is listed as %q", got)
 	}
+	if got := c.Ctl(1, "-s", "list_queues", "--online", "name"); got != "" {
+		t.Errorf("queues of unknown state are listed as online: %q", got)
+	}
 	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "is unknown")
 	refusedWith(t, c.Tool("rabbitmqctl", 1, "add_vhost", "new"), 69, "is paused")
 	if kinds, status := diagnose(t, c, 1); status != 69 || kinds[0] != "no_majority" {

@@ -136,6 +136,19 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
+// A leader whose disk has just failed does not run, and has counted its own queues already.
+func TestOwnQueuesAreNoOrphans(t *testing.T) {
+	c := collector{ctx: t.Context(), node: admin.NewHandlers(nil, []admin.Handler{
+		admin.ListQueues.From(func(context.Context, admin.QueueQuery) ([]info.Queue, error) {
+			return []info.Queue{{Name: "own", Node: "n"}, {Name: "orphan", Node: "other"}}, nil
+		}),
+	})}
+	f := figures{cluster: admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true, Status: "down"}}}}
+	if orphans, err := c.orphans(&f, "v"); err != nil || len(orphans) != 1 || orphans[0].Name != "orphan" {
+		t.Errorf("the orphans are %v: %v", orphans, err)
+	}
+}
+
 // A node without clients and queues answers whole.
 func TestNothingToCount(t *testing.T) {
 	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/detailed?family=queue_metrics&family=channel_metrics"} {

@@ -47,7 +47,8 @@ func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, t admin.Memb
 	}
 	var doubtful []string
 	if !t.Force {
-		doubtful = a.survey(ctx).outlook(forecast.Cluster{}, t.Node).Silent
+		asked := a.survey(ctx).outlook(forecast.Cluster{}, t.Node)
+		doubtful = append(asked.Silent, slices.DeleteFunc(asked.Unwritable, func(node string) bool { return node == t.Node })...)
 	}
 	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force, doubtful...)
 }

@@ -52,6 +52,8 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	switch {
 	case level >= hclog.Warn && strings.Contains(fmt.Sprint(args...), errClosedGate.Error()): // the peer says so itself, if it matters
 	case s.repeated(msg, args):
+	case msg == "failed to make requestVote RPC": // usual while nodes start; a peer that is away gets a warning of its own
+		to = slog.LevelInfo
 	case level == hclog.Error:
 		to = slog.LevelWarn
 	case level == hclog.Warn, msg == "snapshot complete up to", msg == "Installed remote snapshot":

@@ -123,6 +123,11 @@ func TestSTOMPDurableSubscription(t *testing.T) {
 		// A subscription that fails must not cost the backlog.
 		fails(t, m.stomp().ask("SUBSCRIBE", "", append(lasting, "destination", "/exchange/missing", "x-queue-name", queue, "exclusive", "false")...),
 			"no exchange")
+		fails(t, m.stomp().ask("SUBSCRIBE", "", append(lasting, "destination", "/exchange/missing", "x-queue-name", "new", "exclusive", "false")...),
+			"no exchange")
+		if m.queue("new") == nil {
+			t.Error("a queue is deleted that another client may have subscribed to meanwhile")
+		}
 		s := m.stomp().on("/topic/lasting", lasting...)
 		s.gets("while away")
 		if s.must("UNSUBSCRIBE", "", lasting...); m.queue(queue) != nil {
@@ -177,7 +182,10 @@ func TestSTOMPTransactions(t *testing.T) {
 		fails(t, s.ask("SEND", "1", "destination", "/queue/else", "persistent", "yes", "transaction", "t"), "true or false")
 		fails(t, s.ask("COMMIT", "", "transaction", "t"), "1 of its frames got an ERROR")
 		fails(t, s.must("BEGIN", "", "transaction", "t").ask("BEGIN", "", "transaction", "t"), "has begun already")
-		s.must("DISCONNECT", "")
+		s.must("BEGIN", "", "transaction", "u").settle("ACK", tasks[0], "transaction", "u")
+		s.settle("ACK", tasks[0], "transaction", "u")
+		check(t, s.Tell("SEND", nil, "destination", "/amq/queue/tasks", "transaction", "u"))
+		fails(t, s.ask("COMMIT", "", "transaction", "u"), "unknown delivery tag")
 		c.empties("results", "2")
 		c.empties("tasks", "1", "3")
 	})

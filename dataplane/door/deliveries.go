@@ -27,13 +27,24 @@ func (u *Deliveries) Add(tag uint64, t Token) {
 // Len counts those that wait.
 func (u *Deliveries) Len() int { return len(u.entries) - u.holes }
 
+// Has reports whether the delivery with the tag is not settled yet.
+func (u *Deliveries) Has(tag uint64) bool { return u.find(tag) >= 0 }
+
+// find is the index of the entry with the tag; -1 if there is none.
+func (u *Deliveries) find(tag uint64) int {
+	i := sort.Search(len(u.entries), func(i int) bool { return u.entries[i].Tag >= tag })
+	if i == len(u.entries) || u.entries[i].Tag != tag || u.entries[i].settled {
+		return -1
+	}
+	return i
+}
+
 // Take removes the entry with the tag, or with multiple all entries up to it (tag 0: all), and appends them to out. It
 // reports false, and removes nothing, if no entry has the tag (RabbitMQ: "unknown delivery tag").
 func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettled, bool) {
 	last := len(u.entries) - 1
 	if tag != 0 || !multiple {
-		last = sort.Search(len(u.entries), func(i int) bool { return u.entries[i].Tag >= tag })
-		if last == len(u.entries) || u.entries[last].Tag != tag || u.entries[last].settled {
+		if last = u.find(tag); last < 0 {
 			return out, false
 		}
 	}

@@ -297,6 +297,24 @@ func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 	return tokens
 }
 
+// check returns the error that carrying out the settlements in their order would meet.
+func (o *outbox) check(settlements []settlement) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	settled, upTo := map[uint64]bool{}, map[string]uint64{}
+	for _, s := range settlements {
+		h := o.held[s.tag]
+		if h == nil || !h.Has(s.delivery) || settled[s.delivery] || s.delivery <= upTo[s.tag] {
+			return s.unknown()
+		}
+		settled[s.delivery] = true
+		if h.cumulative {
+			upTo[s.tag] = s.delivery
+		}
+	}
+	return nil
+}
+
 // Waiting implements door.Front.
 func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
 	o.mu.Lock()

@@ -144,7 +144,8 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table, d
 	if private {
 		d.Name = SubscriptionPrefix + door.RandomName()
 	}
-	created := private || !c.exists(d.Name)
+	// A queue that outlives its consumers may be another client's durable subscription from the moment it exists.
+	disposable := private || (d.AutoDelete || d.Exclusive) && !c.exists(d.Name)
 	if _, err := c.channel.QueueDeclare(c.ctx, d); err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table, d
 	if err == nil {
 		err = c.consume(s, args, receiptOf(f))
 	}
-	if err != nil && created {
+	if err != nil && disposable {
 		c.abandon(door.QueueDelete{Name: s.queue, IfUnused: !private, IfEmpty: !private})
 	}
 	return err
@@ -216,6 +217,10 @@ type settlement struct {
 	outcome  door.Outcome
 }
 
+func (s settlement) unknown() error {
+	return door.Errorf(door.PreconditionFailed, "unknown delivery tag %d", s.delivery)
+}
+
 func (c *conn) acknowledge(f *frame) error {
 	s, err := c.settlementOf(f)
 	if err != nil {
@@ -271,7 +276,7 @@ func cutLast(id string) (before, after string) {
 func (c *conn) settle(s settlement) error {
 	tokens := c.out.take(s.tag, s.delivery)
 	if len(tokens) == 0 {
-		return door.Errorf(door.PreconditionFailed, "unknown delivery tag %d", s.delivery)
+		return s.unknown()
 	}
 	c.channel.Settle(s.outcome, tokens)
 	return nil

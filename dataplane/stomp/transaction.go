@@ -114,6 +114,9 @@ func (c *conn) commit(f *frame) error {
 	if tx.refused > 0 {
 		return complain("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
 	}
+	if err := c.out.check(tx.settlements); err != nil {
+		return err
+	}
 	var result outcome
 	for i := range tx.messages {
 		tx.messages[i].commit = &result

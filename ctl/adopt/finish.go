@@ -48,6 +48,9 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return errors.New("it is moving: wait for the move to finish")
 	}
 	if r.Here {
+		if err := s.old(r).oneCluster(ctx); err != nil {
+			return err
+		}
 		if _, err := s.noClients(ctx, r, ignoreClients); err != nil {
 			return err
 		}

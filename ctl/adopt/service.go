@@ -254,6 +254,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 			return report, err
 		}
 	}
+	if err := s.old(r).oneCluster(ctx); err != nil {
+		return report, err
+	}
 	has, err := s.noClients(ctx, r, c.IgnoreClients)
 	home, other := s.sides(r)
 	if err == nil && c.Back {

@@ -184,6 +184,9 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 			continue
 		}
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
+		if err == nil && len(all) == 0 { // the addresses are the same for all
+			err = s.old(r).oneCluster(ctx)
+		}
 		if err != nil {
 			return report, fmt.Errorf("vhost '%s': %w", e.VHost, err)
 		}

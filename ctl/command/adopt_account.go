@@ -66,13 +66,13 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 	return nil
 }
 
-// faultsOf says what is left or dropped. After a switch the old cluster is to be switched off, so the messages of queues that stay count, too,
-// unless the operator has given them up.
+// faultsOf says what is left or dropped. The cluster that a move has left may be switched off, so the messages of queues
+// that stay count, too, unless the operator has given them up.
 func faultsOf(account admin.NodeAdoption, change admin.AdoptionChange) []string {
 	faults := account.Faults
 	for _, q := range account.Queues {
 		risk := account.Risks[q.Queue]
-		if q.Problem == "" && q.Left == 0 || q.Stays && change.Back || risk != "" && slices.Contains(change.Accept, risk) {
+		if q.Problem == "" && q.Left == 0 || risk != "" && slices.Contains(change.Accept, risk) {
 			continue
 		}
 		fault := fmt.Sprintf("queue '%s' (%d left): %s", q.Queue, q.Left, q.Problem)

@@ -31,10 +31,22 @@ func TestWhatStaysFailsASwitch(t *testing.T) {
 		faults int
 	}{
 		{admin.AdoptionChange{}, 1}, {admin.AdoptionChange{Accept: []string{"links"}}, 1},
-		{admin.AdoptionChange{Accept: []string{"temporary-queues"}}, 0}, {admin.AdoptionChange{Back: true}, 0},
+		{admin.AdoptionChange{Accept: []string{"temporary-queues"}}, 0}, {admin.AdoptionChange{Back: true}, 1},
+		{admin.AdoptionChange{Back: true, Accept: []string{"temporary-queues"}}, 0},
 	} {
 		if got := faultsOf(account, c.change); len(got) != c.faults {
 			t.Errorf("%+v: %q", c.change, got)
+		}
+	}
+}
+
+// No risk gives delayed messages up, in either direction.
+func TestDelayedMessagesFailAMove(t *testing.T) {
+	account := admin.NodeAdoption{Queues: []info.QueueAccount{{Queue: "amq.delayed.x", Found: 5, Left: 5, Stays: true}}}
+	for _, back := range []bool{false, true} {
+		change := admin.AdoptionChange{Back: back, Accept: []string{"exchange-types", "delayed"}}
+		if got := faultsOf(account, change); len(got) != 1 {
+			t.Errorf("back %v: %q", back, got)
 		}
 	}
 }

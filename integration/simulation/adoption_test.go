@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,5 +102,30 @@ func TestStagedDestinationOfAMoveFails(t *testing.T) {
 		destination.Nodes[0].PowerOn()
 		c.awaitHome()
 		c.Nodes[0].delivers("one", "two", "three")
+	})
+}
+
+// The HTTP API says what there is to move. That of another cluster would make a move of nothing seem complete.
+func TestStagedAdoptionRefusesAddressesOfTwoClusters(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		must(t, old.Connect().Close())
+		must(t, n.Connect().Close())
+		uri, ours, theirs := "amqp://guest:guest@"+old.Machine.Name, n.Machine.Name, old.Machine.Name
+		api := func(host string) string { return "http://" + host + ":15672" }
+		for _, start := range []admin.AdoptionStart{
+			{URIs: []string{uri}, Management: []string{api(ours)}},
+			{URIs: []string{uri}, Management: []string{api(theirs), api(ours)}},
+			{URIs: []string{uri, "amqp://guest:guest@" + ours}, Management: []string{api(theirs)}},
+		} {
+			err := n.Ask(func(ctx context.Context, a admin.Node) error {
+				_, err := admin.StartAdoption.Ask(ctx, a, start)
+				return err
+			})
+			if err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
+				t.Errorf("%v with %v: %v", start.URIs, start.Management, err)
+			}
+		}
+		c.adopt()
 	})
 }

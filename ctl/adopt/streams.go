@@ -155,6 +155,9 @@ func (p *streamPair) follow(
 ) error {
 	reached, done := make(chan struct{}), false
 	flow.Queue, flow.Arguments = p.name, amqp.Table{stream.OffsetHeader: from}
+	if c == p.from && amqp.TakesResends(c.Server) { // a message that is passed over would not count as left
+		flow.Arguments[stream.AwaitCopies] = true
+	}
 	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamPatience, reached
 	flow.Address = func(d *amqp.Received) bridge.Letter {
 		l, enough := address(d)

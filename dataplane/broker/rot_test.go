@@ -2,12 +2,18 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/info"
+	"warren/dataplane/stream"
 	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
@@ -122,6 +128,63 @@ func TestPeekGetsPastDamage(t *testing.T) {
 				t.Errorf("a peek on %d nodes shows the messages %s, want %s", nodes, got, want)
 			}
 			n[0].awaitMirrors("s", nodes-1)
+		})
+	}
+}
+
+// Readers meet the damage of all copies before any report of it is committed. The last copy goes on, and asks the others.
+func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
+	for name, rotten := range map[string][]int{"in each another": {3, 4, 5}, "in all the same": {3, 3, 3}} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 3, "", func(t *testing.T, n []*member) {
+				storeOnDisk(n, n[0].client().declare("s", streamArgs(nil)), "s", 8)
+				var want []string
+				for i := range 8 {
+					if i != rotten[0] || i != rotten[1] {
+						want = append(want, fmt.Sprintf("%d:%s", i, traceable(i)))
+					}
+				}
+				var readers []<-chan rabbit.Delivery
+				var direct sync.WaitGroup
+				for i, m := range n {
+					m.rot(rotten[i])
+				}
+				for _, m := range n {
+					r, err := present{m.Node}.queues().ReadStream(t.Context(), m.queue("s").ID, stream.Start{Kind: stream.AtOffset}, nil)
+					check(t, err)
+					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+					defer cancel()
+					direct.Go(func() { _, _ = r.Read(ctx) }) // they only meet the damage
+				}
+				direct.Wait()
+				for _, m := range n {
+					readers = append(readers, m.readStream(100, fromOffset("first")))
+				}
+				for _, r := range readers {
+					reads(t, r, want...)
+				}
+				n[0].awaitMirrors("s", 2)
+				if f := n[0].figuresOf("s"); f.Lost != uint64(8-len(want)) || f.LostMore {
+					t.Errorf("%d messages count as lost, perhaps more: %t", f.Lost, f.LostMore)
+				}
+			})
+		})
+	}
+}
+
+func TestShovelWaitsForTheCopyThatHasALostMessage(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 3, "", func(t *testing.T, n []*member) {
+			storeOnDisk(n, n[0].client().declare("s", streamArgs(nil)), "s", 4)
+			stopAll(n[2])
+			n[0].rot(1)
+			n[1].rot(1)
+			c := n[0].client().declare("ha.to", nil)
+			setShovel(n[:2], source+`,"src-queue":"s","src-consumer-args":{"x-stream-offset":"first"}`)
+			time.Sleep(2 * time.Minute)
+			reads(t, n[0].readStream(9, fromOffset("first")), "0:"+traceable(0), "2:"+traceable(2)) // consumers do not wait
+			startAll(n[2])
+			c.empties("ha.to", traceable(0), traceable(1), traceable(2), traceable(3))
 		})
 	}
 }

@@ -326,3 +326,17 @@ func TestShovelRefusesAQueueThatWasDeclaredInItsPlace(t *testing.T) {
 		})
 	})
 }
+
+func TestShovelKeepsItsOffsetWhenTheDefaultStartIsSpelledOut(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", roomForOne)
+		source := sourceHere + `,"src-queue":"events","src-prefetch-count":1`
+		setShovel(n, source)
+		time.Sleep(5 * time.Second)
+		c.publish("events", "1", "2", "3")
+		awaitBlockedShovel(n)
+		setShovel(n, source+`,"src-consumer-args":{"x-stream-offset":"next"}`)
+		time.Sleep(10 * time.Second)
+		c.empties("ha.to", "1", "2", "3")
+	})
+}

@@ -160,10 +160,9 @@ func (r *Replica) DiskDamaged() error {
 		}
 		return r.giveUp()
 	case Slave:
+		// It follows the stream for as long as the record counts on it: it may be the last copy that does.
 		r.torn = true
-		if r.anchored {
-			return r.lose(why)
-		}
+		return r.settle()
 	case Promoting, Ending, Idle:
 		r.torn = true
 	}
@@ -174,9 +173,18 @@ func (r *Replica) DiskDamaged() error {
 // lost, it gives them up, as a master without a synchronised mirror does, and is Synchronised again: waiting brings no better copy, and
 // those that return are asked for the messages. Any other copy stays as it is.
 func (r *Replica) AcceptDamage() error {
-	if r.role != Idle || !r.torn || r.unknown || r.damaged || r.meta.unreconciled {
+	if r.role != Idle || !r.knowsItsDamage() {
 		return nil
 	}
+	return r.acceptDamage()
+}
+
+// knowsItsDamage tells whether this copy is synchronised but for messages that its disk has lost, and can name those.
+func (r *Replica) knowsItsDamage() bool {
+	return r.torn && !r.unknown && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss
+}
+
+func (r *Replica) acceptDamage() error {
 	r.torn, r.missing = false, 0
 	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
 	return r.giveUp()

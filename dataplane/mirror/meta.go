@@ -36,7 +36,7 @@ type meta struct {
 	epochs []epochStart
 	floor  floor
 	// unreconciled: this copy joined a view and has not been synchronised since; baseline is where its part of the
-	// queue begins, once it is known.
+	// queue begins, once it is known. Until then it is where the copy's earlier history begins, or 0.
 	unreconciled  bool
 	baseline      uint64
 	baselineKnown bool

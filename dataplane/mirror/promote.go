@@ -69,6 +69,13 @@ func (r *Replica) tryAct() error {
 	case none:
 		return r.act()
 	case contentLacking:
+		if r.knowsItsDamage() && !r.backedUp() && !r.a.Recovering { // no better copy can be chosen
+			r.contested = false
+			if err := r.acceptDamage(); err != nil {
+				return err
+			}
+			return r.tryAct()
+		}
 		r.contest("named master, but its content does not match the metadata")
 	case uncommitted:
 		if !r.acting {
@@ -122,6 +129,7 @@ func (r *Replica) act() error {
 		return err
 	}
 	r.meta.unreconciled, r.damaged, r.torn, r.anchored, r.missing, r.unknown = false, false, false, true, 0, false
+	r.doubtful = false
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
 	if err := r.saveMeta(); err != nil {
 		return err
@@ -182,13 +190,15 @@ func (r *Replica) announce(lost int) {
 
 // settleContent decides what of an unsynchronised copy is the queue now (mirroring.md, synchronised or not): not what it had
 // before it joined, and not what precedes a loss that it did not see. What is not is set aside, and the floor recorded.
+// A copy that continues a queue which was down was opened for that, and keeps all that it holds, as the operator was told.
 func (r *Replica) settleContent() error {
 	if r.torn && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss {
 		return nil // it was synchronised, and knows what its disk has lost: the rest is the queue's history as before
 	}
 	f := floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown}
 	held := r.q.Stats().Messages
-	stale := r.meta.lastEpoch() < r.lastLoss || r.meta.unreconciled && !r.meta.baselineKnown
+	stale := r.meta.lastEpoch() < r.lastLoss || r.doubtful
+	interrupted := r.meta.unreconciled && !r.meta.baselineKnown
 	switch {
 	case r.anchored:
 		unseen := []backingqueue.Range{{First: r.verified, Last: max(f.seq, 1) - 1}}
@@ -203,6 +213,8 @@ func (r *Replica) settleContent() error {
 		}
 		r.term.Lost += held
 		f.known = false
+	case !stale && interrupted && f.seq == wholeHistory:
+		f = r.meta.floor // the others share its history, and are asked for what its disk has lost
 	}
 	clear(r.joiners) // they may hold what this copy lacks: each begins anew, and tells
 	r.meta.floor = f

@@ -37,6 +37,7 @@ type Replica struct {
 	anchored  bool         // this copy follows the stream from meta.baseline on
 	damaged   bool         // what is here is not the queue's, or was lost as a whole
 	torn      bool         // the disk has lost some messages (backingqueue.Queue.Lost); what is here is the queue's
+	doubtful  bool         // since it was opened it has been in a ring without following it, while consumers went on
 	missing   int          // how many messages below the baseline the master holds and this copy does not
 	unknown   bool         // it may be more than that
 	lines     []originLine // of the Origins messages since the first one
@@ -266,6 +267,9 @@ func (r *Replica) settle() error {
 	case Ending:
 		r.tryTransfer()
 	case Slave:
+		if r.torn && r.anchored && !r.recorded(r.self) {
+			return r.stopFollowing("the disk has lost messages")
+		}
 		if r.recorded(r.self) && r.ring != nil && (!r.anchored || r.meta.unreconciled || r.damaged || r.torn) {
 			r.contest("this copy does not follow the stream")
 		}
@@ -329,13 +333,31 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 		}
 	}
 	maps.DeleteFunc(r.departed, func(_ gm.Member, closed bool) bool { return closed })
-	if r.anchored || r.role == Promoting || r.view.Members[0] == r.self || r.meta.unreconciled && !r.meta.baselineKnown {
+	if r.anchored || r.role == Promoting || r.view.Members[0] == r.self {
 		return nil
 	}
-	r.meta.unreconciled, r.meta.baselineKnown, r.meta.baseline = true, false, 0
-	r.unknown = true
+	r.doubtful = true
+	if r.meta.unreconciled && !r.meta.baselineKnown {
+		return nil
+	}
+	return r.awaitBaseline()
+}
+
+// awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, the old one says
+// from where on it had the queue's history.
+func (r *Replica) awaitBaseline() error {
+	switch {
+	case r.damaged:
+		r.meta.baseline = 0
+	case !r.meta.unreconciled:
+		r.meta.baseline = wholeHistory
+	}
+	r.meta.unreconciled, r.meta.baselineKnown, r.unknown = true, false, true
 	return r.saveMeta()
 }
+
+// wholeHistory is the first position.
+const wholeHistory = 1
 
 // DurableMoved says that the backing queue's watermark has risen. It takes effect at the next Flush.
 func (r *Replica) DurableMoved() {
@@ -496,6 +518,7 @@ func (r *Replica) contest(why string) {
 		r.contested = true
 		r.env.Propose(&state.MirrorUnsynchronised{
 			Queue: uint64(r.cfg.Queue), Node: r.self.Node, Incarnation: r.self.Incarnation, JoinIndex: r.self.JoinIndex, Reason: why,
+			UnlessLast: r.knowsItsDamage() && (r.anchored || r.role == Promoting),
 		})
 	}
 }

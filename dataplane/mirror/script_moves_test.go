@@ -240,7 +240,7 @@ func TestOutbox(t *testing.T) {
 	g.publish(2, queue.TakenNew)
 }
 
-// A copy that lost what it vouched for says so, and does not act when it is named master.
+// A copy that lost what it vouched for says so, and does not act when it is named master while another is synchronised.
 func TestDamagedDoesNotAct(t *testing.T) {
 	g := newRig(t, mB, nil)
 	g.mirror(3)
@@ -249,13 +249,14 @@ func TestDamagedDoesNotAct(t *testing.T) {
 	g.must(g.store.Damage(simQueue, backingqueue.Range{First: 2, Last: 9}))
 	b2 := member3("b", 2, 9)
 	h := newRig(t, b2, g.store)
-	h.assign(9, 2, b2, 1, b2)
+	h.assign(9, 2, b2, 2, b2, mC)
 	h.role(Promoting)
 	if len(h.proposed) != 1 || !unsynchronised(h.proposed[0], b2) {
 		t.Fatalf("proposed %+v", h.proposed)
 	}
 	a := Assignment{Mirrored: true, Status: Running, View: gm.View{Version: 10, Members: []gm.Member{b2}}, Synchronised: []bool{true}, Master: b2, Epoch: 3, LastLossEpoch: 3}
 	h.must(h.rep.Assign(a))
+	h.closed(mC)
 	h.must(h.rep.GrantsClear(10))
 	h.role(Master)
 	if !h.terms[0].Lossy {

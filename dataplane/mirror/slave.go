@@ -215,7 +215,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	if err := r.replaceOrigins(lines); err != nil {
 		return err
 	}
-	r.damaged, r.torn, r.anchored = false, false, true
+	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.env.Report(r.event(BaselineKnown, sender, r.missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()
@@ -247,10 +247,15 @@ func (r *Replica) defect(why string) error {
 
 // lose stops following the stream: part of it will never come. The master is asked for a new baseline.
 func (r *Replica) lose(why string) error {
-	r.anchored, r.incoming, r.unknown = false, nil, true
+	r.doubtful = true
+	return r.stopFollowing(why)
+}
+
+// stopFollowing asks the master for a new baseline.
+func (r *Replica) stopFollowing(why string) error {
+	r.anchored, r.incoming = false, nil
 	r.setSafe(0)
-	r.meta.unreconciled, r.meta.baselineKnown = true, false
-	if err := r.saveMeta(); err != nil {
+	if err := r.awaitBaseline(); err != nil {
 		return err
 	}
 	if r.recorded(r.self) {

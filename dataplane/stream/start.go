@@ -24,7 +24,13 @@ const (
 type Start struct {
 	Kind  StartKind `msgpack:"k"`
 	Value int64     `msgpack:"v"`
+	// Patient is the argument AwaitCopies.
+	Patient bool `msgpack:"-"`
 }
+
+// AwaitCopies is an argument of a consumer. If it is true, the consumer passes a lost message only when every copy has
+// been searched for it, also those on nodes that are down.
+const AwaitCopies = "x-stream-await-copies"
 
 // Find returns the position at which a consumer starts in a log that ends before end. now is the time in Unix milliseconds.
 func (s Start) Find(log backingqueue.Cursor, end uint64, now int64) (uint64, error) {

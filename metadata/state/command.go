@@ -137,6 +137,9 @@ type MirrorUnsynchronised struct {
 	Unwritten bool `msgpack:"u,omitempty"`
 	// Written (FeatureUnwritten): the copy has messages, though not all. Then none that was never written is whole.
 	Written bool `msgpack:"w,omitempty"`
+	// UnlessLast (FeatureRelease3): CodeStale if the member is the master and no other is synchronised. Its copy can
+	// go on without what its disk has lost, which none that would be chosen in its place can.
+	UnlessLast bool `msgpack:"l,omitempty"`
 }
 
 // RecoverQueue lets a member of LastSynchronised, whose node is up again, go on with a queue that is down, from its own

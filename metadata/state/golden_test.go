@@ -16,14 +16,15 @@ var update = flag.Bool("update", false, "write the golden files of a new version
 
 // laterFields were added to released commands, behind a feature flag. Without them a command keeps its bytes.
 var laterFields = map[string]bool{
-	"DeclareQueue.GroupSize":         true,
-	"DeclareQueue.Sources":           true,
-	"DeleteMember.View":              true,
-	"EnableFeature.Vhosts":           true,
-	"MirrorUnsynchronised.Unwritten": true,
-	"MirrorUnsynchronised.Written":   true,
-	"SetParameter.Position":          true,
-	"SetParameter.Site":              true,
+	"DeclareQueue.GroupSize":          true,
+	"DeclareQueue.Sources":            true,
+	"DeleteMember.View":               true,
+	"EnableFeature.Vhosts":            true,
+	"MirrorUnsynchronised.UnlessLast": true,
+	"MirrorUnsynchronised.Unwritten":  true,
+	"MirrorUnsynchronised.Written":    true,
+	"SetParameter.Position":           true,
+	"SetParameter.Site":               true,
 }
 
 // laterCommands have a file of their own, so that the file of a release never changes.

@@ -84,6 +84,8 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 		s.noteEmpty(q, c, damaged)
 		s.reviveUnvouched(index, q)
 		s.assign(q)
+	case c.Node == q.Master && c.UnlessLast && m.Synchronised && synchronisedUp(q) == 1 && len(q.LastSynchronised) == 0:
+		return unfit(q, "%s has the last synchronised copy", c.Node)
 	case c.Node == q.Master:
 		s.chooseAgain(q, m)
 	default:

@@ -361,3 +361,16 @@ func TestNodesPolicyMovesMaster(t *testing.T) {
 	n := m.declare("n", "a")
 	m.expect(n.ID, "running b e1: b+ c+") // placed on a listed node at once
 }
+
+// The reports of damaged copies cross. That of the last one does not take the queue down.
+func TestLastSynchronisedMasterStays(t *testing.T) {
+	m := newMachine(t, "a", "b", "c")
+	id := unsynchronisedMirror(m, whenSynced)
+	report := &MirrorUnsynchronised{Queue: id, Node: "a", Incarnation: 1, JoinIndex: id, UnlessLast: true}
+	m.refused(report, ErrStale)
+	m.expect(id, "running a e1: a+ b- c-")
+	m.synchronised(id, "b")
+	if m.ok(report); m.queue(id).Master != "b" {
+		t.Errorf("the master is %s, although b is synchronised", m.queue(id).Master)
+	}
+}

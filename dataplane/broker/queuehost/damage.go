@@ -1,10 +1,12 @@
 package queuehost
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
 
@@ -15,6 +17,7 @@ const searchPatience = 30 * time.Second
 type damage struct {
 	reported atomic.Bool // by the store, and not yet told to the replica
 	lostAt   time.Time   // when this copy, as master, last gave messages up
+	warnedAt time.Time   // when it last logged that a reader waits for other copies
 }
 
 // onDamage is called by the store, on the goroutine of whoever has met the damage.
@@ -36,15 +39,32 @@ func (c *queueCopy) heedDamage() error {
 
 // mayPass reports whether a reader of a stream may pass over positions that this copy does not hold. Only the master
 // lets it pass a lost message, and only when the copies on the running nodes do not have it either.
-func (c *queueCopy) mayPass(from, to uint64) bool {
+// A patient reader waits for all copies, unless retention has removed what follows the lost message.
+func (c *queueCopy) mayPass(from, to uint64, patient bool) bool {
 	switch {
 	case !c.replica.Wants(from, to):
 		return true
 	case !c.acting():
 		return false
+	case patient && c.replica.Wants(to-1, to):
+		return c.allSearched(to - 1)
 	case time.Since(c.damage.lostAt) > searchPatience:
 		return true
 	}
 	unsearched := func(m state.Member) bool { return m.State != state.MemberAway && !m.Synchronised }
 	return !c.replica.Retrieving() && !slices.ContainsFunc(c.q.Members, unsearched)
+}
+
+// allSearched reports whether no copy is left that may have the lost message at a position.
+func (c *queueCopy) allSearched(position uint64) bool {
+	i := slices.IndexFunc(c.q.Members, func(m state.Member) bool { return !m.Synchronised })
+	if i < 0 {
+		return !c.replica.Retrieving()
+	}
+	if m := c.q.Members[i]; m.State == state.MemberAway && time.Since(c.damage.warnedAt) > time.Minute {
+		c.damage.warnedAt = time.Now()
+		c.log.Warn("reader of a stream waits at a lost message for a copy whose node is down", "peer", m.Node,
+			"detail", fmt.Sprintf("offset %d; start that node, or give its copy up with delete_replica", stream.Offset(position)))
+	}
+	return false
 }

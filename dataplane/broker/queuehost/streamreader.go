@@ -31,6 +31,7 @@ type StreamReader struct {
 	host     *Host
 	queue    uint64
 	filter   *stream.Filter
+	patient  bool // see stream.AwaitCopies
 	position uint64
 	start    *startRequest // not nil until position is known
 	view     logView
@@ -38,7 +39,7 @@ type StreamReader struct {
 
 // ReadStream returns a reader that stands where the consumer starts.
 func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
-	r := &StreamReader{host: h, queue: queue, filter: filter}
+	r := &StreamReader{host: h, queue: queue, filter: filter, patient: start.Patient}
 	if start.Kind == stream.AtOffset {
 		r.position = stream.Position(start.Value)
 		return r, nil
@@ -104,7 +105,7 @@ func (r *StreamReader) fetch(ctx context.Context) (b stream.Batch, changed <-cha
 	}
 	r.view = logView{}
 	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
-		if v, err := c.viewLog(ctx, r.position); err == nil {
+		if v, err := c.viewLog(ctx, r.position, r.patient); err == nil {
 			if v.from >= v.safe {
 				return stream.Batch{}, v.changed, nil
 			}
@@ -115,7 +116,8 @@ func (r *StreamReader) fetch(ctx context.Context) (b stream.Batch, changed <-cha
 		}
 	}
 	b = stream.Batch{}
-	err = r.askMaster(ctx, readTimeout, callStreamRead, &readRequest{r.queue, r.position, r.filter}, &b)
+	request := readRequest{r.queue, r.position, r.filter, r.patient && r.host.enabled(state.FeatureRelease3)}
+	err = r.askMaster(ctx, readTimeout, callStreamRead, &request, &b)
 	return b, nil, err
 }
 

@@ -36,6 +36,8 @@ type readRequest struct {
 	Queue  uint64         `msgpack:"q"`
 	From   uint64         `msgpack:"f"`
 	Filter *stream.Filter `msgpack:"x"`
+	// Patient (FeatureRelease3) is stream.AwaitCopies.
+	Patient bool `msgpack:"p,omitempty"`
 }
 
 // StreamCopy is how one copy of a stream stands. It holds the positions from First to before End, and may be read before Safe.
@@ -56,7 +58,7 @@ type logView struct {
 }
 
 // viewLog passes over what retention has removed. Only the actor can tell that from what the disk has lost.
-func (c *queueCopy) viewLog(ctx context.Context, from uint64) (logView, error) {
+func (c *queueCopy) viewLog(ctx context.Context, from uint64, patient bool) (logView, error) {
 	return ask(ctx, c, func() (v logView, _ error) {
 		if c.replica == nil {
 			return v, errIncomplete
@@ -69,7 +71,7 @@ func (c *queueCopy) viewLog(ctx context.Context, from uint64) (logView, error) {
 			v.safe = min(v.safe, from)
 		}
 		// This is asked last: another reader may meet damage at any time, and leave a gap.
-		if !c.replica.Complete() || !c.mayPass(from, v.from) {
+		if !c.replica.Complete() || !c.mayPass(from, v.from, patient) {
 			return logView{}, errIncomplete
 		}
 		return v, nil
@@ -128,7 +130,7 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 	if err != nil {
 		return stream.Batch{}, err
 	}
-	v, err := c.viewLog(ctx, r.From)
+	v, err := c.viewLog(ctx, r.From, r.Patient)
 	if err != nil {
 		return stream.Batch{}, err
 	}

@@ -193,7 +193,15 @@ func (s *shovel) streamName(queue string) string {
 // another cluster.
 func sameStream(a, b string) bool {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
-	return len(x) == 3 && len(y) == 3 && x[0] == y[0] && (x[1] == y[1] || x[2] == y[2])
+	return len(x) == 3 && len(y) == 3 && explicit(x[0]) == explicit(y[0]) && (x[1] == y[1] || x[2] == y[2])
+}
+
+// explicit spells out the default start in the first line of a streamName.
+func explicit(line string) string {
+	if rest, unnamed := strings.CutSuffix(line, ` "<nil>"`); unnamed {
+		return rest + ` "next"`
+	}
+	return line
 }
 
 // streamCursor follows the offsets of an attempt that reads a stream.
@@ -246,6 +254,9 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 // start moves on with the stream or the time replicates its offset first, or its next attempt would skip messages.
 func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
+	if _, chosen := args[stream.AwaitCopies]; !chosen && amqp.TakesResends(s.from.Server) {
+		args[stream.AwaitCopies] = true // it never comes back to an offset that it has passed
+	}
 	s.cursor = &streamCursor{name: s.streamName(queue)}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
 	if errors.Is(err, bridge.ErrSilentStream) && amqp.TakesResends(s.from.Server) {
@@ -323,7 +334,7 @@ func (s *shovel) noteGap(offset int64) {
 		return
 	}
 	s.progress.Warn("shovel has missed messages of its stream",
-		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention", due, offset-1))
+		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention and messages_lost", due, offset-1))
 }
 
 // moved advances the position by messages that have arrived.

@@ -1,0 +1,80 @@
+package mirror
+
+import (
+	"testing"
+
+	"warren/dataplane/gm"
+	"warren/metadata/state"
+)
+
+// meetDamage has a reader find that the disk has lost a message.
+func (g *rig) meetDamage(seq uint64) {
+	g.t.Helper()
+	g.sync()
+	g.must(g.store.Rot(simQueue, seq))
+	if _, _, err := g.rep.Store().Get(seq); err == nil {
+		g.t.Fatalf("message %d can be read", seq)
+	}
+	g.must(g.rep.DiskDamaged())
+}
+
+// reopen is the copy after a restart of its node.
+func (g *rig) reopen(self gm.Member) *rig {
+	g.t.Helper()
+	g.sync()
+	g.must(g.rep.Close())
+	return newRig(g.t, self, g.store)
+}
+
+// The queue went down while this copy waited for a baseline. An operator who promotes it was told how much it holds.
+func TestCopyOfAQueueThatIsDownKeepsItsMessages(t *testing.T) {
+	b2, b3 := member3("b", 2, 9), member3("b", 3, 12)
+	rejoin := func(g *rig) *rig {
+		g = g.reopen(b2)
+		g.assign(9, 1, mA, 1, mA, b2)
+		g.must(g.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mA}, {Sender: b2}}}))
+		return g
+	}
+	for name, c := range map[string]struct {
+		before func(*rig) *rig
+		held   int
+	}{
+		"it had met damage":            {func(g *rig) *rig { g.meetDamage(2); g.assign(2, 1, mA, 1, mA, mB); return g }, 2},
+		"it had just joined":           {rejoin, 3},
+		"it had joined for its repair": {func(g *rig) *rig { g.meetDamage(2); return rejoin(g) }, 2},
+	} {
+		g := newRig(t, mB, nil)
+		g.mirror(3)
+		g = c.before(g).reopen(b3)
+		g.must(g.rep.Assign(Assignment{
+			Mirrored: true, Status: Running, View: gm.View{Version: 12, Members: []gm.Member{b3}},
+			Synchronised: []bool{true}, Master: b3, Epoch: 2, LastLossEpoch: 2,
+		}))
+		g.must(g.rep.GrantsClear(12))
+		g.role(Master)
+		if held := g.rep.Store().Stats().Messages; held != c.held {
+			t.Errorf("%s: it goes on with %d messages, want %d", name, held, c.held)
+		}
+		if f := g.rep.meta.floor; f != (floor{}) {
+			t.Errorf("%s: the floor %+v keeps other copies from giving it what it lacks", name, f)
+		}
+	}
+}
+
+// The master fails before a mirror's report of damage is committed. The mirror has followed the stream, and takes over.
+func TestLastMirrorTakesOverWithItsDamage(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.meetDamage(2)
+	if report, ok := g.proposed[len(g.proposed)-1].(*state.MirrorUnsynchronised); !ok || !report.UnlessLast {
+		t.Fatalf("it proposed %+v", g.proposed)
+	}
+	g.hear(mA, pubOp(4, 4, "m4"))
+	g.assign(3, 2, mB, 1, mB)
+	g.closed(mA)
+	g.role(Master)
+	lost, more := g.rep.Losses()
+	if held := g.rep.Store().Stats().Messages; held != 3 || lost != 1 || more || !g.rep.Wants(2, 3) {
+		t.Errorf("it holds %d messages and has lost %d (perhaps more: %t), at %q", held, lost, more, g.rep.LostPositions())
+	}
+}

@@ -53,7 +53,7 @@ type Output struct {
 	First, Last uint64                // Confirmed, Nacked
 	Reply       *Reply                // Replied
 	Tag         string                // Cancelled
-	Code        protocol.Code         // Cancelled, Lettered
+	Code        protocol.Code         // Cancelled, Lettered; Confirmed: ErrDeleted if that is why
 	Letter      backingqueue.OriginID // Lettered
 }
 

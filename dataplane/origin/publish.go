@@ -176,7 +176,7 @@ func (a *Attachment) answerAll(deleted bool) {
 	for _, o := range append([]*originState(nil), a.origins...) {
 		if n := o.kept.Len(); n > 0 {
 			if last := o.base + uint64(n) - 1; deleted {
-				a.confirm(o, last)
+				a.confirmDeleted(o, last)
 			} else {
 				a.nack(o, o.base, last)
 			}
@@ -186,4 +186,13 @@ func (a *Attachment) answerAll(deleted bool) {
 	}
 	a.unsentBytes = 0
 	a.unblock()
+}
+
+// confirmDeleted marks its confirms, for a channel that has the only other copy of the messages.
+func (a *Attachment) confirmDeleted(o *originState, last uint64) {
+	from := len(a.outs)
+	a.confirm(o, last)
+	for i := from; i < len(a.outs); i++ {
+		a.outs[i].Code = protocol.ErrDeleted
+	}
 }

@@ -191,7 +191,7 @@ func (c *Channel) Flush() {
 func (c *Channel) output(p *Proxy, o *origin.Output) {
 	switch o.Kind {
 	case origin.Confirmed:
-		c.answered(p, o.First, o.Last, true)
+		c.answered(p, o.First, o.Last, o.Code != protocol.ErrDeleted || c.confirmsDeleted())
 	case origin.Nacked:
 		c.answered(p, o.First, o.Last, false)
 	case origin.Deliveries:

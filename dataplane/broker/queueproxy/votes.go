@@ -85,10 +85,14 @@ func (c *Channel) count(p *Proxy, seq uint64, ok bool) (complete, all bool) {
 	return true, !v.refused
 }
 
-// skipped counts a queue that was deleted after the message had been routed: the message is confirmed as if it had not gone there.
+// confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to
+// no queue. A shovel or link gets a refusal: it would take the confirm for an arrival, and its repeat is routed anew.
+func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
+
+// skipped counts a queue that was deleted after the message had been routed.
 func (c *Channel) skipped(seq uint64) {
 	c.mu.Lock()
-	complete, all := c.count(nil, seq, true)
+	complete, all := c.count(nil, seq, c.confirmsDeleted())
 	c.mu.Unlock()
 	if complete {
 		c.to.Confirm([]uint64{seq}, all)

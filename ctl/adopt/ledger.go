@@ -304,9 +304,24 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	}
 	if v.Account {
 		out.Queues = append(out.Queues, l.delays.rows()...)
-		out.Notes = append(out.Notes, l.delays.notes()...)
+		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished())
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]
 	}
+}
+
+// vanished explains the messages that were found, and are neither moved nor left. The source does not say which of the
+// reasons it was.
+func (l *Ledger) vanished() []string {
+	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
+		t := l.queues[name]
+		n := t.found - min(t.found, t.moved+t.left+t.hidden)
+		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.moves()
+	})
+	if len(gone) == 0 {
+		return nil
+	}
+	return []string{"messages that were found, but are neither moved nor left, expired at their source, or a limit, " +
+		"a consumer or a deletion removed them there: " + some(gone)}
 }

@@ -201,3 +201,14 @@ func (e estate) accepted(accept []string) error {
 	return fmt.Errorf("the move can lose messages or their order:\n  %s\nRemove the causes, or run the command again with --accept %s",
 		strings.Join(lines, "\n  "), strings.Join(slices.Concat(accept, missing), ","))
 }
+
+// streamsFit refuses a move of a stream whose name the other cluster has given to another type of queue. It could never
+// be compared with that, so the move would not end.
+func (e estate) streamsFit() error {
+	streams := names(e.queues, queue.isStream)
+	unfit := names(e.there, func(q queue) bool { return !q.isStream() && slices.Contains(streams, q.Name) })
+	if len(unfit) == 0 {
+		return nil
+	}
+	return fmt.Errorf("these streams are queues of another type in the other cluster; delete them there: %s", some(unfit))
+}

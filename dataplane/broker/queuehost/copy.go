@@ -325,9 +325,13 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 			return nil
 		})
 	case queue.Unused:
-		q := c.q
+		q, letters := c.q, c.process.Counters().KeptLetters
 		c.background("delete an unused queue", func(ctx context.Context) error {
-			return c.host.cfg.Clients.DeleteUnused(ctx, q)
+			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
+			if err == nil && letters > 0 && !q.Protected {
+				c.log.Warn("queue has expired, and its waiting dead letters are deleted with it", "messages", letters)
+			}
+			return err
 		})
 	}
 }

@@ -1,0 +1,22 @@
+package simulation
+
+import (
+	"testing"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+)
+
+// Dead letters that wait for their target go with a queue that expires, but not unseen.
+func TestStagedQueueExpiresWithDeadLetters(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		ch := n.channel()
+		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{
+			"x-queue-type": "quorum", "x-expires": 2000, "x-message-ttl": 1, "x-overflow": "reject-publish",
+			"x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "missing",
+		})
+		must(t, err)
+		n.store("one", "two")
+		c.logs("waiting dead letters are deleted with it.* messages=2")
+	})
+}

@@ -343,22 +343,6 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 	return r.awaitBaseline()
 }
 
-// awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, the old one says
-// from where on it had the queue's history.
-func (r *Replica) awaitBaseline() error {
-	switch {
-	case r.damaged:
-		r.meta.baseline = 0
-	case !r.meta.unreconciled:
-		r.meta.baseline = wholeHistory
-	}
-	r.meta.unreconciled, r.meta.baselineKnown, r.unknown = true, false, true
-	return r.saveMeta()
-}
-
-// wholeHistory is the first position.
-const wholeHistory = 1
-
 // DurableMoved says that the backing queue's watermark has risen. It takes effect at the next Flush.
 func (r *Replica) DurableMoved() {
 	r.drain()

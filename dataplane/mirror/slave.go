@@ -263,3 +263,19 @@ func (r *Replica) stopFollowing(why string) error {
 	}
 	return r.tell(encodeNeedPosition())
 }
+
+// awaitBaseline notes on disk that this copy does not follow the stream. Until it gets a new baseline, the old one says
+// from where on it had the queue's history.
+func (r *Replica) awaitBaseline() error {
+	switch {
+	case r.damaged:
+		r.meta.baseline = 0
+	case !r.meta.unreconciled:
+		r.meta.baseline = wholeHistory
+	}
+	r.meta.unreconciled, r.meta.baselineKnown, r.unknown = true, false, true
+	return r.saveMeta()
+}
+
+// wholeHistory is the first position.
+const wholeHistory = 1

@@ -13,6 +13,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -185,7 +186,9 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
-			err = s.old(r).oneCluster(ctx)
+			if err = s.old(r).oneCluster(ctx); amqp.Refused(err, amqp.AccessRefused) {
+				err = nil // a user who may only read can look and start; the switch asks again
+			}
 		}
 		if err != nil {
 			return report, fmt.Errorf("vhost '%s': %w", e.VHost, err)

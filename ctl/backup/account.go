@@ -167,7 +167,7 @@ func (r *restoration) noteMissing(sh *shelf) {
 	}
 	last := sh.lastWith(r.out.Backup)
 	for _, m := range missing {
-		text := fmt.Sprintf("the backup lacks messages of %s: %s", m.Name, m.Reason)
+		text := fmt.Sprintf("the backup lacks messages of %s", m)
 		if id := last[m.Name]; id != "" {
 			text += fmt.Sprintf("; restore it with --queue and --id %s", id)
 		}

@@ -53,14 +53,38 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, err := admin.BackupCluster.Ask(ctx, conn, admin.None{})
+	info, err := awaitMembers(ctx, conn)
 	if err != nil {
 		_ = conn.Close() // the first error says more
-		return nil, err
+		return nil, unanswered(err)
 	}
 	return &cluster{
 		dial: dial, info: info, idle: map[string][]Connection{info.Node: {conn}}, unreached: map[string]time.Time{}, lastAnswer: info.Node,
 	}, nil
+}
+
+// awaitMembers describes the cluster once it has a node. A new one answers before its first node has registered, and
+// there would be nobody to send requests to.
+func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, error) {
+	for {
+		info, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
+		if err != nil || len(info.Addresses) > 0 {
+			return info, err
+		}
+		if err := pause(ctx, retryPause); err != nil {
+			return info, fmt.Errorf("wait for the first node of the cluster to start: %w", err)
+		}
+	}
+}
+
+// ErrConnection marks an error that is not a node's answer.
+var ErrConnection = errors.New("the cluster does not answer")
+
+func unanswered(err error) error {
+	if err == nil || errors.As(err, new(*admin.Error)) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrConnection, err)
 }
 
 func (c *cluster) close() {
@@ -197,7 +221,7 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 
 // anywhere runs a request that every node can answer, until one does.
 func (c *cluster) anywhere(ctx context.Context, r request) error {
-	return retry(ctx, func() error {
+	return unanswered(retry(ctx, func() error {
 		// A node that has fallen silent is found out by a short request.
 		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
@@ -207,7 +231,7 @@ func (c *cluster) anywhere(ctx context.Context, r request) error {
 			return err
 		}
 		return c.through(ctx, slowTimeout, r)
-	})
+	}))
 }
 
 // queues lists the durable queues, with every change that was made before the call.

@@ -88,6 +88,8 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 		r.note("%s has got other messages meanwhile: skip", q.Name)
 	case alone:
 		return errOvertaken
+	case r.IfNotEmpty == Replace:
+		return errUnpurged
 	default:
 		return admin.Errorf(admin.CodeRefused, "it has %d messages; say what to do with --if-not-empty", p.Messages)
 	}

@@ -34,8 +34,6 @@ func (r *restoration) foreseeLimits(ctx context.Context) error {
 
 // checkRoom refuses to append to a queue whose own messages would be pushed out: no backup has those.
 func (r *restoration) checkRoom(ctx context.Context) error {
-	const cure = "raise the limit, or use --queue with --to-queue, or --if-not-empty replace; " +
-		"--allow-overflow accepts the loss"
 	if r.AllowOverflow {
 		return nil
 	}
@@ -43,13 +41,12 @@ func (r *restoration) checkRoom(ctx context.Context) error {
 		if err := r.checkRoomForRest(ctx, q); err != nil {
 			return err
 		}
-		if r.IfNotEmpty != Append || q.occupied == 0 {
+		if r.choice(q) != Append || q.occupied == 0 {
 			continue
 		}
 		now := r.records[q.Name]
 		if now.MaxLength != nil && int64(q.occupied+q.readable()) > *now.MaxLength {
-			r.refuse(q, "the backup's %d messages would push its own %d out, since its max-length is %d; %s",
-				q.readable(), q.occupied, *now.MaxLength, cure)
+			r.lacksRoom(q, "max-length", *now.MaxLength)
 			continue
 		}
 		if now.MaxBytes == nil {
@@ -60,11 +57,22 @@ func (r *restoration) checkRoom(ctx context.Context) error {
 		}
 		bytes := q.contents.bytes + overheadOf(now.Type)*int64(q.occupied+q.readable())
 		if q.bytes+bytes > *now.MaxBytes {
-			r.refuse(q, "the backup's %d messages would push its own %d out, since its max-length-bytes is %d; %s",
-				q.readable(), q.occupied, *now.MaxBytes, cure)
+			r.lacksRoom(q, "max-length-bytes", *now.MaxBytes)
 		}
 	}
 	return nil
+}
+
+// lacksRoom leaves a queue as it is. A spared one keeps the restore unfinished: a new restore would purge it.
+func (r *restoration) lacksRoom(q *destination, key string, limit int64) {
+	reason := fmt.Sprintf("the backup's %d messages would push its own %d out, since its %s is %d",
+		q.readable(), q.occupied, key, limit)
+	if q.spared && !state.IsHistoryQueue(q.Name.Name) {
+		r.holdBack(q, reason+"; raise its length limit, or consume its messages; --allow-overflow accepts the loss")
+		return
+	}
+	r.refuse(q, "%s; raise the limit, or use --queue with --to-queue, or --if-not-empty replace; "+
+		"--allow-overflow accepts the loss", reason)
 }
 
 // checkRoomForRest gives a queue up that has got messages of others since an earlier attempt, if the rest of the backup

@@ -24,6 +24,11 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.list(ctx); err != nil {
 		return err
 	}
+	if !r.out.Resumed {
+		for _, record := range r.records {
+			r.run.Newest = max(r.run.Newest, record.ID)
+		}
+	}
 	if err := r.checkNewName(); err != nil {
 		return err
 	}
@@ -160,9 +165,12 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 		if q.occupied == 0 {
 			continue
 		}
-		if q.id <= r.run.Counted && r.IfNotEmpty != Replace {
+		if q.id <= r.run.Counted {
 			q.skipped = true
 			r.note("%s was restored and counted by the earlier attempt, and has %d messages now", q.Name, q.occupied)
+			continue
+		}
+		if r.IfNotEmpty == Replace && r.out.Resumed && r.spare(q) {
 			continue
 		}
 		if r.IfNotEmpty == Refuse {
@@ -177,9 +185,35 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
-// purges reports whether the restore is going to drop the messages that a queue has.
+// spare reports whether a repeat with replace must keep the messages of a queue that does not know the run. They may
+// have been published since the first attempt.
+func (r *restoration) spare(q *destination) bool {
+	renewed := q.id > r.run.Newest || r.records[q.Name].LossEpoch > 0
+	switch {
+	case renewed && q.turn == 0: // else the messages may be those of another restore
+		q.spared = true
+		r.note("%s is newer than the earlier attempt, or has lost its messages once, so --if-not-empty has no effect "+
+			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.occupied)
+	case r.run.Replaced:
+		q.failure = errUnpurged
+		r.announce(fmt.Sprintf("%s gets no message: %v", q.Name, q.failure))
+	default:
+		return false
+	}
+	return true
+}
+
+// choice is IfNotEmpty as it holds for a queue.
+func (r *restoration) choice(q *destination) IfNotEmpty {
+	if q.spared {
+		return Append
+	}
+	return r.IfNotEmpty
+}
+
+// purges reports whether the restore is going to drop the messages that a queue has. A repeat drops none unseen.
 func (r *restoration) purges(q *destination) bool {
-	return r.IfNotEmpty == Replace && (q.occupied > 0 || q.unknown)
+	return r.choice(q) == Replace && (q.occupied > 0 || q.unknown && !r.out.Resumed)
 }
 
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.

@@ -189,7 +189,7 @@ func fits(to admin.BackupReached, senders map[*destination]uint64) bool {
 
 // holdBack leaves a restore that has begun in the queue unfinished, so that it can go on later.
 func (r *restoration) holdBack(q *destination, reason string) {
-	if !q.earlier.Begun {
+	if !q.earlier.Begun && !q.spared {
 		r.refuse(q, "%s", reason)
 		return
 	}

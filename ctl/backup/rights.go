@@ -20,10 +20,10 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	for _, grant := range catalog.Grants(absent, present, related, r.out.Resumed) {
 		r.tell("%s", grant)
 	}
-	surplus, known := catalog.SurplusPermission(all, r.wanted, present)
+	whole := len(r.VHosts) == 0 && len(b.VHosts) == 0
+	surplus, known := catalog.SurplusPermission(all, r.wanted, present, whole)
 	surplus = surplus && r.Queue == ""
 	r.revokes = surplus && known && b.Cluster != own.ID
-	whole := len(r.VHosts) == 0 && len(b.VHosts) == 0
 	switch {
 	case r.rehearsal:
 	case r.revokes:

@@ -34,6 +34,8 @@ var (
 		"the queue has lost its progress: another restore has replaced its messages, or it lost all copies")
 	errOvertaken = admin.Errorf(admin.CodeRefused,
 		"another restore has come first since this one looked at the queue; its messages are not counted here")
+	errUnpurged = admin.Errorf(admin.CodeRefused, "it has messages that may have been published since the earlier attempt, "+
+		"so replace does not purge it; purge it yourself, or keep them with --if-not-empty append")
 	errDown = errors.New("the queue is down")
 )
 
@@ -64,6 +66,7 @@ type destination struct {
 	rules    admin.BackupQueue // its limits once the definitions are restored
 	contents *contents         // nil until its messages in the backup are read ahead
 	unknown  bool              // it did not say whether it has any
+	spared   bool              // its messages came after the first attempt, so replace does not purge them
 	skipped  bool              // it is left as it is
 	refusal  string            // why, unless the operator has asked for it
 

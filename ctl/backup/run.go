@@ -26,6 +26,10 @@ type runRecord struct {
 	// Counted is not 0 once all queues were found whole, and may have forgotten the run. It is the highest of their IDs: a
 	// queue with a higher one was declared later.
 	Counted uint64 `json:"counted,string,omitempty"`
+	// Newest is the highest ID of the queues that the cluster had before the first attempt.
+	Newest uint64 `json:"newest,string,omitempty"`
+	// Replaced is set once an attempt has begun with --if-not-empty replace.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // run is a restore over all its attempts.
@@ -150,6 +154,7 @@ func (r *restoration) consider(p info.Parameter) error {
 	case here && !r.out.Resumed && (r.ID == "" || r.ID == b.ID):
 		r.out.Backup, r.out.Resumed = b, true
 		r.run.Run, r.run.Counted = record.Run, record.Counted
+		r.run.Newest, r.run.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
 		r.run.superseded = append(r.run.superseded, p.Name)
 	default:
@@ -180,6 +185,7 @@ func (r *restoration) clearGlobal(ctx context.Context, name string) error {
 }
 
 func (r *restoration) begin(ctx context.Context) error {
+	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
 	for _, name := range r.run.superseded {
 		if err := r.clearGlobal(ctx, name); err != nil {
 			return fmt.Errorf("give up an unfinished restore of another backup: %w", err)

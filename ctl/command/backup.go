@@ -122,6 +122,8 @@ func (c *backupCall) failure(err error) error {
 		return errorf(exitDataErr, "%v", err)
 	case errors.As(err, &notEmpty), errors.Is(err, scratch.ErrNoRoom):
 		return errorf(exitUnavailable, "%v", err)
+	case errors.Is(err, backup.ErrConnection) && !errors.As(err, new(*unreachableError)):
+		return errorf(exitUnavailable, "%v", err)
 	case errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*unreachableError)):
 		return errorf(exitDataErr, "%v", err)
 	}

@@ -88,7 +88,7 @@ func (c *backupCall) sayCreated(b *backup.Created) error {
 	}
 	lines := []string{fmt.Sprintf("backup %s lacks messages of these queues:", b.ID)}
 	for _, m := range b.Missing {
-		lines = append(lines, fmt.Sprintf("%s: %s", m.Name, m.Reason))
+		lines = append(lines, m.String())
 	}
 	return errorf(exitUnavailable, "%s", strings.Join(lines, "\n"))
 }
@@ -151,7 +151,9 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 		delete(faults, q.Name)
 	}
 	for _, m := range b.Missing {
-		if _, left := faults[m.Name]; left {
+		if m.Nameless() {
+			print(c.env.Stderr, fmt.Sprintf("The backup lacks messages of %s\n", m))
+		} else if _, left := faults[m.Name]; left {
 			err = errors.Join(err, rows.Row([]any{m.VHost, m.Name.Name, "", 0, m.Reason}))
 		}
 	}

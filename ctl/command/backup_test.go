@@ -7,8 +7,49 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"warren/ctl/backup/archive"
 )
+
+// dyingNode is one whose connection breaks at the first request.
+type dyingNode struct{ Client }
+
+func (dyingNode) Call(context.Context, string, any, func(any) error) error { return syscall.ECONNRESET }
+func (dyingNode) Close() error                                             { return nil }
+
+func runBackup(t *testing.T, args ...string) (status int, stdout, stderr string) {
+	var out, errs bytes.Buffer
+	env := Env{
+		Stdout: &out, Stderr: &errs, Getenv: func(string) string { return "" }, Hostname: func() (string, error) { return "here", nil },
+		Dial: func(context.Context, Target) (Client, error) { return dyingNode{}, nil },
+	}
+	status = Main(t.Context(), append([]string{"warren", "backup"}, args...), env, nil)
+	return status, out.String(), errs.String()
+}
+
+func TestBackupTakesABrokenConnectionForAnUnreachableCluster(t *testing.T) {
+	if status, _, said := runBackup(t, "create", t.TempDir()); status != exitUnavailable {
+		t.Errorf("exit status %d and %s", status, said)
+	}
+}
+
+func TestBackupListsNoRowForUnknownQueues(t *testing.T) {
+	dir, err := archive.OpenForWriting(t.TempDir(), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unknown := archive.Missing{Name: archive.Name{Name: "number 12 or higher"}, Reason: "there may be newer queues"}
+	b := &archive.Backup{ID: "20261225T210044Z", Missing: []archive.Missing{unknown}}
+	if err := errors.Join(dir.Commit(b), dir.Close()); err != nil {
+		t.Fatal(err)
+	}
+	status, rows, said := runBackup(t, "list", dir.Path(), "--id", b.ID)
+	if status != exitOK || strings.Contains(rows, "number") || !strings.Contains(said, "any queue that is newer") {
+		t.Errorf("exit status %d, the rows %q, and %q", status, rows, said)
+	}
+}
 
 func TestBackupCommandLines(t *testing.T) {
 	root := t.TempDir()

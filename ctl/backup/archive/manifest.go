@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -121,6 +122,17 @@ type Missing struct {
 	Reason string  `json:"reason"`
 }
 
+// Nameless reports whether m stands for queues that the metadata do not know. Its Name then has their IDs.
+func (m Missing) Nameless() bool { return m.VHost == "" }
+
+// String names what is missing, and says why.
+func (m Missing) String() string {
+	if m.Nameless() {
+		return fmt.Sprintf("any queue that is newer than the backup's metadata (%s): %s", m.Name.Name, m.Reason)
+	}
+	return fmt.Sprintf("%s: %s", m.Name, m.Reason)
+}
+
 // Queue is the messages of a queue.
 type Queue struct {
 	Name
@@ -129,9 +141,18 @@ type Queue struct {
 	ID    uint64  `json:"id"`
 	Term  string  `json:"term,omitempty"` // see admin.BackupQueue
 	Moves bool    `json:"moves,omitempty"`
+	// LossEpoch is the epoch of the queue's last promotion with loss; 0: none, or a release before 0.3 wrote this.
+	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue
+}
+
+// epoch is one that the queue had reached at the time of the backup. A term begins with it.
+func (q *Queue) epoch() uint64 {
+	first, _, _ := strings.Cut(q.Term, " ")
+	epoch, _ := strconv.ParseUint(first, 10, 64) // a backup from data directories has no term
+	return max(epoch, q.LossEpoch)
 }
 
 // Messages is how many messages the queue has.

@@ -96,6 +96,18 @@ type series struct {
 	whole map[uint64]bool
 	// partly are those of which one of them has only some messages.
 	partly map[uint64]bool
+	// lost has the epoch of the last promotion with loss that they know of each queue.
+	lost map[uint64]uint64
+}
+
+// passLoss takes a queue for another if it has lost messages since q: later backups cannot stand in for q.
+func (s *series) passLoss(q *Queue) {
+	if s.lost[q.ID] > q.epoch() {
+		delete(s.whole, q.ID)
+		delete(s.partly, q.ID)
+		delete(s.lost, q.ID)
+	}
+	s.lost[q.ID] = max(s.lost[q.ID], q.LossEpoch)
 }
 
 // choose decides which backups go, and returns the data files that stay.
@@ -131,7 +143,7 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 		}
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
-			all[key] = &series{whole: map[uint64]bool{}, partly: map[uint64]bool{}}
+			all[key] = &series{whole: map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}}
 		}
 		if !d.stays(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)
@@ -158,6 +170,7 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	var last []Name
 	for i := range b.Queues {
 		q := &b.Queues[i]
+		s.passLoss(q)
 		if s.whole[q.ID] && !recent {
 			continue
 		}

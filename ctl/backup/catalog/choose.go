@@ -196,11 +196,12 @@ func KeepsDefaultUser(wanted, present []Object) bool {
 }
 
 // SurplusPermission reports whether guest has the permission in "/" that every new cluster gives it, although the
-// wanted objects have that virtual host without it. known says whether the backup, all, has the user at all.
-func SurplusPermission(all, wanted, present []Object) (surplus, known bool) {
+// wanted objects lack it, and have that virtual host or are a whole cluster's. known says whether the backup, all, has
+// the user at all.
+func SurplusPermission(all, wanted, present []Object, whole bool) (surplus, known bool) {
 	permits := func(o Object) bool { return o.Kind == Permission && o.VHost == "/" && o.Name == defaultUser }
-	surplus = slices.ContainsFunc(wanted, func(o Object) bool { return o.Kind == VHost && o.VHost == "/" }) &&
-		!slices.ContainsFunc(wanted, permits) &&
+	covered := whole || slices.ContainsFunc(wanted, func(o Object) bool { return o.Kind == VHost && o.VHost == "/" })
+	surplus = covered && !slices.ContainsFunc(wanted, permits) &&
 		slices.ContainsFunc(present, func(o Object) bool { return permits(o) && isDefault(o) })
 	return surplus, slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && o.Name == defaultUser })
 }

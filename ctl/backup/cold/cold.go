@@ -124,7 +124,10 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	})
 	proof := newEvidence(nodes)
 	for i, record := range queues {
-		q := archive.Queue{Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves}
+		q := archive.Queue{
+			Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves,
+			LossEpoch: record.LossEpoch,
+		}
 		lacks, err := copyQueue(ctx, w, proof, &q)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)

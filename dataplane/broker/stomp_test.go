@@ -162,6 +162,21 @@ func TestSTOMPAcknowledgements(t *testing.T) {
 	})
 }
 
+func TestSTOMPSubscriptionsWithTheSameIDSettleApart(t *testing.T) {
+	withSTOMP(t, "", func(t *testing.T, m *member) {
+		s := m.stomp()
+		s.put("/queue/a", "1", "2")
+		s.put("/queue/b", "3")
+		first := s.on("/queue/a", "id", "1", "ack", "client-individual").gets("1", "2")
+		s.must("UNSUBSCRIBE", "", "id", "1")
+		s.settle("ACK", s.on("/queue/b", "id", "1", "ack", "client").gets("3")[0])
+		s.settle("ACK", first[1])
+		s.must("DISCONNECT", "")
+		m.client().empties("a", "1")
+		m.client().empties("b")
+	})
+}
+
 func TestSTOMPTransactions(t *testing.T) {
 	withSTOMP(t, "", func(t *testing.T, m *member) {
 		c := m.client().declare("results", roomForOne)

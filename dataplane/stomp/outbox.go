@@ -2,6 +2,7 @@ package stomp
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type outbox struct {
 	closed        bool
 	beat          time.Duration // after which an idle writer sends a heart-beat; 0: never
 	subscriptions map[string]*subscription
-	held          map[string]*holding // by consumer tag
+	held          map[string][]*holding // by consumer tag, which a later subscription may use again
 	deliveries    uint64
 	published     uint64
 	unconfirmed   map[uint64]unconfirmed
@@ -64,7 +65,7 @@ type outcome struct{ open, refused int }
 
 func (o *outbox) init(maxUnconfirmed int) {
 	o.wake, o.changed, o.maxUnconfirmed = make(chan struct{}, 1), make(chan struct{}, 1), maxUnconfirmed
-	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string]*holding{}, map[uint64]unconfirmed{}
+	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string][]*holding{}, map[uint64]unconfirmed{}
 }
 
 func signal(c chan<- struct{}) {
@@ -212,9 +213,32 @@ func (o *outbox) remove(s *subscription) {
 
 // forgetSettled needs the lock.
 func (o *outbox) forgetSettled(tag string) {
-	if h := o.held[tag]; h != nil && h.Len() == 0 && o.subscriptions[tag] == nil {
+	s := o.subscriptions[tag]
+	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *holding) bool { return h.Len() == 0 && (s == nil || s.holding != h) })
+	if len(o.held[tag]) == 0 {
 		delete(o.held, tag)
 	}
+}
+
+// holdings needs the lock.
+func (o *outbox) holdings(yield func(*holding) bool) {
+	for _, all := range o.held {
+		for _, h := range all {
+			if !yield(h) {
+				return
+			}
+		}
+	}
+}
+
+// holder is the holding that has a delivery; nil if none has. It needs the lock.
+func (o *outbox) holder(tag string, delivery uint64) *holding {
+	for _, h := range o.held[tag] {
+		if h.Has(delivery) {
+			return h
+		}
+	}
+	return nil
 }
 
 // Deliver implements door.Sink.
@@ -239,13 +263,11 @@ func (o *outbox) deliver(s *subscription, d *door.Delivery) {
 	}
 	o.deliveries++
 	if s.mode != ackAuto {
-		h := o.held[s.tag]
-		if h == nil {
-			h = &holding{}
-			o.held[s.tag] = h
+		if s.holding == nil {
+			s.holding = &holding{cumulative: s.mode == ackCumulative}
+			o.held[s.tag] = append(o.held[s.tag], s.holding)
 		}
-		h.cumulative = s.mode == ackCumulative
-		h.Add(o.deliveries, d.Token)
+		s.holding.Add(o.deliveries, d.Token)
 	}
 	o.items = append(o.items, item{to: s, number: o.deliveries, redelivered: d.Redelivered, message: d.Message})
 	signal(o.wake)
@@ -284,7 +306,7 @@ func (o *outbox) knows(tag string) bool {
 func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	h := o.held[tag]
+	h := o.holder(tag, delivery)
 	if h == nil {
 		return nil
 	}
@@ -301,15 +323,15 @@ func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 func (o *outbox) check(settlements []settlement) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	settled, upTo := map[uint64]bool{}, map[string]uint64{}
+	settled, upTo := map[uint64]bool{}, map[*holding]uint64{}
 	for _, s := range settlements {
-		h := o.held[s.tag]
-		if h == nil || !h.Has(s.delivery) || settled[s.delivery] || s.delivery <= upTo[s.tag] {
+		h := o.holder(s.tag, s.delivery)
+		if h == nil || settled[s.delivery] || s.delivery <= upTo[h] {
 			return s.unknown()
 		}
 		settled[s.delivery] = true
 		if h.cumulative {
-			upTo[s.tag] = s.delivery
+			upTo[h] = s.delivery
 		}
 	}
 	return nil
@@ -319,7 +341,7 @@ func (o *outbox) check(settlements []settlement) error {
 func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, h := range o.held {
+	for h := range o.holdings {
 		ages = h.Look(now, ages)
 	}
 	return ages
@@ -338,7 +360,7 @@ func (o *outbox) Describe() info.Channel {
 	defer o.mu.Unlock()
 	d := o.shown
 	d.Confirm, d.Unconfirmed, d.Consumers = o.published > 0, uint64(len(o.unconfirmed)), uint64(len(o.subscriptions))
-	for _, h := range o.held {
+	for h := range o.holdings {
 		d.Unacknowledged += uint64(h.Len())
 	}
 	return d

@@ -33,6 +33,7 @@ type subscription struct {
 	// Under the outbox's lock.
 	starting  bool            // its receipt is not queued yet
 	held      []door.Delivery // that came before it
+	holding   *holding        // nil until it has something to settle
 	cancelled bool            // by the broker, while it was starting
 }
 

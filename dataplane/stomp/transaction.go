@@ -79,7 +79,7 @@ func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
 // spoil notes that a frame has got an ERROR. A client need not wait for answers before its COMMIT, so the rest of that
 // frame's transaction must not be carried out.
 func (c *conn) spoil(f *frame) {
-	if tx, _ := c.transactionOf(f); tx != nil && (f.command == "SEND" || f.command == "ACK" || f.command == "NACK") {
+	if tx, _ := c.transactionOf(f); tx != nil && f.command != "BEGIN" {
 		tx.refused++
 	}
 }

@@ -189,6 +189,8 @@ func (c *termConverter) special(key string, t term) bool {
 		c.add(key, t, formatters[first])
 	case (strings.HasSuffix(key, ".ip") || key == "log.syslog.host") && hostOf(t) != "":
 		c.add(key, t, hostOf(t))
+	case key == "web_stomp.tcp" && empty:
+		c.add(key+".listener", t, "none")
 	case key == "management.cors.allow_origins" && empty:
 		c.replace(key)
 	case key == "default_pass" && empty: // Erlang's other way to write ""

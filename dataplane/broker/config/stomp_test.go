@@ -18,6 +18,7 @@ func TestSTOMPPorts(t *testing.T) {
 		{"a.conf", "warren.witness = true\nstomp.listeners.tcp.1 = 1", info.PluginWebSTOMP, ""},
 		{"a.conf", "stomp.listeners.tcp.1 = 127.0.0.1:1\nweb_stomp.tcp.ip = ::1", info.PluginWebSTOMP, "stomp 127.0.0.1:1;http/web-stomp [::1]:15674;"},
 		{"a.conf", certificate + "stomp.listeners.ssl.1 = 2\nweb_stomp.ssl.port = 3", "", "stomp/ssl :2;https/web-stomp :3;"},
+		{"advanced.config", `[{rabbitmq_stomp, [{tcp_listeners, []}]}, {rabbitmq_web_stomp, [{tcp_config, []}]}].`, info.PluginWebSTOMP, ""},
 		{"advanced.config", `[{rabbitmq_stomp, [{tcp_listeners, [{"127.0.0.1", 4}]}]}, {rabbitmq_web_stomp, [{tcp_config, [{port, 5}]}]}].`,
 			info.PluginWebSTOMP, "stomp 127.0.0.1:4;http/web-stomp :5;"},
 	} {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"warren/metadata/raftstore"
@@ -35,6 +36,46 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 		n.Accounts.ForgetApprovals()
 	}
 	return nil
+}
+
+// stallGuard holds back what clients have sent to a node that stood still. Meanwhile the node may have been declared
+// down, and then the commands that took rights away have returned without it.
+type stallGuard struct {
+	inc     *incarnation
+	turn    chan struct{} // held by the one client that asks for all
+	checked atomic.Int64  // when the incarnation was last known to be up, by the detector's clock
+}
+
+// askAgain is the pause between two questions to a leader that does not answer.
+const askAgain = 100 * time.Millisecond
+
+// await returns when the incarnation is known to have outlasted its last stall, or when ctx ends. If it was declared
+// down, its clients are about to be closed.
+func (g *stallGuard) await(ctx context.Context) {
+	n := g.inc.node
+	for woke := n.detector.AwakeSince(); g.checked.Load() < int64(woke) && ctx.Err() == nil; {
+		select {
+		case g.turn <- struct{}{}:
+			g.ask(ctx, woke)
+			<-g.turn
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (g *stallGuard) ask(ctx context.Context, woke time.Duration) {
+	if g.checked.Load() >= int64(woke) {
+		return
+	}
+	n := g.inc.node
+	if asked := n.detector.Now(); n.meta.CatchUp(ctx) == nil && (sessionNode{g.inc}).Up(g.inc.self) {
+		g.checked.Store(int64(asked))
+		return
+	}
+	select {
+	case <-time.After(askAgain):
+	case <-ctx.Done():
+	}
 }
 
 // proposeForUser proposes what this node has authorised. The leader refuses it if the node has been declared down.

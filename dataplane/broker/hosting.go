@@ -195,6 +195,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.Logger = logcategory.Connection.Of(inc.log)
 	server.Version, server.UnfinishedBytes = n.cfg.Version, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
+	server.AwaitAwake = (&stallGuard{inc: inc, turn: make(chan struct{}, 1)}).await
 	server.CheckCertificate = n.listeners.CheckCertificate
 	server.ClusterName = func() (name string) {
 		n.meta.View(func(s *state.State) { name = s.ClusterName() })

@@ -77,7 +77,11 @@ func (c *Client) Read(b []byte) (int, error) {
 		c.waiting.Store(time.Now().UnixMilli())
 		defer c.waiting.Store(0)
 	}
-	return c.Socket.Read(b)
+	n, err := c.Socket.Read(b)
+	if await := c.door.cfg.AwaitAwake; await != nil && n > 0 {
+		await(c.Context)
+	}
+	return n, err
 }
 
 // upgrader is a connection that begins with the request for a WebSocket.

@@ -87,6 +87,7 @@ type Detector struct {
 	applied  uint64        // the index of the last command that it has taken
 	taken    chan struct{} // closed and replaced at each command
 
+	stalls stalls
 	events sync.Mutex // one event at a time
 }
 
@@ -103,6 +104,7 @@ func New(cfg Config) *Detector {
 	core.end(cfg.Self, cfg.Before)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
 		work: make(chan func(context.Context), 64), closing: map[state.Place]bool{}, heard: make(chan struct{}), taken: make(chan struct{})}
+	d.stalls.ticked.Store(int64(cfg.Clock()))
 	d.time.ahead.Store(cfg.Time - cfg.Clock().Milliseconds())
 	return d
 }
@@ -137,6 +139,7 @@ func (d *Detector) start(fn func(context.Context)) bool {
 
 func (d *Detector) tick() {
 	now := d.cfg.Clock()
+	d.noteTick(now)
 	leads := d.cfg.Raft.IsLeader()
 	voters := d.cfg.Raft.Voters()
 	_, term := d.cfg.Raft.Leader()

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"strings"
 	"testing"
 
 	"warren/integration/cluster"
@@ -16,6 +17,9 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
 	c.Ctl(2, "suspend_listeners")
 	cluster.Eventually(t, hang, "the gate counts on node 3", func() bool { return gate().Code == 0 })
+	if r := gate(); !strings.Contains(r.Stderr, "not checked: whether the disk of "+c.Name(2)) {
+		t.Errorf("the gate does not say that the disks of older nodes are unknown: %+v", r)
+	}
 	c.Ctl(3, "suspend_listeners")
 	refusedWith(t, gate(), 69, "no node would serve clients")
 }

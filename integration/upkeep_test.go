@@ -42,3 +42,33 @@ func TestExpiredPapers(t *testing.T) {
 		t.Errorf("check-config exits with %d: %s", check.ProcessState.ExitCode(), said)
 	}
 }
+
+// A node whose own certificate is valid still cannot serve if the authority behind it has expired, or is another one.
+func TestCheckConfigVerifiesAuthorities(t *testing.T) {
+	t.Parallel()
+	old := newAuthority(t, "old")
+	expired := old.issue("node")
+	old.cert.NotAfter = time.Now().Add(-time.Minute)
+	old.write("ca.pem", "CERTIFICATE", old.sign(old.cert, old.key))
+	good := newAuthority(t, "ours").issue("node")
+	betweenNodes := func(authority, cert, key string) string {
+		return "warren.internode.tls.cacertfile = " + authority + "\nwarren.internode.tls.certfile = " + cert +
+			"\nwarren.internode.tls.keyfile = " + key + "\n"
+	}
+	h := cluster.PrepareHosts(t, 1)
+	for _, tc := range []struct {
+		config, want string
+		status       int
+	}{
+		{betweenNodes(good.CA, good.Cert, good.Key), "is valid", 0},
+		{betweenNodes(expired.CA, expired.Cert, expired.Key), "the tools would refuse", 78},
+		{betweenNodes(good.CA, expired.Cert, expired.Key), "the tools would refuse", 78},
+	} {
+		h.SetConfig(1, tc.config)
+		check := h.Command(1, "warren check-config --data "+h.DataDir(1))
+		said, _ := check.CombinedOutput()
+		if check.ProcessState.ExitCode() != tc.status || !strings.Contains(string(said), tc.want) {
+			t.Errorf("with %s, check-config exits with %d: %s", tc.config, check.ProcessState.ExitCode(), said)
+		}
+	}
+}

@@ -59,4 +59,6 @@ type StopOutcome struct {
 	Unsafe     []string `msgpack:"unsafe" json:"-"`
 	Lasting    []string `msgpack:"lasting" json:"-"`
 	Replicated []string `msgpack:"replicated" json:"-"`
+	// Unchecked says in clauses what the forecast has assumed to be well, and could not find out.
+	Unchecked []string `msgpack:"unchecked,omitempty" json:"unchecked,omitempty"`
 }

@@ -103,6 +103,8 @@ type Critical struct {
 	Cluster []string `msgpack:"cluster,omitempty"`
 	// Unmirrored says what the stop costs the queues that are meant to have one copy. That does not forbid it.
 	Unmirrored []string `msgpack:"unmirrored,omitempty"`
+	// Unchecked says in clauses what could not be found out. That does not forbid the stop.
+	Unchecked []string `msgpack:"unchecked,omitempty"`
 	// Counted: the node has counted the cluster's votes. One of an earlier version has not.
 	Counted bool `msgpack:"counted,omitempty"`
 }

@@ -7,6 +7,15 @@ const Refusals List[None, Refusal] = "refusals"
 // DiskFault has the node make a small synced write now, and says why it could not.
 const DiskFault Query[None, Fault] = "disk_fault"
 
+// TryLinks has the node open a new connection to each member that it hears, and lists those that failed.
+const TryLinks List[None, LinkFault] = "try_links"
+
+// LinkFault is why no new connection to a node could be made.
+type LinkFault struct {
+	Node string `msgpack:"node"`
+	Text string `msgpack:"text"`
+}
+
 // Fault is what has gone wrong; its Text is empty if nothing has.
 type Fault struct {
 	Text string `msgpack:"text"`

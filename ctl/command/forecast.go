@@ -22,7 +22,14 @@ func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (a
 		c.warn("the node runs an older version, which cannot say what this step costs")
 		return outcome, nil
 	}
+	c.warnOfUnchecked(outcome.Unchecked)
 	return outcome, err
+}
+
+func (c *call) warnOfUnchecked(unchecked []string) {
+	if len(unchecked) > 0 {
+		c.warn("not checked: " + clauses(unchecked))
+	}
 }
 
 // drain never refuses, since it takes no copy away and a stop of the whole cluster begins with it. It says what follows.

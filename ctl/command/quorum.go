@@ -296,7 +296,7 @@ func awaitUncritical(request admin.Query[admin.None, admin.Critical], timeUp str
 		case err == nil && last.Alone:
 			return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
 		case err == nil:
-			c.warnOfUnmirrored(last)
+			c.warnDespiteApproval(last)
 		}
 		return err
 	})
@@ -306,7 +306,8 @@ func (c *call) ifStopped(costs []string) string {
 	return fmt.Sprintf("If node %s is stopped now, %s", c.node, clauses(costs))
 }
 
-func (c *call) warnOfUnmirrored(v health.Verdict) {
+func (c *call) warnDespiteApproval(v health.Verdict) {
+	c.warnOfUnchecked(v.Unchecked)
 	if len(v.Unmirrored) > 0 {
 		c.warn("some queues have their only copy on this node. " + c.ifStopped(v.Unmirrored))
 	}
@@ -340,7 +341,7 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 		case verdict.Alone:
 			return c.passed("Target node seems to be the only one in a single node cluster, the check does not apply")
 		case verdict.Safe():
-			c.warnOfUnmirrored(verdict)
+			c.warnDespiteApproval(verdict)
 			return c.passed(fmt.Sprintf(words.none, c.node))
 		}
 		var lines []string

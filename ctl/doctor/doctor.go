@@ -51,6 +51,8 @@ type Report struct {
 	Status       admin.NodeStatus
 	Refusals     []admin.Refusal
 	DiskFault    string // why a test write has just failed
+	DiskUntried  bool   // its version makes no test write
+	LinkFaults   []admin.LinkFault
 	Certificates []admin.Certificate
 	Lists        []admin.RevocationList
 	Shovels      []info.Shovel
@@ -59,7 +61,7 @@ type Report struct {
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
-	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "alarm",
+	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links", "alarm",
 	"clients_refused", "adoption_refusing", "vhost_full", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
@@ -75,6 +77,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.majority()
 	e.nodes()
 	e.disks()
+	e.newLinks()
 	e.alarms()
 	e.refusals()
 	e.fullVHosts()

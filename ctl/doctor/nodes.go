@@ -244,14 +244,44 @@ func (e *examination) absent(n info.Node) {
 
 // partitions finds the nodes that answer the node that examines, but not n.
 func (e *examination) partitions(n info.Node, k admin.Knowledge) {
+	if k.Stale && (k.Cause != "" || k.Age < 0) { // it has a trouble of its own, or is starting
+		return
+	}
 	for _, silence := range k.Unreachable {
-		if _, answers := e.Reports[silence.Node]; answers && !k.Stale {
+		if _, answers := e.Reports[silence.Node]; answers {
 			e.add(admin.Finding{
 				Kind: "partition", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " cannot reach " + silence.Node,
 				Cause: "Both run, but there has been no answer for " + admin.Span(silence.For) + ". Queues with copies on both may stall.",
 				Cure:  "Mend the network between the two.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
 			})
 		}
+	}
+}
+
+// newLinks finds the nodes that have their links, and could not make them again.
+func (e *examination) newLinks() {
+	for _, n := range e.Cluster.Nodes {
+		var peers []string
+		var reason string
+		for _, fault := range e.Reports[n.Name].LinkFaults {
+			if _, answers := e.Reports[fault.Node]; answers {
+				peers, reason = append(peers, fault.Node), fault.Text
+			}
+		}
+		if len(peers) == 0 {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "no_new_links", Severity: admin.SeverityWarning, Node: n.Name,
+			Summary: n.Name + " cannot open new connections to " + strings.Join(peers, " and "),
+			Cause:   "The present links work, but the next election or restart may fail.",
+			Cure:    "Give all nodes the same cookie and valid certificates, and check the firewall. Stop no other node before.",
+			Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+		}
+		if !e.Limited { // the error has addresses
+			f.Cause += " The node says: " + reason + "."
+		}
+		e.add(f)
 	}
 }
 

@@ -7,16 +7,18 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/health"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
 // queueTroubles are the queues by what is wrong with them.
-type queueTroubles struct{ down, refusing, lost, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects }
+type queueTroubles struct{ down, refusing, heldUp, lost, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects }
 
 func (e *examination) queues() {
 	var t queueTroubles
 	several := len(e.nodesThat(func(n info.Node) bool { return !n.Witness })) > 1
+	known := e.knowledgeOfNodes()
 	for _, q := range e.Outlook.Queues {
 		figures := e.Figures[q.ID]
 		if figures.Lost > 0 || figures.LostMore {
@@ -26,9 +28,11 @@ func (e *examination) queues() {
 			t.recovered.add(q.Vhost, q.Name, "an unknown number")
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
-		switch {
+		switch hindrance := health.HeldUp(q, known); {
 		case q.Status == state.QueueDown:
 			t.down.add(q.Vhost, q.Name, e.awaited(q))
+		case !e.Cluster.Knowledge.Stale && hindrance != "":
+			t.heldUp.add(q.Vhost, q.Name, hindrance)
 		case e.Cluster.Knowledge.Stale || !figures.Known:
 			t.unknown.add(q.Vhost, q.Name, "its master was last on "+q.Master)
 		case copies < q.MinCopies():
@@ -45,6 +49,20 @@ func (e *examination) queues() {
 	}
 	e.reportOutages(t)
 	e.reportRisks(t)
+}
+
+// knowledgeOfNodes is what the nodes that answer know of each other.
+func (e *examination) knowledgeOfNodes() map[string]admin.Knowledge {
+	known := map[string]admin.Knowledge{}
+	for node, report := range e.Reports {
+		k := report.Status.Knowledge
+		k.Unreachable = slices.DeleteFunc(slices.Clone(k.Unreachable), func(s admin.Silence) bool {
+			_, answers := e.Reports[s.Node]
+			return !answers
+		})
+		known[node] = k
+	}
+	return known
 }
 
 // completeCopies counts the synchronised copies on nodes that answer.
@@ -104,6 +122,11 @@ func (e *examination) reportOutages(t queueTroubles) {
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
 		Cause: "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
 		Cure:  "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
+	}, e.explain)
+	e.addAbout(t.heldUp, "queue hangs", "queues hang", admin.Finding{
+		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
+		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
+		Cure:  "Mend the findings about nodes first.",
 	}, e.explain)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/health"
 	"warren/ctl/why"
+	"warren/dataplane/info"
 )
 
 const (
@@ -43,6 +44,9 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 		Summary: "A certificate of " + node + " expires in " + admin.Span(c.NotAfter.Sub(e.Now)),
 		Cause:   fmt.Sprintf("%s in %s (%s) is valid until %s.", c.Subject, c.File, c.Protocol, c.NotAfter.UTC().Format(time.RFC3339)),
 		Cure:    "Replace the file. New connections use it without a restart.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
+	}
+	if c.Protocol == "clustering" {
+		f.Cure = "Replace the file and restart the node, which reads it only at its start."
 	}
 	switch {
 	case c.NotAfter.IsZero():
@@ -128,6 +132,9 @@ func (e *examination) versions() {
 		}
 		if len(nodes) == 1 {
 			parts = append(parts, "some of these builds lack feature flags that others have")
+		}
+		if untried := e.nodesThat(func(n info.Node) bool { return e.Reports[n.Name].DiskUntried }); len(untried) > 0 {
+			parts = append(parts, "whether the disk of "+strings.Join(untried, " and of ")+" takes writes is unknown")
 		}
 		e.add(admin.Finding{
 			Kind: "mixed_versions", Severity: admin.SeverityWarning, Summary: "The nodes run different versions",

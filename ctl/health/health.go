@@ -114,6 +114,7 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 	if err == nil && !critical.Alone && !critical.Counted {
 		critical.Cluster, err = majorityCosts(ctx, node)
 		critical.Costs = critical.Cluster
+		critical.Unchecked = []string{"the disks of the other nodes and the links between them, since this node runs an older version"}
 	}
 	if err != nil || critical.Alone {
 		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err

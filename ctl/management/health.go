@@ -126,6 +126,9 @@ func (r *request) checkCritical() (any, error) {
 // checkStop fails if something forbids stopping this node. reason is RabbitMQ's for queues that do.
 func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], reason string) (any, error) {
 	verdict, err := health.Critical(r.Context(), r.node(), request)
+	if err == nil && verdict.Safe() && len(verdict.Unchecked) > 0 {
+		return map[string]any{"status": "ok", "unchecked": verdict.Unchecked}, nil
+	}
 	if err != nil || verdict.Safe() {
 		return healthyUnless(err)
 	}

@@ -61,7 +61,7 @@ func (a *adapter) listSynchronisations(ctx context.Context, _ admin.None) (out [
 			}
 		}
 	})
-	d := a.describer()
+	d := a.describer(ctx, queues)
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors[q.ID], Manual: q.Effective.HA().SyncMode != "automatic"})
 		return nil

@@ -2,10 +2,12 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/ctl/health"
 	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 	"warren/metadata/policy"
@@ -17,13 +19,17 @@ import (
 // describer describes the queues of one list. Most have the arguments and the policy of the one before, which they then share.
 type describer struct {
 	knowledge  admin.Knowledge
+	masters    map[string]admin.Knowledge
 	encoded    []byte
 	arguments  info.Arguments
 	definition policy.Definition
 	policy     info.JSON
 }
 
-func (a *adapter) describer() *describer { return &describer{knowledge: a.knowledge()} }
+func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describer {
+	masters := a.knowledgeOfMasters(ctx, queues)
+	return &describer{knowledge: a.knowledge(), masters: masters}
+}
 
 // queueInfo describes a queue by its record and what its master said.
 func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
@@ -66,6 +72,9 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 		out.InSync = append(out.InSync, pid(node))
 	}
 	doubt(&out, d.knowledge)
+	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
+		out.Confirms = info.ConfirmsWaiting
+	}
 	return out
 }
 

@@ -22,15 +22,16 @@ func (a *adapter) diskFault(ctx context.Context, _ admin.None) (admin.Fault, err
 	return admin.Fault{Text: withoutPaths(err)}, nil
 }
 
-// diskFaultOf has any member try its disk now, and says why it cannot write; "" if it can, or is too old to say.
-func (a *adapter) diskFaultOf(ctx context.Context, name string) (string, error) {
+// diskFaultOf has any member try its disk now, and says why it cannot write; "" if it can. One of an older
+// version has not tried.
+func (a *adapter) diskFaultOf(ctx context.Context, name string) (why string, tried bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	fault, err := admin.DiskFault.Ask(ctx, a.member(name), admin.None{})
 	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return "", nil
+		return "", false, nil
 	}
-	return fault.Text, err
+	return fault.Text, true, err
 }
 
 // withoutPaths is the text of a disk's error for those who have not logged in.

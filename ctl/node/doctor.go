@@ -24,7 +24,7 @@ const (
 func (a *adapter) doctorHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles),
-		admin.DiskFault.By(a.diskFault), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
+		admin.DiskFault.By(a.diskFault), admin.TryLinks.From(a.tryLinks), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
 	}
 }
 
@@ -102,7 +102,12 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 				report.Refusals, err = a.refusalsOf(describing, n.Name)
 			}
 			if err == nil && report.Status.State != "paused" { // the cause of a pause says more
-				report.DiskFault, err = a.diskFaultOf(ctx, n.Name)
+				var tried bool
+				report.DiskFault, tried, err = a.diskFaultOf(ctx, n.Name)
+				report.DiskUntried = !tried
+			}
+			if err == nil {
+				report.LinkFaults = a.linkFaultsOf(ctx, n.Name)
 			}
 			if err != nil {
 				a.cfg.Log.Debug("node did not describe itself", "peer", n.Name, "error", err)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/masters"
@@ -16,10 +17,10 @@ func (a *adapter) forecastHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Forecast.By(a.forecast), admin.ClaimRemoval.By(a.claimRemoval), admin.TryZone.By(a.tryZone),
 		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.Critical(a.outlook(ctx, a.cfg.Node))), nil
+			return a.critical(ctx, a.n.Masters.Critical), nil
 		}),
 		admin.QuorumCritical.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(a.n.Masters.QuorumCritical(a.outlook(ctx, a.cfg.Node))), nil
+			return a.critical(ctx, a.n.Masters.QuorumCritical), nil
 		}),
 		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
 			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
@@ -44,8 +45,11 @@ func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome
 	for _, node := range p.Remove {
 		steps = append(steps, forecast.Remove(node))
 	}
-	outlook := a.outlook(ctx, slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
-	return stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop)), nil
+	asked := a.survey(ctx)
+	outlook := asked.outlook(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
+	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
+	out.Unchecked = asked.unchecked()
+	return out, nil
 }
 
 // stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.
@@ -113,9 +117,11 @@ func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutc
 	return out, nil
 }
 
-func (a *adapter) critical(danger masters.Danger) admin.Critical {
+func (a *adapter) critical(ctx context.Context, judge func(forecast.Cluster) masters.Danger) admin.Critical {
+	asked := a.survey(ctx)
+	danger := judge(asked.outlook(a.n.Masters.Outlook(), a.cfg.Node))
 	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
-	out.Costs, out.Counted = danger.Costs(), true
+	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.unchecked()
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
@@ -135,6 +141,10 @@ func (a *adapter) addForecasts(ctx context.Context, ring *admin.RingInfo, q *sta
 	}
 	asked := a.survey(ctx)
 	outlook := asked.outlook(a.n.Masters.OutlookOf(q), q.Master)
+	if len(outlook.Cuts) > 0 {
+		ring.Doubt = strings.TrimSpace(ring.Doubt + " Node " + outlook.Cuts[0].String() +
+			", so queues may hang, and a stop may cost more than is said here.")
+	}
 	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
 	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
 	var zones []string

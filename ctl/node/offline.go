@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
 	"warren/dataplane/broker/offline"
+	"warren/dataplane/link"
 	"warren/metadata/state"
 )
 
@@ -59,8 +61,16 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 		_, err := httpsConfig(h, settings.Log)
 		faults = append(faults, err)
 	}
-	certificates := process{launch.Config{Config: settings.Config}}.certificates()
-	faults = append(faults, checkValidity(certificates, time.Now()))
+	p := process{launch.Config{Config: settings.Config}}
+	certificates := p.certificates()
+	invalid := checkValidity(certificates, time.Now())
+	if fault := p.handshakeFault(ctx); invalid == nil && fault != "" && !settings.Witness {
+		invalid = errors.New("the node would turn all clients away: it listens only with TLS, and " + fault)
+	}
+	if invalid == nil {
+		invalid = checkInternodeTrust(settings.Config)
+	}
+	faults = append(faults, invalid)
 	for _, c := range certificates { // a bundle often has an old authority that nobody uses
 		if c.Authority && !c.NotAfter.IsZero() && time.Now().After(c.NotAfter) {
 			settings.Log.Warn("an authority has expired, so the certificates that it has signed are refused", "path", c.File, "name", c.Subject)
@@ -84,6 +94,33 @@ func checkValidity(certificates []admin.Certificate, now time.Time) error {
 		if !c.Authority && !c.NotAfter.IsZero() && (now.Before(c.NotBefore) || now.After(c.NotAfter)) {
 			return fmt.Errorf("the certificate of %s in %s (%s) is valid only from %s until %s, so handshakes would fail; replace it",
 				c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
+// checkInternodeTrust verifies the node's certificate as its peers and tools will, which have the same authorities.
+func checkInternodeTrust(cfg *config.Config) error {
+	files := cfg.Internode.TLS
+	if !files.On() {
+		return nil
+	}
+	server, _, unread := link.TLSFiles{CA: files.CACertFile, Cert: files.CertFile, Key: files.KeyFile}.Load()
+	if unread != nil {
+		return nil // broker.Check reports it
+	}
+	own := server.Certificates[0]
+	options := x509.VerifyOptions{Roots: server.ClientCAs, Intermediates: x509.NewCertPool()}
+	for _, der := range own.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil {
+			options.Intermediates.AddCert(c)
+		}
+	}
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		options.KeyUsages = []x509.ExtKeyUsage{usage}
+		if _, err := own.Leaf.Verify(options); err != nil {
+			return fmt.Errorf("other nodes and the tools would refuse %s; it must be good for servers and clients, "+
+				"and be signed by an authority in %s that is valid now: %w", files.CertFile, files.CACertFile, err)
 		}
 	}
 	return nil

@@ -73,7 +73,7 @@ func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row fu
 		return query.Name != "" && q.Name != query.Name || query.Online && down || query.Offline && !down || query.Local && q.Master != a.cfg.Node
 	})
 	if !query.Figures {
-		d := a.describer()
+		d := a.describer(ctx, queues)
 		for _, q := range queues {
 			if err := row(d.queueInfo(q, info.Figures{})); err != nil {
 				return err
@@ -111,7 +111,7 @@ func (a *adapter) describeQueues(ctx context.Context, names []admin.QueueName, r
 func (a *adapter) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
-	d := a.describer()
+	d := a.describer(ctx, queues)
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		f.LostMore = f.LostMore || q.Recovered
 		about := d.queueInfo(q, f)

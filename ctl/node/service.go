@@ -77,8 +77,8 @@ func (a *adapter) lacksListener() (lacks bool) {
 }
 
 // handshakeFault says why no client would get through TLS, on a node that has no other AMQP listener.
-func (a *adapter) handshakeFault(ctx context.Context) string {
-	c, now := a.cfg.Config, time.Now()
+func (p process) handshakeFault(ctx context.Context) string {
+	c, now := p.cfg.Config, time.Now()
 	if len(c.Listeners) > 0 || len(c.SSLListeners) == 0 {
 		return ""
 	}
@@ -99,7 +99,7 @@ func (a *adapter) handshakeFault(ctx context.Context) string {
 	if tls.Revocation == "" || tls.Revocation == config.RevocationBestEffort {
 		return ""
 	}
-	lists, _ := process{a.cfg}.revocationLists(ctx, admin.None{}) // it never fails
+	lists, _ := p.revocationLists(ctx, admin.None{}) // it never fails
 	willDo := func(l admin.RevocationList) bool {
 		return !l.Needed || l.Fault != "" || l.Until.IsZero() || l.Until.After(now)
 	}

@@ -3,19 +3,24 @@ package node
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"warren/ctl/admin"
 	"warren/metadata/forecast"
+	"warren/metadata/state"
 )
 
 // survey is what the members say of themselves just before a forecast.
 type survey struct {
-	closed     []string    // those that do not confirm that they take clients
-	full       []string    // those that serve the clients they have, and turn others away
-	mute       []string    // those that are up by the metadata, and did not answer
-	unwritable []string    // those that have not proved that their disks take writes
-	cuts       [][2]string // two other nodes of which the first does not hear the second
+	closed     []string // those that do not confirm that they take clients
+	full       []string // those that serve the clients they have, and turn others away
+	mute       []string // those that are up by the metadata, and did not answer
+	unwritable []string // those that have not proved that their disks take writes
+	untried    []string // those whose versions cannot try their disks
+	cuts       []forecast.Cut
+	// ownCuts lead to the nodes that this node has missed for long, and that another one hears.
+	ownCuts []forecast.Cut
 }
 
 // survey asks all members that this node hears. It waits for each as long as a silent node needs to count as
@@ -26,7 +31,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	nodes := a.n.Masters.OutlookOf().Nodes
 	open, knows := make([]bool, len(nodes)), make([]admin.Knowledge, len(nodes))
 	mute, full := make([]bool, len(nodes)), make([]bool, len(nodes))
-	unwritable := make([]bool, len(nodes))
+	unwritable, untried := make([]bool, len(nodes)), make([]bool, len(nodes))
+	linkFaults := make([][]admin.LinkFault, len(nodes))
+	var answered []admin.Knowledge
 	var asking sync.WaitGroup
 	for i, n := range nodes {
 		self := n.Name == a.cfg.Node
@@ -38,6 +45,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 			full[i] = slices.ContainsFunc(refusals, admin.Refusal.Trouble)
 			open[i] = err == nil && (len(refusals) == 0 || full[i])
 		})
+		if n.Status.Up() {
+			asking.Go(func() { linkFaults[i] = a.linkFaultsOf(ctx, n.Name) })
+		}
 		asking.Go(func() {
 			if !self {
 				var err error
@@ -45,8 +55,8 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 				mute[i] = err != nil && admin.CodeOf(err) != admin.CodeUnsupported
 			}
 			if !mute[i] && n.Status.Up() {
-				fault, err := a.diskFaultOf(ctx, n.Name)
-				mute[i], unwritable[i] = err != nil && !self, fault != ""
+				fault, tried, err := a.diskFaultOf(ctx, n.Name)
+				mute[i], unwritable[i], untried[i] = err != nil && !self, fault != "", !tried
 			}
 		})
 	}
@@ -64,11 +74,47 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 		if mute[i] && n.Status.Up() {
 			s.mute = append(s.mute, n.Name)
 		}
-		for _, silence := range knows[i].Unreachable {
-			s.cuts = append(s.cuts, [2]string{n.Name, silence.Node})
+		if untried[i] {
+			s.untried = append(s.untried, n.Name)
+		}
+		if n.Name != a.cfg.Node && n.Status.Up() && !mute[i] && !untried[i] && a.n.Hears(n.Name) {
+			answered = append(answered, knows[i])
+		}
+		s.addCuts(n, knows[i], linkFaults[i], nodes)
+	}
+	s.ownCuts = a.ownCuts(answered)
+	return s
+}
+
+// addCuts notes whom a node cannot reach, or cannot connect to anew.
+func (s *survey) addCuts(from *state.Node, k admin.Knowledge, faults []admin.LinkFault, nodes []*state.Node) {
+	for _, to := range nodes {
+		switch {
+		case !from.Status.Up() || !to.Status.Up():
+		case unreachable(k, to.Name):
+			s.cuts = append(s.cuts, forecast.Cut{From: from.Name, To: to.Name})
+		case slices.ContainsFunc(faults, func(f admin.LinkFault) bool { return f.Node == to.Name }):
+			s.cuts = append(s.cuts, forecast.Cut{From: from.Name, To: to.Name, OnlyNew: true})
 		}
 	}
-	return s
+}
+
+func (a *adapter) ownCuts(others []admin.Knowledge) (cuts []forecast.Cut) {
+	for _, silence := range a.lasting(a.knowledge()).Unreachable {
+		if slices.ContainsFunc(others, func(k admin.Knowledge) bool { return !unreachable(k, silence.Node) }) {
+			cuts = append(cuts, forecast.Cut{From: a.cfg.Node, To: silence.Node})
+		}
+	}
+	return cuts
+}
+
+// unchecked says what a forecast has to assume. It forbids no stop, or no upgrade could get past an older node.
+func (s survey) unchecked() []string {
+	if len(s.untried) == 0 {
+		return nil
+	}
+	return []string{"whether the disk of " + strings.Join(s.untried, " and of ") +
+		" takes writes, which an older version cannot say"}
 }
 
 // outlook is what a forecast about the nodes that are going starts from.
@@ -78,7 +124,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 }
 
 // outlook completes what this node knows. Two nodes that cannot reach each other cannot both be counted on, so one of
-// them counts as failed: the one that is to go anyway, or else another than this node.
+// them counts as failed: the one that is to go anyway, or else the one with more broken links.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed, c.Full, c.Unwritable = s.closed, s.full, s.unwritable
 	for _, node := range s.mute {
@@ -86,11 +132,25 @@ func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 			c.Silent = append(c.Silent, node)
 		}
 	}
+	gone := slices.Concat(c.Silent, c.Stopping)
+	broken := map[string]int{}
 	for _, cut := range s.cuts {
-		settled := func(node string) bool { return slices.Contains(c.Silent, node) || slices.Contains(going, node) }
-		if !slices.ContainsFunc(cut[:], settled) {
-			c.Silent = append(c.Silent, cut[0])
+		if !slices.Contains(gone, cut.From) && !slices.Contains(gone, cut.To) {
+			c.Cuts = append(c.Cuts, cut)
+			broken[cut.From]++
+			broken[cut.To]++
 		}
 	}
+	settled := func(node string) bool { return slices.Contains(c.Silent, node) || slices.Contains(going, node) }
+	for _, cut := range c.Cuts {
+		switch {
+		case settled(cut.From) || settled(cut.To):
+		case broken[cut.To] > broken[cut.From]:
+			c.Silent = append(c.Silent, cut.To)
+		default:
+			c.Silent = append(c.Silent, cut.From)
+		}
+	}
+	c.Cuts = append(c.Cuts, s.ownCuts...)
 	return c
 }

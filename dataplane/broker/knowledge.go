@@ -2,10 +2,12 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
 
+	"warren/dataplane/link"
 	"warren/metadata/forecast"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
@@ -113,6 +115,44 @@ func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
 	}
 	return empty, apart
 }
+
+// TryLinks opens and closes a connection to each member that this node hears, and returns the errors by node. A link
+// outlives the cookie, the certificates and the firewall's rules with which it was made, but elections and restarts
+// need new connections.
+func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
+	members, err := n.Members()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.DialLimit())
+	defer cancel()
+	failures := make([]error, len(members))
+	var dialling sync.WaitGroup
+	for i, m := range members {
+		if m.Name == n.cfg.Node || !n.Hears(m.Name) {
+			continue
+		}
+		dialling.Go(func() {
+			conn, err := n.links.DialNode(ctx, m.Name, m.Addr, link.ProtoMembers)
+			if err == nil {
+				_ = conn.Close() // the handshake was the test
+			}
+			failures[i] = err
+		})
+	}
+	dialling.Wait()
+	faults := map[string]error{}
+	for i, m := range members {
+		// The first versions take the cookie and then refuse the protocol. A node that has gone meanwhile is Silent.
+		if err := failures[i]; err != nil && !errors.Is(err, link.ErrProtoUnknown) && n.Hears(m.Name) {
+			faults[m.Name] = err
+		}
+	}
+	return faults, nil
+}
+
+// DialLimit is how long TryLinks waits for a connection.
+func (n *Node) DialLimit() time.Duration { return max(n.HearingLimit(), 2*time.Second) }
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
 func (n *Node) DiskTrouble() string { return n.storage.Unfit(n.meta.Stalled()) }

@@ -22,6 +22,7 @@ type Path struct {
 	Loss      float64       // probability that a packet is lost, and sent again by TCP
 	Cut       bool          // nothing arrives
 	Refuse    bool          // a firewall answers: it resets connections and refuses new ones
+	RefuseNew bool          // a firewall refuses new connections only
 	Held      bool          // what arrives is not read: one of the two processes is suspended
 }
 
@@ -174,7 +175,7 @@ func (n *network) dial(ctx context.Context, from *process, to string) (net.Conn,
 func (n *network) refuses(from, to string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.path(from, to).Refuse || n.path(to, from).Refuse
+	return n.path(from, to).RefuseNew || n.path(from, to).Refuse || n.path(to, from).Refuse
 }
 
 func (n *network) connect(from *process, l *listener) (net.Conn, bool) {

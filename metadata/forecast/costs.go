@@ -8,6 +8,10 @@ import (
 // ClusterCosts says what the cluster as a whole would suffer, in clauses without a full stop; nothing if it goes on.
 func (o Outcome) ClusterCosts() []string {
 	switch {
+	case len(o.Cuts) > 0:
+		cost := o.Cuts[0].cost()
+		o.Cuts = nil
+		return append(o.ClusterCosts(), cost)
 	case (o.NoMajority || o.NoService) && len(o.Unwritable) > 0:
 		note := " (the disk of " + strings.Join(o.Unwritable, " and of ") + " takes no writes)"
 		o.Unwritable = nil
@@ -19,6 +23,20 @@ func (o Outcome) ClusterCosts() []string {
 		return []string{"no node would serve clients"}
 	}
 	return nil
+}
+
+func (c Cut) String() string {
+	if c.OnlyNew {
+		return c.From + " cannot open new connections to " + c.To
+	}
+	return c.From + " cannot reach " + c.To
+}
+
+func (c Cut) cost() string {
+	if c.OnlyNew {
+		return "an election might fail or a node be unable to rejoin, since " + c.String()
+	}
+	return "nodes might pause and queues hang, since " + c.String()
 }
 
 // Costs is ClusterCosts and a clause for each kind of harm to queues, the worst first. Exclusive queues end with their

@@ -26,6 +26,15 @@ type Cluster struct {
 	Closed []string
 	// Full are the nodes that serve the clients they have, and turn others away, as at connection_max.
 	Full []string
+	// Cuts are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
+	Cuts []Cut
+}
+
+// Cut says that one node cannot reach another, although both run.
+type Cut struct {
+	From, To string
+	// OnlyNew: the link that they have still works, but no new connection can be made, as with different cookies.
+	OnlyNew bool
 }
 
 // Zone names the nodes of a zone.
@@ -88,6 +97,8 @@ type Outcome struct {
 	NoService bool
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
+	// Cuts are those that the steps do not end. What the cluster does with one depends on who is elected, so each is a cost.
+	Cuts []Cut
 	// Queues are those that have a copy on one of the steps' nodes.
 	Queues []Fate
 }
@@ -102,6 +113,10 @@ func Of(c Cluster, steps ...Step) Outcome {
 		return !slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(touched, m.Node) })
 	})
 	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
+	r.disputed = len(c.Cuts) > 0
+	r.Cuts = slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
+		return !cut.OnlyNew && (slices.Contains(touched, cut.From) || slices.Contains(touched, cut.To))
+	})
 	r.Close(state.ReasonFailure, c.Silent...)
 	r.Unwritable = slices.DeleteFunc(slices.Clone(c.Unwritable), func(node string) bool { return slices.Contains(touched, node) })
 	r.Close(state.ReasonFailure, r.Unwritable...)
@@ -135,6 +150,8 @@ type run struct {
 	voters    []string
 	closed    []string
 	destroyed []string // nodes whose copies are gone for good
+	// disputed: the nodes disagree on who is up. One that stops may be paused, or see no need to give up its vote.
+	disputed bool
 }
 
 func (r *run) nodesThat(are func(*state.Node) bool) (names []string) {
@@ -160,7 +177,7 @@ func (r *run) stop(node string) {
 	}
 	decides := countVotes(r.voters, r.up()).Majority()
 	r.Close(state.ReasonShutdown, node)
-	if decides {
+	if decides && !r.disputed {
 		stopped := r.nodesThat(func(n *state.Node) bool { return n.Status == state.NodeStopped })
 		r.dropVotes(Yielding(r.voters, stopped, r.up(), node)...)
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ func httpKeys() []key {
 		again("management.listener.ip", api[2]),
 		accepted("management.listener.ssl", parseBool), // if true, withOlderListener has taken the line
 		value("management.path_prefix", func(c *Config) *string { return &c.Management.Path }, form[string]{parsePath, given[string]}),
-		value("prometheus.path", func(c *Config) *string { return &c.Prometheus.Path }, form[string]{parsePath, always[string]}),
+		value("prometheus.path", func(c *Config) *string { return &c.Prometheus.Path }, form[string]{parseMetricsPath, always[string]}),
 		value("management.http.max_body_size", func(c *Config) *int64 { return &c.Management.MaxBody }, number[int64](0, 1<<30)),
 		list("management.cors.allow_origins.*", func(p *parser) *[]entry[string] { return &p.origins }, text().read,
 			func(c *Config) []string { return c.Management.Origins }),
@@ -80,6 +81,15 @@ func parsePath(s string) (string, error) {
 		return "", fmt.Errorf("%q does not begin with a slash", clip(s))
 	}
 	return s, nil
+}
+
+// parseMetricsPath also refuses what http.ServeMux would take for a wildcard, or panic at.
+func parseMetricsPath(s string) (string, error) {
+	s, err := parsePath(s)
+	if s != "" && (path.Clean(s) != s || strings.ContainsAny(s, "{}")) {
+		return "", fmt.Errorf("%q is not a plain path: it has a brace, a double slash, or a part that is one or two dots", clip(s))
+	}
+	return s, err
 }
 
 // finishHTTP: a port for TLS turns off the default port without TLS, as in RabbitMQ.

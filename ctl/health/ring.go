@@ -1,0 +1,41 @@
+package health
+
+import (
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/metadata/state"
+)
+
+// HeldUp says why a queue that runs by its record confirms nothing; "" if no reason is known. known has what some nodes
+// know. A master needs a link to each of its mirrors, and each message goes round the ring from neighbour to neighbour.
+func HeldUp(q *state.Queue, known map[string]admin.Knowledge) string {
+	if q.Status != state.QueueRunning {
+		return ""
+	}
+	if k := known[q.Master]; k.Stale {
+		return "its master's node " + q.Master + " is paused"
+	}
+	misses := func(from, to string) bool {
+		return slices.ContainsFunc(known[from].Unreachable, func(s admin.Silence) bool { return s.Node == to })
+	}
+	apart := func(a, b string) bool { return misses(a, b) || misses(b, a) }
+	var first, previous string
+	for _, m := range q.Members {
+		switch {
+		case m.State != state.MemberUp:
+			continue
+		case apart(q.Master, m.Node):
+			return q.Master + " cannot reach " + m.Node
+		case first == "":
+			first = m.Node
+		case apart(previous, m.Node):
+			return previous + " cannot reach " + m.Node
+		}
+		previous = m.Node
+	}
+	if apart(previous, first) {
+		return previous + " cannot reach " + first
+	}
+	return ""
+}

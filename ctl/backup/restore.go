@@ -44,6 +44,9 @@ type RestoreOptions struct {
 	Obstacle func(text string)
 	// Change, if not nil, is told what the restore changes for users and queues that the cluster has, before it does.
 	Change func(text string)
+	// Report, if not nil, gets the result while the cluster still has the record of the restore. So a caller that dies
+	// before it has shown the result is continued by the same call, and not begun anew.
+	Report func(*Restored)
 }
 
 // Restored is the result of a restore, or the plan of a dry run.
@@ -99,6 +102,7 @@ type restoration struct {
 	RestoreOptions
 	// rehearsal: the cluster is a temporary one, in which no shovel or federation link may run.
 	rehearsal bool
+	endIsDue  bool // the restore is whole, and its record waits for Report
 	cluster   *cluster
 	dir       *archive.Dir
 	meter     *meter
@@ -173,6 +177,14 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		return nil, err
 	}
 	r.account()
+	if r.Report != nil {
+		r.Report(&r.out)
+	}
+	if r.endIsDue {
+		if err := r.end(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return &r.out, nil
 }
 
@@ -230,6 +242,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		}
 		if !r.unfinished() {
 			r.release(ctx)
+			if r.endIsDue = r.Report != nil; r.endIsDue {
+				return nil
+			}
 			return r.end(ctx)
 		}
 		if err := r.checkAlone(ctx); err != nil {

@@ -336,9 +336,14 @@ func (c *backupCall) restore(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
-	restored, err := backup.Restore(ctx, dir, o)
-	if progress.end(); err != nil {
+	var verdict error
+	o.Report = func(restored *backup.Restored) {
+		progress.end()
+		verdict = c.sayRestored(restored, o.DryRun)
+	}
+	if _, err := backup.Restore(ctx, dir, o); err != nil {
+		progress.end()
 		return err
 	}
-	return c.sayRestored(restored, o.DryRun)
+	return verdict
 }

@@ -77,6 +77,28 @@ func TestRepeatedReplaceKeepsWhatCameInBetween(t *testing.T) {
 	}
 }
 
+func TestReplaceThatDiesOverItsAccountIsContinued(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		n := c.Nodes[0]
+		c.fill(n, "q", 3)
+		b, o := tool{node: n, dir: t.TempDir()}, backup.RestoreOptions{IfNotEmpty: backup.Replace}
+		b.create()
+		ctx, kill := context.WithCancel(context.Background())
+		defer kill()
+		o.Report = func(*backup.Restored) { kill() }
+		if _, err := b.tryRestore(ctx, o); err == nil {
+			t.Fatal("the restore has ended after its death")
+		}
+		publish(t, n.channel(), "q", 7, 9)
+		o.Report = func(*backup.Restored) {}
+		if !b.restore(o).Resumed || b.restore(backup.RestoreOptions{IfNotEmpty: backup.Skip}).Resumed {
+			t.Error("the repeat does not continue the restore, or does not end it")
+		}
+		n.holdsNumbers("q", 0, 3, 7, 9)
+	})
+}
+
 // dieBefore runs a restore whose first request that is chosen never arrives.
 func (b tool) dieBefore(o backup.RestoreOptions, chosen func(request string, args any) bool) {
 	t := b.node.c.t

@@ -157,6 +157,9 @@ func (r *restoration) consider(p info.Parameter) error {
 		r.run.Newest, r.run.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
 		r.run.superseded = append(r.run.superseded, p.Name)
+		r.announce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Shovels that it has removed, and due messages "+
+			"that it holds back, stay so unless this backup has those shovels and queues; restore that backup again to get them",
+			record.Backup))
 	default:
 		return noSuch("the cluster has an unfinished restore of backup %q, which cannot be read from %s; bring it back, or "+
 			"begin anew with --id and --if-not-empty replace", record.Backup, r.dir.Path())

@@ -99,6 +99,22 @@ func TestReplaceThatDiesOverItsAccountIsContinued(t *testing.T) {
 	})
 }
 
+func TestGivingUpARestoreIsSaid(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		c.fill(c.Nodes[0], "q", 3)
+		b, o := tool{node: c.Nodes[0], dir: t.TempDir()}, backup.RestoreOptions{IfNotEmpty: backup.Replace}
+		b.create()
+		first, _ := b.foretold(o)
+		time.Sleep(time.Minute)
+		b.create()
+		b.interrupt(1, o)
+		o.ID = first.Backup.ID
+		_, said := b.foretold(o)
+		says(t, said, "gives up the unfinished restore")
+	})
+}
+
 // dieBefore runs a restore whose first request that is chosen never arrives.
 func (b tool) dieBefore(o backup.RestoreOptions, chosen func(request string, args any) bool) {
 	t := b.node.c.t

@@ -48,10 +48,19 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 			warnings = append(warnings, config.Warning{File: source, Line: 1, Text: text})
 		}
 	}
-	own, _ := (&call{env: env}).explicitPlugins() // rabbitmq-plugins reports a list that cannot be read
-	s.Config.EventExchange = slices.Contains(names, eventPlugin) || slices.Contains(own, eventPlugin)
-	s.Config.Plugins = protocolPlugins(slices.Concat(names, own))
+	configFile := s.ConfigFile
+	s.ListedPlugins = func() launch.Plugins { return listedPlugins(configFile, env) }
+	on := s.ListedPlugins()
+	s.Config.EventExchange, s.Config.Plugins = on.EventExchange, on.Protocols
 	return warnings, nil
+}
+
+// listedPlugins is what RabbitMQ's list and that of rabbitmq-plugins turn on together.
+func listedPlugins(configFile string, env Env) launch.Plugins {
+	_, names, _, _ := rabbitPlugins(configFile, env) // the start reports a list that cannot be read
+	own, _ := (&call{env: env}).explicitPlugins()    // and so does rabbitmq-plugins
+	names = slices.Concat(names, own)
+	return launch.Plugins{Protocols: protocolPlugins(names), EventExchange: slices.Contains(names, eventPlugin)}
 }
 
 // rabbitPlugins reads the plugins that RabbitMQ would start, and says from where. listed is false if nothing names any.

@@ -36,6 +36,8 @@ type Config struct {
 	RotateLog func() error
 	CloseLog  func() error
 	Version   string
+	// ListedPlugins reads the lists of enabled plugins again; nil: there are none.
+	ListedPlugins func() Plugins
 	// Machine is what the node runs on; nil: this computer.
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports; nil: all of this version.
@@ -61,3 +63,9 @@ type Recovery struct {
 // Run runs a node until ctx ends, then stops it in good order and returns nil. An error says why the node could not start, or
 // had to stop by itself.
 type Run func(ctx context.Context, cfg Config) error
+
+// Plugins is what the lists of enabled plugins turn on.
+type Plugins struct {
+	Protocols     []string // of info.ProtocolPlugins
+	EventExchange bool
+}

@@ -53,9 +53,15 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			cfg.Log.Debug("an operator's connection ended", "error", err)
 		}
 	}
+	lists := plugins{cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange}}
+	var last *broker.Node
 	for next := broker.NextNode; ; {
 		switch next {
 		case broker.NextNode:
+			if last != nil {
+				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins())
+				settings.Config = cfg.Config
+			}
 			w := newWeb(cfg)
 			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg}, n, w} }
 			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p) }
@@ -64,7 +70,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
 				return admin.AnswerCall(admin.WithActor(ctx, "another node"), adapt(n).node(), request)
 			}
-			next, err = runNode(ctx, &settings, adapt, definitions)
+			next, err = runNode(ctx, &settings, func(n *broker.Node) *adapter { last = n; return adapt(n) }, definitions)
 		case broker.NextStopped:
 			next, err = runStopped(ctx, settings, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg}, s}).node()) })
 		default:

@@ -49,6 +49,9 @@ func (n *Node) Plugins() (on []string) {
 	return slices.Compact(on)
 }
 
+// EnabledPlugins are those of info.ProtocolPlugins that were enabled by name, at the start or since.
+func (n *Node) EnabledPlugins() []string { return n.listeners.Plugins() }
+
 // SwitchPlugins enables and disables some of info.ProtocolPlugins until the node stops. Errors: ErrNotUp, or that of a port.
 func (n *Node) SwitchPlugins(enable, disable []string) error {
 	inc := n.current.Load()

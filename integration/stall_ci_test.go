@@ -39,7 +39,7 @@ func TestStalledNodeTakesNothingFromADeletedUser(t *testing.T) {
 	var row string
 	cluster.Eventually(t, hang, "the queue runs again", func() bool {
 		row = c.Tool("rabbitmqctl", 1, "-s", "list_queues", "state", "messages").Stdout
-		return strings.HasPrefix(row, "running")
+		return strings.HasPrefix(row, "running") && row != "running\t\n" // the count is unknown at first
 	})
 	if row != "running\t0\n" {
 		t.Errorf("the queue has the deleted user's message: %q", row)

@@ -56,13 +56,16 @@ ci-test: ## run the slower tests with real processes (build tag ci)
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
 race race-broker: export GORACE = atexit_sleep_ms=0
 race race-broker: export CGO_ENABLED = 1
+# In Go 1.26 all timers of a synctest bubble share one context of the detector, which crashes when two processors run them
+# at once (https://go.dev/issue/78156). It finds races by the order of events, so one processor is enough.
+RACE = -race -cpu 1
 PACKAGES ?= ./...
 race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)
-	$(GO) test -race -timeout 60m $(PACKAGES)
+	$(GO) test $(RACE) -timeout 60m $(PACKAGES)
 
 race-broker: ## the same for the broker's packages, as in CI; installs the compiler
 	.ci/need gcc=gcc,libc6-dev
-	$(GO) test -race -vet=off -timeout 30m ./dataplane/broker/...
+	$(GO) test $(RACE) -vet=off -timeout 30m ./dataplane/broker/...
 
 lint: lint-go lint-scripts ## run all linters
 

@@ -13,7 +13,30 @@ type keptAck struct {
 	outcome protocol.Outcome
 }
 
-func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome, asked bool) {
+// verdict is what a protocol.Ack says about all its deliveries.
+type verdict struct {
+	outcome       protocol.Outcome
+	asked, unseen bool
+}
+
+var neverSeen = verdict{outcome: protocol.Requeued, unseen: true}
+
+// MarkUnseen says that the channel will not pass these deliveries on to its client. When they go back, by Requeue or
+// CloseChannel, they keep their positions and use up no attempt.
+func (a *Attachment) MarkUnseen(key Channel, ids []uint64) {
+	ch := a.channels[key]
+	if ch == nil {
+		return
+	}
+	for _, id := range ids {
+		if d, ok := ch.outstanding[id]; ok {
+			d.unseen = true
+			ch.outstanding[id] = d
+		}
+	}
+}
+
+func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
 	}
@@ -23,22 +46,26 @@ func (a *Attachment) settle(ch *channel, ids []uint64, outcome protocol.Outcome,
 			continue
 		}
 		delete(ch.outstanding, id)
+		v := all
+		if d.unseen {
+			v = neverSeen
+		}
 		var batch uint64
 		if a.state == open {
-			batch = a.sendAck(d.Named, outcome, asked, d.epoch == a.epoch)
+			batch = a.sendAck(d.Named, v, d.epoch == a.epoch)
 		}
-		if outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
-			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: outcome})
+		if v.outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
+			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
 		}
 	}
 }
 
 // sendAck adds to the newest Ack or begins another, and returns its number. bySeq: the master of the session delivered it.
-func (a *Attachment) sendAck(n protocol.Named, outcome protocol.Outcome, asked, bySeq bool) uint64 {
+func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
-	if ack == nil || ack.Outcome != outcome || ack.Asked != asked || a.openCovered >= protocol.MaxItems {
-		ack = &protocol.Ack{Header: a.head(), Outcome: outcome, Asked: asked}
-		if outcome != protocol.Requeued {
+	if ack == nil || (verdict{ack.Outcome, ack.Asked, ack.Unseen}) != v || a.openCovered >= protocol.MaxItems {
+		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen}
+		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber
 		}

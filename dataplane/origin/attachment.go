@@ -110,6 +110,7 @@ type outstanding struct {
 	protocol.Named
 	consumer uint64
 	epoch    uint64 // the term in which it was delivered
+	unseen   bool   // see MarkUnseen
 }
 
 type call struct {
@@ -220,7 +221,7 @@ func (a *Attachment) CloseChannel(key Channel) {
 			a.grant(c, protocol.Credit{})
 		}
 	}
-	a.settle(ch, ids, protocol.Requeued, false)
+	a.settle(ch, ids, verdict{outcome: protocol.Requeued})
 	for _, c := range cs {
 		a.dropConsumer(c)
 	}
@@ -307,17 +308,17 @@ func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
 
 // Ack ends deliveries of the channel for good; unknown IDs are ignored. It is kept until its removal is stable.
 func (a *Attachment) Ack(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, protocol.Acked, false)
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Acked})
 }
 
 // Reject drops deliveries of the channel (to the dead letters where the queue has them); kept like an Ack.
 func (a *Attachment) Reject(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, protocol.Rejected, false)
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Rejected})
 }
 
 // Requeue gives deliveries back to the queue because the client asks for it; they come again as redelivered.
 func (a *Attachment) Requeue(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, protocol.Requeued, true)
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued, asked: true})
 }
 
 func (a *Attachment) head() protocol.Header {

@@ -283,6 +283,6 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 // ignores it.
 func (a *Attachment) giveBack(items []protocol.DeliverItem) {
 	for i := range items {
-		a.sendAck(protocol.Named{Position: items[i].Position}, protocol.Requeued, false, true)
+		a.sendAck(protocol.Named{Position: items[i].Position}, neverSeen, true)
 	}
 }

@@ -181,7 +181,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	a.ackNumber = 0
 	for i := range a.keptAcks.Len() {
 		k := a.keptAcks.At(i)
-		k.batch = a.sendAck(k.Named, k.outcome, false, false)
+		k.batch = a.sendAck(k.Named, verdict{outcome: k.outcome}, false)
 	}
 	a.seal()
 	a.attachConsumers()

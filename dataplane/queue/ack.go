@@ -49,7 +49,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		for seq := r.First; seq <= r.Last && items <= 2*protocol.MaxItems; seq++ {
 			items++
 			if u, ok := p.unacked[seq]; ok && u.node == n {
-				rs = p.settle(rs, seq, u, m.Outcome, m.Asked)
+				rs = p.settle(rs, seq, u, m)
 			}
 		}
 	}
@@ -74,8 +74,8 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	}
 }
 
-// settle ends one delivery: the message is given back, or added to what is to be removed. asked is protocol.Ack.Asked.
-func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome protocol.Outcome, asked bool) []backingqueue.Range {
+// settle ends one delivery: the message is given back, or added to what is to be removed.
+func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
 	delete(p.unacked, seq)
 	p.unackedBytes -= u.size
 	p.unpin(u.pin)
@@ -83,11 +83,14 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, outcome
 		c.unacked--
 		p.activate(c)
 	}
-	if outcome == protocol.Requeued {
-		p.requeue(seq, asked, u.carried)
+	if m.Outcome == protocol.Requeued {
+		if m.Unseen && !u.carried {
+			p.withdrawAttempt(seq)
+		}
+		p.requeue(seq, m.Asked, u.carried || m.Unseen)
 		return rs
 	}
-	if outcome == protocol.Acked {
+	if m.Outcome == protocol.Acked {
 		p.tally[info.Acked]++
 	}
 	return addRange(rs, seq)
@@ -100,7 +103,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		u, held := p.unacked[seq]
 		switch {
 		case held && (u.node == n || m.Outcome != protocol.Requeued):
-			return p.settle(rs, seq, u, m.Outcome, m.Asked)
+			return p.settle(rs, seq, u, m)
 		case !held && m.Outcome != protocol.Requeued:
 			delete(p.ready.redelivered, seq)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all

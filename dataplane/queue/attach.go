@@ -189,7 +189,7 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	}
 	sort.Slice(seqs, func(i, j int) bool { return seqs[i] < seqs[j] })
 	for _, seq := range seqs {
-		p.settle(nil, seq, p.unacked[seq], protocol.Requeued, false)
+		p.settle(nil, seq, p.unacked[seq], &protocol.Ack{Outcome: protocol.Requeued})
 	}
 	p.closeUnpinned()
 }

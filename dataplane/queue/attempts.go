@@ -129,6 +129,19 @@ func (p *Process) countAttempts() {
 	p.tries = nil
 }
 
+// withdrawAttempt takes back the count of a delivery that ended at the consumer's node.
+func (p *Process) withdrawAttempt(seq uint64) {
+	if p.opt.Attempts == nil || !p.set.CountDeliveries || !p.active() {
+		return
+	}
+	if seq >= uint64(p.b.Returns(DoubtLine)) { // its mark must stand for no attempt
+		p.raiseDoubtLine(seq + doubtAhead)
+	}
+	if n := p.b.Returns(seq); n > 0 && n < DeathMark {
+		p.b.SetReturns(seq, n-1)
+	}
+}
+
 // returns is how often a message was given back, as far as that was counted.
 func (p *Process) returns(seq uint64) int {
 	n := p.b.Returns(seq)
@@ -143,9 +156,9 @@ func (p *Process) returns(seq uint64) int {
 
 // requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that a poison message
 // does not block the queue; any other goes to its old position.
-func (p *Process) requeue(seq uint64, asked, carried bool) {
+func (p *Process) requeue(seq uint64, asked, untried bool) {
 	switch {
-	case carried:
+	case untried:
 		p.giveBack(seq)
 	case p.returned(seq):
 	case asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:

@@ -80,3 +80,28 @@ func TestCarryingIsNoAttempt(t *testing.T) {
 	r.requeue("c", 1, "m-0")
 	r.wantHeld("")
 }
+
+// A delivery that is on its way when its channel closes reaches no client.
+func TestDeliveryToAClosedChannelIsNoAttempt(t *testing.T) {
+	r := newRig(t, queue.Options{Attempts: inBody{}})
+	r.set(queue.Settings{DeliveryLimit: limit(0), CountDeliveries: true})
+	r.pub("b", 1, "m")
+	r.stable()
+	_, err := r.atts["b"].Consume(ch(2), origin.Consume{Tag: "gone", Prefetch: 1})
+	r.must(err)
+	for _, o := range slices.Clone(r.atts["b"].Outputs()) {
+		r.must(r.proc.Handle(nid("b"), o.Message))
+	}
+	underWay, _, err := r.proc.Flush(true, held)
+	r.must(err)
+	r.atts["b"].CloseChannel(ch(2))
+	for _, o := range underWay {
+		if o.Kind == queue.ToNode {
+			r.atts[o.Node.Name].Handle(nid(r.master), o.Message)
+		}
+	}
+	r.run()
+	r.seen = nil
+	r.get("c", 1)
+	r.want("c1 m-0 again")
+}

@@ -197,6 +197,7 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 	case origin.Deliveries:
 		c.to.Deliver(p, o.Deliveries)
 	case origin.Cancelled:
+		c.requeueWithheld(p, o.Tag)
 		c.to.ConsumerCancelled(o.Tag)
 	case origin.Unblocked:
 		c.table.cfg.Go(c.retryHeld)
@@ -258,6 +259,7 @@ func (c *Channel) Consume(ctx context.Context, p *Proxy, args origin.Consume) er
 // Cancel ends a consumer: no delivery for it begins after Cancel has returned. One that ended with its queue is no error.
 func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
 	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Cancel(c.key, tag) })
+	p.do(func(*origin.Attachment) { c.requeueWithheld(p, tag) })
 	if errors.Is(err, origin.ErrClosed) || errors.Is(err, protocol.ErrDeleted) || errors.Is(err, protocol.ErrDown) {
 		return nil
 	}

@@ -136,6 +136,7 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	c.reclaim(p, "")
 	p.core.CloseChannel(c.key)
 	delete(p.channels, c.key)
 	p.carryOut()

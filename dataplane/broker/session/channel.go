@@ -115,6 +115,19 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	}
 }
 
+// Surrender implements queueproxy.Withholder.
+func (c *channel) Surrender(from *queueproxy.Proxy, tag string) (ids []uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range c.global.drop(from, tag) {
+		ids = append(ids, d.Token.Pos)
+		if line := c.untaken[d.ConsumerTag]; line != nil && line.Len() > 0 {
+			line.PopBack() // what waits is the newest of its consumer
+		}
+	}
+	return ids
+}
+
 // untakenBy is called under mu.
 func (c *channel) untakenBy(tag string) *deque.Deque[untaken] {
 	line := c.untaken[tag]

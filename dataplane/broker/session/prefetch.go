@@ -65,16 +65,16 @@ func (g *globalPrefetch) settled(tokens []amqp.Token) []amqp.Delivery {
 	return g.release()
 }
 
-// drop takes back what waits for a consumer that was cancelled: the client will not see it.
-func (g *globalPrefetch) drop(tag string) (tokens []amqp.Token) {
+// drop takes back what waits from a queue for one consumer, or for all if tag is empty: the client will not see it.
+func (g *globalPrefetch) drop(from any, tag string) (dropped []amqp.Delivery) {
 	g.waiting = slices.DeleteFunc(g.waiting, func(d heldDelivery) bool {
-		if d.ConsumerTag != tag {
+		if d.Token.Ref != from || tag != "" && d.ConsumerTag != tag {
 			return false
 		}
-		tokens = append(tokens, d.Token)
+		dropped = append(dropped, d.Delivery)
 		return true
 	})
-	return tokens
+	return dropped
 }
 
 // set changes the limit; deliveries that went out before are not counted, as in RabbitMQ's limiter when it is switched on.

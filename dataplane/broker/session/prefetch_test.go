@@ -57,7 +57,9 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 					see(g.settled(settled))
 				}
 			case 6:
-				dropped = append(dropped, g.drop(fmt.Sprint(r.IntN(3)))...)
+				for _, d := range g.drop(nil, fmt.Sprint(r.IntN(3))) {
+					dropped = append(dropped, d.Token)
+				}
 			}
 			if len(g.waiting) > 0 && len(open) < g.limit {
 				t.Fatalf("seed %d: %d messages wait though %d of %d are unsettled", seed, len(g.waiting), len(open), g.limit)

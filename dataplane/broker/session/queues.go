@@ -88,12 +88,6 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 		c.consumerEvent("consumer.deleted", k)
 	}
 	c.ended(tag)
-	c.mu.Lock()
-	unseen := c.global.drop(tag)
-	c.mu.Unlock()
-	if len(unseen) > 0 {
-		c.Settle(amqp.Requeued, unseen)
-	}
 	return err
 }
 

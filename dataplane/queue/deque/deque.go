@@ -45,6 +45,13 @@ func (d *Deque[T]) Pop() T {
 	return v
 }
 
+// PopBack removes the one at the back, which must exist.
+func (d *Deque[T]) PopBack() {
+	var zero T
+	*d.At(d.n - 1) = zero
+	d.n--
+}
+
 func (d *Deque[T]) grow() {
 	if d.n < len(d.buf) {
 		return

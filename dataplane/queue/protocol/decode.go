@@ -44,6 +44,10 @@ func Decode(b []byte) (Message, error) {
 		d.later(m)
 		n -= laterFields[kind]
 	}
+	if ack, is := m.(*Ack); is && n > 0 {
+		ack.Unseen = d.Bool()
+		n--
+	}
 	d.SkipN(n)
 	if err := d.failed(); err != nil {
 		return nil, fmt.Errorf("%w: kind %d: %w", ErrMalformed, kind, err)

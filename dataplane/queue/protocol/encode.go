@@ -41,6 +41,9 @@ func (p *parts) message(b []byte, m *message.Message) []byte {
 func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
 	n := 4
+	if ack, is := m.(*Ack); is && ack.Unseen {
+		n++
+	}
 	b = wire.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
 	b = wire.AppendUint(b, Version)
 	b = wire.AppendUint(b, uint64(m.Kind()))
@@ -168,7 +171,11 @@ func appendAck(b []byte, m *Ack) []byte {
 		b = wire.AppendArray(b, namedFields)
 		b = appendNamed(b, &m.Named[i])
 	}
-	return wire.AppendBool(b, m.Asked)
+	b = wire.AppendBool(b, m.Asked)
+	if m.Unseen {
+		b = wire.AppendBool(b, true)
+	}
+	return b
 }
 
 func appendAttach(b []byte, m *Attach) []byte {

@@ -177,6 +177,9 @@ type Ack struct {
 	Named   []Named
 	// Asked: with Requeued, the client asked for it, and did not merely go away.
 	Asked bool
+	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set, and masters
+	// of earlier versions pass over it.
+	Unseen bool
 }
 
 // CreditGrant returns credit to consumers: the channel has taken that much off the node's hands (node to master).

@@ -1,0 +1,25 @@
+package queueproxy
+
+// Withholder is a Receiver that may keep deliveries from its client for a while.
+type Withholder interface {
+	// Surrender gives up what it keeps of a queue's deliveries to one consumer, or to all if tag is empty, and returns
+	// their IDs. The client never gets them.
+	Surrender(from *Proxy, tag string) []uint64
+}
+
+// reclaim takes from the receiver what its client has not seen. It is called under the proxy's lock, so that no
+// delivery comes in between.
+func (c *Channel) reclaim(p *Proxy, tag string) []uint64 {
+	w, withholds := c.to.(Withholder)
+	if !withholds {
+		return nil
+	}
+	ids := w.Surrender(p, tag)
+	p.core.MarkUnseen(c.key, ids)
+	return ids
+}
+
+// requeueWithheld gives back what waited for a consumer that has ended. It is called under the proxy's lock.
+func (c *Channel) requeueWithheld(p *Proxy, tag string) {
+	p.core.Requeue(c.key, c.reclaim(p, tag))
+}

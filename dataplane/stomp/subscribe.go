@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"warren/dataplane/door"
 	"warren/dataplane/info"
@@ -147,7 +148,7 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table, d
 	}
 	// A queue that outlives its consumers may be another client's durable subscription from the moment it exists.
 	disposable := private || (d.AutoDelete || d.Exclusive) && !c.exists(d.Name)
-	if _, err := c.channel.QueueDeclare(c.ctx, d); err != nil {
+	if err := c.declareOwn(d); err != nil {
 		return err
 	}
 	s.queue = d.Name
@@ -158,6 +159,17 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table, d
 	if err != nil && disposable {
 		c.abandon(door.QueueDelete{Name: s.queue, IfUnused: !private, IfEmpty: !private})
 	}
+	return err
+}
+
+// declareOwn waits for a subscription's queue also if the client leaves meanwhile. The cluster creates it all the same,
+// and it can be abandoned only then.
+func (c *conn) declareOwn(d door.QueueDeclare) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
+	defer cancel()
+	stop := context.AfterFunc(c.ctx, func() { time.AfterFunc(c.client.Limits().CloseTimeout, cancel) })
+	defer stop()
+	_, err := c.channel.QueueDeclare(ctx, d)
 	return err
 }
 

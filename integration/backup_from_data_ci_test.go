@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"warren/integration/cluster"
@@ -48,4 +49,37 @@ func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
 	p.says(p.shell(c, "warren backup prune /backup/nightly --keep 1", 0), "does not count")
 	c.StartNodes(1, 3)
 	p.says(p.shell(c, "warren backup restore -n rabbit@host1 /backup/nightly", 65), "choose one with --id")
+}
+
+// The digests are from before the last confirms, as they are if a node dies within milliseconds of those.
+func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
+	t.Parallel()
+	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 1)
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var queues []string
+	for i := range 100 {
+		queues = append(queues, fmt.Sprintf(`{"vhost":"/","name":"q%d","durable":true}`, i))
+	}
+	file := filepath.Join(p.root, "definitions.json")
+	check(os.WriteFile(file, []byte(`{"queues":[`+strings.Join(queues, ",")+`]}`), 0o600))
+	declareQueue(t, c, 1, "orders")
+	c.Ctl(1, "import_definitions", file)
+	publishOrders(t, c, 1, 0, 20)
+	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
+	digests := filepath.Join(c.DataDir(1), "queues", "digests")
+	check(os.CopyFS(filepath.Join(p.root, "digests"), os.DirFS(digests)))
+	publishOrders(t, c, 1, 20, 30)
+	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
+	c.Kill(1)
+
+	create := "warren backup create /backup/rescue --from-data " + c.DataDir(1)
+	p.says(p.shell(c, create, 0), "is complete: 30 messages", "not stopped in order")
+	check(os.RemoveAll(digests))
+	check(os.Rename(filepath.Join(p.root, "digests"), digests))
+	p.says(p.shell(c, create, 69), "is partial", "when its node died")
 }

@@ -1,6 +1,9 @@
 package admin
 
-import "warren/dataplane/snapshot"
+import (
+	"warren/dataplane/snapshot"
+	"warren/metadata/parameter"
+)
 
 // The requests of warren backup (docs/design/backup.md). Those with a snapshot.Address may be sent to any node. They fail with
 // CodeUnavailable while the copy that they are about cannot answer.
@@ -33,7 +36,7 @@ const (
 	// those backups as CLUSTER/BACKUP.
 	PredecessorsParameter = BackupParameters + "predecessors"
 	// RestoreParameters is how the records of unfinished restores begin.
-	RestoreParameters = BackupParameters + "restore_"
+	RestoreParameters = parameter.RestoreRecords
 )
 
 // LastBackup is the newest complete backup of all virtual hosts of a cluster.
@@ -58,6 +61,8 @@ type BackupClusterInfo struct {
 	Restores bool `msgpack:"restores"`
 	// Counts: every node can count the messages of a restore. Nodes before version 0.3 cannot.
 	Counts bool `msgpack:"counts"`
+	// Sites: the feature flag is enabled with which shovels and upstreams have sites and positions.
+	Sites bool `msgpack:"sites"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
 }

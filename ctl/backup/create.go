@@ -233,7 +233,7 @@ func (c *creation) describe(b *archive.Backup) {
 		}
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
-			LossEpoch: q.LossEpoch,
+			LossEpoch: q.LossEpoch, Lost: q.survey.Lost,
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // No message of the backup moves on before the restore is whole: until then it is in the queue that counts it. The queues
-// hold their dead letters and due messages, and the shovels that read them do not exist (backup.md, Messages that move on).
+// hold their dead letters and due messages, and the shovels that read them do not run (backup.md, Messages that move on).
 
 const (
 	// lettersPatience is how long dead letters may stand still before they count as waiting for their targets.
@@ -77,22 +77,6 @@ func readBy(t catalog.Transfer, queues []*destination) []*destination {
 	return filter(queues, func(q *destination) bool { return t.Reads(q.VHost, q.Name.Name) })
 }
 
-// planPauses removes the backup's own shovels from the cluster while the queues that they read are restored. That loses
-// nothing, since such a shovel has no queue of its own and waits for confirms. planPositions sees to those from streams.
-func (r *restoration) planPauses() {
-	for _, twin := range r.twins {
-		t, ok := catalog.TransferOf(twin.Object)
-		if !ok || !t.Local || !t.Confirms || twin.Saved.Value != twin.There.Value {
-			continue
-		}
-		if queues := readBy(t, r.active()); len(queues) > 0 && !isStream(queues[0].source.Type) {
-			r.late = append(catalog.Without(r.late, []catalog.Object{twin.Object}), twin.Object)
-			r.paused = append(r.paused, twin.Object)
-			r.tell("%s is in the cluster already; it is removed until the restore is whole", catalog.Describe(twin.Object))
-		}
-	}
-}
-
 // foreseeGaps names what is going to wait for an obstacle. refused are the descriptions of the objects that the cluster
 // does not take.
 func (r *restoration) foreseeGaps(ctx context.Context, refused []string) error {
@@ -131,9 +115,12 @@ func (r *restoration) foreseeGaps(ctx context.Context, refused []string) error {
 	return err
 }
 
-// holdBackShovelled gives no message to a queue from which a running shovel would pour it into a gap.
+// holdBackShovelled gives no message to a queue from which a shovel that is not held would pour it into a gap.
 func (r *restoration) holdBackShovelled() {
-	for _, t := range transfersOf(catalog.Without(slices.Clone(r.present), r.paused)) {
+	if r.Queue == "" {
+		return
+	}
+	for _, t := range transfersOf(r.present) {
 		gap := r.gaps.in(t.VHosts...)
 		if gap == "" {
 			continue
@@ -182,9 +169,13 @@ func (r *restoration) waitsForGaps(ctx context.Context) (waits []string, _ error
 			waits = append(waits, fmt.Sprintf("%s keeps what is due or dead, because this is %s (%s)", q.Name, gap, anywayCure))
 		}
 	}
-	for _, t := range transfersOf(r.late) {
+	movers := transfersOf(r.late)
+	if r.Queue == "" {
+		movers = append(movers, r.readers(r.present)...)
+	}
+	for _, t := range movers {
 		if gap := r.gaps.in(t.VHosts...); gap != "" {
-			waits = append(waits, fmt.Sprintf("%s is not created yet, because this is %s (%s)",
+			waits = append(waits, fmt.Sprintf("%s does not run yet, because this is %s (%s)",
 				catalog.Describe(t.Object), gap, anywayCure))
 		}
 	}
@@ -210,12 +201,15 @@ func (r *restoration) sendsLetters(ctx context.Context, q *destination) (bool, e
 // findGaps looks at the cluster again: clients may have deleted or declared something since the plan.
 func (r *restoration) findGaps(ctx context.Context) error {
 	holds := slices.ContainsFunc(r.queues, func(q *destination) bool { return q.account.Holding })
-	if r.rehearsal || len(r.wanted) == 0 || !holds && !slices.ContainsFunc(r.late, catalog.Transfers) {
+	if r.rehearsal || len(r.wanted) == 0 || !holds && r.Queue != "" {
 		return nil
 	}
 	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
-	r.gaps = gapsOf(r.routes, present)
-	return err
+	if err != nil {
+		return err
+	}
+	r.present, r.gaps = present, gapsOf(r.routes, present)
+	return nil
 }
 
 // forward lets the messages move on if the restore is whole, and counts where they go. Queues may be unfilled afterwards.
@@ -315,7 +309,7 @@ func (r *restoration) withholds(o catalog.Object) bool {
 	if !ok || !r.unfinished() {
 		return false
 	}
-	queues := filter(r.queues, func(q *destination) bool { return !q.skipped })
+	queues := r.toBeFilled()
 	if r.ForwardAnyway {
 		return slices.ContainsFunc(readBy(t, queues), func(q *destination) bool { return q.failure != nil })
 	}

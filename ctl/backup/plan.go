@@ -59,8 +59,11 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.checkReach(ctx); err != nil {
 		return err
 	}
-	r.planPositions()
-	r.planPauses()
+	if err := r.planPositions(); err != nil {
+		return err
+	}
+	r.tellOfHolds()
+	r.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil
 }
@@ -273,7 +276,9 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	}
 	r.checkTransient(present)
 	r.checkBound(slices.Concat(present, absent))
-	r.twins = catalog.Twins(r.wanted, present)
+	if err := r.findTwins(ctx); err != nil {
+		return err
+	}
 	r.planRights(all, present, absent)
 	for _, o := range absent {
 		r.tellOfShovel(o)

@@ -110,7 +110,7 @@ type restoration struct {
 	queues    []*destination
 	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
 	wanted, early, late []catalog.Object
-	// present are the cluster's objects at the time of the plan, and the late ones once they are created.
+	// present are the cluster's objects as they were last seen, and the late ones once they are created.
 	present []catalog.Object
 	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
 	routes []catalog.Object
@@ -119,9 +119,8 @@ type restoration struct {
 	// waits say what is not set going because of gaps.
 	gaps  gaps
 	waits []string
-	// twins are the shovels and upstreams that the cluster has already. paused are removed while their sources are filled.
-	twins  []catalog.Twin
-	paused []catalog.Object
+	// twins are the shovels and upstreams that the cluster has already.
+	twins []catalog.Twin
 	// revokes: guest is to lose the permission that a new cluster gives it.
 	revokes bool
 	// announced are the obstacles that were told. Definitions are checked more than once.
@@ -209,9 +208,6 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.revoke(ctx); err != nil {
 		return err
 	}
-	if err := r.pauseShovels(ctx); err != nil {
-		return err
-	}
 	if err := r.define(ctx, r.early, defineMode{announce: true, count: true}); err != nil {
 		return err
 	}
@@ -297,22 +293,28 @@ func (r *restoration) defineLate(ctx context.Context) error {
 	for _, q := range r.queues {
 		failed[q.Name.Name] = failed[q.Name.Name] || q.failure != nil
 	}
-	var now, tried []catalog.Object
+	var now, tried, waiting []catalog.Object
 	for _, o := range r.late {
 		switch {
 		case r.rehearsal && catalog.Transfers(o):
 			tried = append(tried, o)
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
-			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when its queues have their messages")
+			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when its queues have their messages")
+			waiting = append(waiting, o)
 		case r.waitsForGap(o): // the account names it
+			waiting = append(waiting, o)
 		case r.withholds(o):
-			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" is created when the restore is finished")
+			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when the restore is finished")
+			waiting = append(waiting, o)
 		default:
 			now = append(now, o)
 		}
 	}
 	r.late, r.present = nil, append(r.present, now...)
 	if err := r.define(ctx, now, defineMode{count: true}); err != nil {
+		return err
+	}
+	if err := r.loosen(ctx, waiting); err != nil {
 		return err
 	}
 	return r.define(ctx, tried, defineMode{dryRun: true, count: true})

@@ -101,7 +101,7 @@ func (c *creation) isUnfit(b archive.Block) bool {
 // damageNotes names the files for which isUnfit held.
 func (c *creation) damageNotes() (notes []string) {
 	for _, err := range c.unfit.Range {
-		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, but older backups need it", err))
+		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, and verify names any older backup that needs it", err))
 	}
 	slices.Sort(notes)
 	return notes

@@ -14,6 +14,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
 	"warren/dataplane/snapshot"
+	"warren/metadata/parameter"
 )
 
 // runRecord is the global parameter of an unfinished restore. While it exists, the same command has the same backup and
@@ -37,6 +38,16 @@ type run struct {
 	runRecord
 	// superseded are the names of the records of the same selection from other backups.
 	superseded []string
+	// earlier are those records and the run's own, as they were found. others are the records of other selections.
+	earlier, others []parameter.Restore
+	holds           map[string]*parameter.Hold
+}
+
+// storedRun is the whole record. The nodes read it as a parameter.Restore.
+type storedRun struct {
+	runRecord
+	Options []string                   `json:"options,omitempty"`
+	Holds   map[string]*parameter.Hold `json:"holds,omitempty"`
 }
 
 func digest(text string) string {
@@ -149,17 +160,22 @@ func (r *restoration) consider(p info.Parameter) error {
 	}
 	b, _, err := r.dir.Load(record.Backup)
 	here := err == nil && r.recordName(b) == p.Name
+	found, _ := parameter.ParseRestore(p.Name, string(p.Value)) // one that the nodes cannot read holds nothing
+	if !here && record.Selection != r.run.Selection {
+		r.run.others = append(r.run.others, found)
+		return nil
+	}
+	r.run.earlier = append(r.run.earlier, found)
 	switch {
-	case !here && record.Selection != r.run.Selection:
 	case here && !r.out.Resumed && (r.ID == "" || r.ID == b.ID):
 		r.out.Backup, r.out.Resumed = b, true
 		r.run.Run, r.run.Counted = record.Run, record.Counted
 		r.run.Newest, r.run.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
 		r.run.superseded = append(r.run.superseded, p.Name)
-		r.announce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Shovels that it has removed, and due messages "+
-			"that it holds back, stay so unless this backup has those shovels and queues; restore that backup again to get them",
-			record.Backup))
+		r.announce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
+			"and queues, its shovels stay missing or start without their offsets, and its due messages stay where they are; "+
+			"restore that backup again to get them", record.Backup))
 	default:
 		return noSuch("the cluster has an unfinished restore of backup %q, which cannot be read from %s; bring it back, or "+
 			"begin anew with --id and --if-not-empty replace", record.Backup, r.dir.Path())
@@ -187,15 +203,21 @@ func (r *restoration) clearGlobal(ctx context.Context, name string) error {
 	return err
 }
 
+func (r *restoration) record(ctx context.Context) error {
+	return r.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.run.runRecord, r.options(), r.run.holds})
+}
+
+// begin clears the records that it gives up last, so that no shovel is free in between.
 func (r *restoration) begin(ctx context.Context) error {
 	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
+	r.hold(r.toBeFilled(), r.late)
+	if err := r.record(ctx); err != nil {
+		return fmt.Errorf("record the beginning of the restore: %w", err)
+	}
 	for _, name := range r.run.superseded {
 		if err := r.clearGlobal(ctx, name); err != nil {
 			return fmt.Errorf("give up an unfinished restore of another backup: %w", err)
 		}
-	}
-	if err := r.setGlobal(ctx, r.recordName(r.out.Backup), r.run.runRecord); err != nil {
-		return fmt.Errorf("record the beginning of the restore: %w", err)
 	}
 	return nil
 }
@@ -220,7 +242,7 @@ func (r *restoration) conclude(ctx context.Context) error {
 			r.run.Counted = max(r.run.Counted, q.id)
 		}
 	}
-	if err := r.setGlobal(ctx, r.recordName(b), r.run.runRecord); err != nil {
+	if err := r.record(ctx); err != nil {
 		return fmt.Errorf("record that the queues were counted: %w", err)
 	}
 	return nil

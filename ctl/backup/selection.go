@@ -190,23 +190,28 @@ func (sh *shelf) lastWith(b *archive.Backup) map[archive.Name]string {
 	return last
 }
 
-// earlierMessages says which is the newest backup of b's cluster before b that has messages of a queue.
+// earlierMessages says which is the newest backup before b that has messages of a queue.
 func (sh *shelf) earlierMessages(b *archive.Backup, name archive.Name) string {
 	for _, id := range slices.Backward(sh.ids) {
 		if id >= b.ID {
 			continue
 		}
 		old, _, err := sh.dir.Load(id)
-		if err != nil || old.Cluster != b.Cluster {
+		if err != nil {
 			continue // it is of no help
 		}
 		for _, q := range old.Queues {
-			if q.Name == name && len(q.Blocks) > 0 {
-				return fmt.Sprintf("--id %s chooses an earlier backup with %d", id, q.Messages())
+			if q.Name != name || len(q.Blocks) == 0 {
+				continue
 			}
+			text := fmt.Sprintf("--id %s chooses an earlier backup with %d", id, q.Messages())
+			if old.Cluster != b.Cluster {
+				text += fmt.Sprintf(", which is of another cluster, %q", old.ClusterName)
+			}
+			return text
 		}
 	}
-	return "no earlier backup of its cluster that can be read has one"
+	return "no earlier backup that can be read has one"
 }
 
 // elsewhere names the other virtual hosts in which a backup has a queue of the selected name; empty: there are none.

@@ -161,6 +161,9 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 }
 
 func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error {
+	for _, err := range found.Leftovers {
+		c.say("Note: %v; no backup needs that file", err)
+	}
 	var lines []string
 	for _, err := range found.Damaged {
 		lines = append(lines, err.Error())
@@ -175,7 +178,8 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	case found.Backups == 0:
 		return errorf(exitDataErr, "%s has no finished backup", dir.Path())
 	}
-	c.say("No damage in %d backups and %d data files of %s", found.Backups, found.Files, sizeText(found.Bytes))
+	c.say("No damage in %d backups and %d data files of %s", found.Backups, found.Files-len(found.Leftovers),
+		sizeText(found.Bytes))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/why"
 	"warren/dataplane/info"
 	"warren/metadata/forecast"
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -37,6 +38,8 @@ type Facts struct {
 	// Shovels are those that are defined.
 	Shovels    []admin.QueueName
 	LastBackup time.Time // zero: never
+	// Restores are those that are unfinished.
+	Restores []parameter.Restore
 	// RecoverCommand makes the node a cluster of its own.
 	RecoverCommand string
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
@@ -65,7 +68,8 @@ var Kinds = []string{
 	"clients_refused", "adoption_refusing", "vhost_full", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
-	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "shovels_failing", "links_failing", "link_queues_unread",
+	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "restore_unfinished",
+	"shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
@@ -90,6 +94,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.certificates()
 		e.revocationLists()
 		e.backups()
+		e.restores()
 		e.versions()
 	}
 	return Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 	"warren/metadata/forecast"
+	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -135,6 +136,7 @@ func TestFindings(t *testing.T) {
 		{func(f *Facts) { delete(f.Reports, "b") }, "warning node_down"},
 		{reporting(func(r *Report) { r.Status.Running = false }), "warning node_starting"},
 		{reporting(func(r *Report) { r.Links = []info.FederationLink{{Error: "refused"}} }), "warning links_failing"},
+		{func(f *Facts) { f.Restores = []parameter.Restore{{Backup: "b"}} }, "warning restore_unfinished"},
 		{linkQueue("shovel: s -> far:/", info.Figures{Messages: 1}), "warning link_queues_unread"},
 		{linkQueue("federation: x -> far", info.Figures{Messages: 1}), "warning link_queues_unread"},
 		{linkQueue("federation: x -> far", info.Figures{Messages: 1, Consumers: 1}), ""},

@@ -111,6 +111,23 @@ func (e *examination) backups() {
 	e.add(f)
 }
 
+func (e *examination) restores() {
+	for _, r := range e.Restores {
+		command := "warren backup restore -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"
+		for _, option := range r.Options {
+			command += " " + why.Quote(option)
+		}
+		e.add(admin.Finding{
+			Kind: "restore_unfinished", Severity: admin.SeverityWarning,
+			Summary: fmt.Sprintf("The restore of backup %q is not finished", r.Backup),
+			Cause: "It is still running, was interrupted, or has met an obstacle. Queues may lack messages, and the " +
+				"shovels, links and due or dead messages that it holds wait.",
+			Cure:    "Unless it is running, repeat it. To give it up, clear the global parameter " + why.Quote(r.Name) + ".",
+			Command: command,
+		})
+	}
+}
+
 func (e *examination) versions() {
 	nodes := map[string][]string{}
 	for _, n := range e.Outlook.Nodes {

@@ -72,6 +72,11 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
 	}
+	for _, g := range s.Globals() {
+		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+			f.Restores = append(f.Restores, r)
+		}
+	}
 	for _, v := range s.Vhosts() {
 		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
 		for _, p := range s.Parameters(v.Name) {

@@ -66,6 +66,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
+	holdForRestores(s, all)
 	for _, p := range s.AllParameters() {
 		if p.Component != state.ComponentAdoption {
 			continue
@@ -202,7 +203,7 @@ func (n *Node) shortOfMemory() bool { return n.Alarms.Own()&alarms.Memory != 0 }
 func changesJobs(c state.Change) bool {
 	federated := func(d policy.Definition) bool { _, ok := d.Upstreams(); return ok }
 	switch c.Kind {
-	case state.ParametersChanged, state.PoliciesChanged:
+	case state.ParametersChanged, state.PoliciesChanged, state.GlobalsChanged:
 		return true
 	case state.QueueCreated, state.QueueChanged, state.QueueDeleted:
 		return c.Queue != nil && federated(c.Queue.Effective) || c.OldQueue != nil && federated(c.OldQueue.Effective)

@@ -53,3 +53,6 @@ func (r *Replica) Gaps() []backingqueue.Range {
 func (r *Replica) Recoverable() (wanted []backingqueue.Range, lossEpoch uint64) {
 	return slices.Clone(r.meta.lost.wanted), r.meta.floor.epoch
 }
+
+// LostInAll is how many messages disks and promotions have cost the queue in its life, as far as this copy knows.
+func (r *Replica) LostInAll() uint64 { return r.meta.lost.messages }

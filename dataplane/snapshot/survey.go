@@ -22,6 +22,7 @@ type Survey struct {
 	Epochs      Epochs `msgpack:"epochs"`
 	Next        uint64 `msgpack:"next"`  // the position that the next message gets
 	Bytes       int64  `msgpack:"bytes"` // of the bodies
+	Lost        uint64 `msgpack:"lost"`  // see mirror.Replica.LostInAll
 }
 
 // Counts are pairs of a position and how often its message was given back, by ascending position.
@@ -102,7 +103,7 @@ func Look(r *mirror.Replica) (Survey, error) {
 		return Survey{}, errors.New("the queue's store cannot list its positions")
 	}
 	stats := q.Stats()
-	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes}
+	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll()}
 	s.Held, s.Redelivered = index.Positions()
 	for position, count := range r.ReturnCounts() {
 		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})

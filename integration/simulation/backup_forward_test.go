@@ -146,7 +146,7 @@ func TestRunningShovelPoursNothingIntoAGap(t *testing.T) {
 				cure := obstacles["max-queues"](t, b.node)
 				r, _ := b.foretold(backup.RestoreOptions{})
 				says(t, r.Failures, "not in place")
-				if held := len(b.node.peekAll("/", "source")); (held == 3) != (name == "s") {
+				if held := len(b.node.peekAll("/", "source")); held != 3 {
 					t.Errorf("the source has %d messages", held)
 				}
 				time.Sleep(5 * time.Second)

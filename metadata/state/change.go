@@ -35,6 +35,8 @@ const (
 	// TracingStarted, TracingStopped: in Vhost.
 	TracingStarted
 	TracingStopped
+	// GlobalsChanged: a global parameter was set or cleared.
+	GlobalsChanged
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.

@@ -161,6 +161,7 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 		return s.clearTopicPermission(c), true
 	case *SetGlobalParameter:
 		s.globals.put(c.Name, &Global{Name: c.Name, Value: c.Value})
+		s.changes = append(s.changes, Change{Kind: GlobalsChanged})
 		if c.Name == ClusterNameParameter {
 			s.rename(c.Text)
 		}
@@ -170,6 +171,7 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 			return refused(CodeNotFound, KindParameter, "", c.Name), true
 		}
 		s.globals.del(c.Name)
+		s.changes = append(s.changes, Change{Kind: GlobalsChanged})
 		return Result{}, true
 	case *SetUserTags:
 		return s.changeUser(c.Name, func(u *User) { u.Tags = c.Tags }), true

@@ -28,7 +28,7 @@ type Backup struct {
 	FromData    bool      `json:"from_data,omitempty"`
 	Finished    time.Time `json:"finished"`
 	VHosts      []string  `json:"vhosts,omitempty"` // sorted; empty: all
-	// Index is the Raft index of the metadata of a backup from data directories.
+	// Index is the highest ID that the metadata of a backup from data directories can have given to a queue.
 	Index uint64 `json:"index,omitempty"`
 	// Missing are the queues whose messages are not in the backup, or not all of them.
 	Missing     []Missing       `json:"missing,omitempty"`
@@ -143,6 +143,8 @@ type Queue struct {
 	Moves bool    `json:"moves,omitempty"`
 	// LossEpoch is the epoch of the queue's last promotion with loss; 0: none, or a release before 0.3 wrote this.
 	LossEpoch uint64 `json:"loss_epoch,omitempty"`
+	// Lost is how many messages the queue had lost in its life, for instance through damage.
+	Lost uint64 `json:"lost,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue

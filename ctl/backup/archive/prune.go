@@ -98,11 +98,16 @@ type series struct {
 	partly map[uint64]bool
 	// lost has the epoch of the last promotion with loss that they know of each queue.
 	lost map[uint64]uint64
+	// later has each queue as the oldest of them has it.
+	later map[uint64]*Queue
 }
 
-// passLoss takes a queue for another if it has lost messages since q: later backups cannot stand in for q.
+// passLoss takes a queue for another if it has lost messages since q: later backups cannot stand in for q. A
+// queue whose positions have gone back was started from an older disk.
 func (s *series) passLoss(q *Queue) {
-	if s.lost[q.ID] > q.epoch() {
+	later := s.later[q.ID]
+	s.later[q.ID] = q
+	if s.lost[q.ID] > q.epoch() || later != nil && (later.Lost > q.Lost || later.Next < q.Next) {
 		delete(s.whole, q.ID)
 		delete(s.partly, q.ID)
 		delete(s.lost, q.ID)
@@ -143,7 +148,9 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 		}
 		key := fmt.Sprintf("%s %q", b.Cluster, b.VHosts)
 		if all[key] == nil {
-			all[key] = &series{whole: map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}}
+			all[key] = &series{
+				whole: map[uint64]bool{}, partly: map[uint64]bool{}, lost: map[uint64]uint64{}, later: map[uint64]*Queue{},
+			}
 		}
 		if !d.stays(b, all[key], r, p) {
 			p.Removed = append(p.Removed, id)

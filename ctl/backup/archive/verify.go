@@ -16,6 +16,8 @@ type Findings struct {
 	Bytes          int64
 	// Damaged has an error for each file that is damaged or missing.
 	Damaged []error
+	// Leftovers are the damaged data files that no backup needs, such as those of an interrupted one.
+	Leftovers []error
 	// Losses are the messages that cannot be restored because of them.
 	Losses []Loss
 }
@@ -44,6 +46,7 @@ type verifier struct {
 	dir     *Dir
 	whole   map[blockKey]bool
 	damaged map[string]error // by file
+	needed  map[string]bool  // the data files of the backups
 	buffer  []byte
 }
 
@@ -61,7 +64,7 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 	for _, size := range sizes {
 		found.Bytes += size
 	}
-	v := &verifier{dir: d, whole: map[blockKey]bool{}, damaged: map[string]error{}}
+	v := &verifier{dir: d, whole: map[blockKey]bool{}, damaged: map[string]error{}, needed: map[string]bool{}}
 	if _, ok := d.format(); !ok {
 		v.note(&DamageError{formatFile, errors.New("it does not name a format")})
 	}
@@ -86,7 +89,11 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 		found.Losses = append(found.Losses, losses...)
 	}
 	for _, file := range slices.Sorted(maps.Keys(v.damaged)) {
-		found.Damaged = append(found.Damaged, v.damaged[file])
+		if dir, name := path.Split(file); dir == dataDir+"/" && !v.needed[name] {
+			found.Leftovers = append(found.Leftovers, v.damaged[file])
+		} else {
+			found.Damaged = append(found.Damaged, v.damaged[file])
+		}
 	}
 	return found, nil
 }
@@ -111,6 +118,7 @@ func (v *verifier) backup(id string) (losses []Loss, _ error) {
 	for _, q := range b.Queues {
 		loss := Loss{Backup: id, Queue: q.Name}
 		for _, block := range q.Blocks {
+			v.needed[block.File] = true
 			if !v.check(block) {
 				loss.Messages += block.Positions.Count()
 			}

@@ -138,8 +138,8 @@ func same(a, b Object) bool {
 	return ok && alsoOK && one.Value == other.Value
 }
 
-// SetPositions gives the shovels among objects the positions that they had in an earlier export, and none if they are
-// newer. A position must not be ahead of the messages that the backup has of the shovel's destination.
+// SetPositions gives the shovels among objects the positions that they had in an earlier export, and unknown ones if they
+// are newer. A position must not be ahead of the messages that the backup has of the shovel's destination.
 func SetPositions(objects, earlier []Object) error {
 	positions := map[[4]string]*state.Position{}
 	for _, o := range earlier {
@@ -158,7 +158,11 @@ func SetPositions(objects, earlier []Object) error {
 		if !ok || set.Position == nil {
 			continue
 		}
-		set.Position = positions[keyOf(o)]
+		inStream := set.Position.Source != ""
+		if set.Position = positions[keyOf(o)]; set.Position == nil && inStream {
+			_, name, _ := check.ShovelSource(set)
+			set.Position = new(state.UnknownPosition(name))
+		}
 		data, err := state.Encode(set, state.Request{})
 		if err != nil {
 			return err

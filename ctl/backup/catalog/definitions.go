@@ -51,7 +51,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 		}
 	}
 	c.importAll(last)
-	objects, err := (&exporter{s: c.trial.State(), unsized: true}).all()
+	objects, err := (&exporter{s: c.trial.State(), fromJSON: true}).all()
 	return objects, c.lost, err
 }
 

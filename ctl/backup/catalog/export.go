@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
 	"warren/metadata/state"
 )
 
@@ -14,8 +15,8 @@ type exporter struct {
 	s       *state.State
 	objects []Object
 	err     error
-	// unsized leaves the number of a queue's members to its arguments and policies.
-	unsized bool
+	// fromJSON: the metadata were made of definitions, which have neither positions nor the number of a queue's members.
+	fromJSON bool
 }
 
 // orNil makes the two forms of an empty list one: they are encoded differently, and objects are compared by their bytes.
@@ -129,7 +130,7 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 		Vhost: q.Vhost, Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments,
 		Compared: orNil(q.Compared),
 	}
-	if !e.unsized {
+	if !e.fromJSON {
 		cmd.GroupSize = q.GroupSize
 	}
 	if state.IsBuffer(q.Name) { // also those of now: a restore may give the bindings to a queue of another name
@@ -175,7 +176,21 @@ func (e *exporter) settings(v *state.Vhost) {
 	}
 	for _, p := range e.s.Parameters(v.Name) {
 		if p.Component != state.ComponentAdoption {
-			e.add(Object{Kind: Parameter, VHost: v.Name, Name: p.Name, Detail: p.Component}, e.s.Recreation(p))
+			e.add(Object{Kind: Parameter, VHost: v.Name, Name: p.Name, Detail: p.Component}, e.recreationOf(p))
 		}
 	}
+}
+
+// recreationOf marks the position of a shovel as unknown if nothing has recorded it, and its source may be a stream.
+// Without a position, the shovel would begin at the end of the stream.
+func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
+	set := e.s.Recreation(p)
+	if set.Position != nil || !e.fromJSON && e.s.FeatureEnabled(state.FeatureRelease3) {
+		return set
+	}
+	vhost, name, local := check.ShovelSource(set)
+	if q, ok := e.s.Queue(vhost, name); name != "" && (!local || ok && q.DeclaredType() == state.Stream) {
+		set.Position = new(state.UnknownPosition(name))
+	}
+	return set
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"cmp"
 	"net"
 	"slices"
 	"strings"
@@ -77,8 +76,6 @@ type Transfer struct {
 	Near []string
 	// Local: it reads a queue, by an address that means its own cluster.
 	Local bool
-	// Confirms: it leaves a message in its source until the destination has confirmed it.
-	Confirms bool
 
 	sourceVHosts []string
 	sourceQueue  *string
@@ -104,18 +101,13 @@ func TransferOf(o Object) (t Transfer, ok bool) {
 		return !u.Local && u.Host != "localhost" && !net.ParseIP(u.Host).IsLoopback()
 	})
 	t.Near = append(t.Near, vhostsOf(parameter.End{URIs: near}, o.VHost)...)
-	t.Confirms = s.AckMode == "on-confirm"
 	t.Local = s.Source.Queue != nil && !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
 	return t, true
 }
 
 func vhostsOf(end parameter.End, own string) (vhosts []string) {
 	for _, u := range end.URIs {
-		if u.Local && !u.HasVHost {
-			vhosts = append(vhosts, own)
-		} else {
-			vhosts = append(vhosts, cmp.Or(u.VHost, "/"))
-		}
+		vhosts = append(vhosts, u.VHostOr(own, "/"))
 	}
 	return vhosts
 }

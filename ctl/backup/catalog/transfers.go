@@ -1,9 +1,10 @@
 package catalog
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 
+	"warren/ctl/definitions/check"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -79,29 +80,81 @@ func (t Twin) Orphans() bool {
 	return err == nil && s.Source.Exchange != nil && slices.ContainsFunc(s.Source.URIs, remote)
 }
 
-// WithSavedSite is the cluster's twin under the site of the backup's.
-func (t Twin) WithSavedSite() (Object, error) {
+// Continued is the cluster's twin under the site of the backup's. If positioned, it also gets the saved position, or an
+// unknown one if that is of another definition.
+func (t Twin) Continued(positioned bool) (Object, error) {
 	set := *t.There
 	set.Site, set.Position = t.Saved.Site, nil
+	_, name, _ := check.ShovelSource(t.There)
+	switch {
+	case !positioned:
+	case t.Saved.Value == t.There.Value:
+		set.Position = t.Saved.Position
+	case name != "" && t.Saved.Position != nil && t.Saved.Position.Source != "":
+		set.Position = new(state.UnknownPosition(name))
+	}
 	data, err := state.Encode(&set, state.Request{})
 	o := t.Object
 	o.Commands = [][]byte{data}
 	return o, err
 }
 
-// Stream names the stream in which the backup's shovel has a position. local: its address means its own cluster.
+// Stream names the stream in which the backup's shovel has a position, if only an unknown one. local: its address means
+// its own cluster.
 func (t Twin) Stream() (vhost, name string, local, ok bool) {
-	if t.Saved.Component != parameter.ComponentShovel || t.Saved.Position == nil || t.Saved.Position.Source == "" {
-		return "", "", false, false
+	vhost, name, local = check.ShovelSource(t.Saved)
+	return vhost, name, local, name != "" && t.Saved.Position != nil && t.Saved.Position.Source != ""
+}
+
+// UnknownOffset returns the source of a shovel whose position is unknown, unless the objects show that it is no stream.
+func UnknownOffset(shovel Object, objects []Object) (source string, unknown bool) {
+	set, ok := command[*state.SetParameter](shovel)
+	if !ok || set.Position == nil {
+		return "", false
 	}
-	s, err := parameter.ParseShovel(t.Saved.Value)
-	if err != nil || s.Source.Queue == nil || len(s.Source.URIs) == 0 ||
-		*t.Saved.Position == state.UnknownPosition(*s.Source.Queue) {
-		return "", "", false, false
+	vhost, name, local := check.ShovelSource(set)
+	isStream := func(o Object) bool {
+		if o.Kind != Queue || o.VHost != vhost || o.Name != name {
+			return false
+		}
+		q, ok := command[*state.DeclareQueue](o)
+		return ok && declaresStream(q)
 	}
-	u := s.Source.URIs[0]
-	if u.Local && !u.HasVHost {
-		return t.Saved.Vhost, *s.Source.Queue, true, true
+	return name, *set.Position == state.UnknownPosition(name) && (!local || slices.ContainsFunc(objects, isStream))
+}
+
+// exchangeVHost returns the virtual host of its own cluster in which a shovel reads an exchange; empty: it does not.
+func exchangeVHost(p *state.SetParameter) string {
+	if p.Component != parameter.ComponentShovel {
+		return ""
 	}
-	return cmp.Or(u.VHost, "/"), *s.Source.Queue, u.Local, true
+	s, err := parameter.ParseShovel(p.Value)
+	if err != nil || s.Source.Exchange == nil || len(s.Source.URIs) == 0 || !s.Source.URIs[0].Local {
+		return ""
+	}
+	return s.Source.URIs[0].VHostOr(p.Vhost, "/")
+}
+
+// ReadsAsSaved reports whether the cluster's twin would find a queue that the backup's had in its own cluster.
+func (t Twin) ReadsAsSaved() bool { return exchangeVHost(t.Saved) == exchangeVHost(t.There) }
+
+// LocalBuffer returns the queue among objects through which the backup's shovel read an exchange of its own cluster.
+// named: the queue is named after that cluster, as it is without the feature flag.
+func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
+	vhost := exchangeVHost(t.Saved)
+	if vhost == "" {
+		return "", false
+	}
+	prefix := state.ShovelBuffer + t.Saved.Name + " -> "
+	for _, o := range objects {
+		site, is := strings.CutPrefix(o.Name, prefix)
+		switch {
+		case !is || o.Kind != Queue || o.VHost != vhost:
+		case strings.HasPrefix(site, t.Saved.Site+":"):
+			return o.Name, true
+		case strings.HasPrefix(site, "(local):"):
+			queue = o.Name
+		}
+	}
+	return queue, false
 }

@@ -57,6 +57,9 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		}
 		if n.doubt != "" {
 			out.Notes = append(out.Notes, fmt.Sprintf("%s may lack messages: %s", path, n.doubt))
+		} else if !n.identity.Closed {
+			out.Notes = append(out.Notes, fmt.Sprintf("the node of %s was not stopped in order, so nothing tells whether "+
+				"this is the last state of its disk", path))
 		}
 		if n.metadata == nil {
 			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", path, n.metadataFault))
@@ -85,11 +88,20 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	return out, dir.Commit(out.Backup)
 }
 
+// newestID is the Raft index, or the ID of a queue above it: an import gives its queues IDs beyond its own index.
+func newestID(s *state.State) uint64 {
+	id := s.Index()
+	for s.HadQueue(id + 1) {
+		id++
+	}
+	return id
+}
+
 // describe makes a manifest without queues.
 func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: s.ClusterID(), ClusterName: s.ClusterName(), FromData: true, Queues: []archive.Queue{},
-		Index:        s.Index(),
+		Index:        newestID(s),
 		Predecessors: node.Predecessors(s),
 		VHosts:       slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
 	}
@@ -144,12 +156,12 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	return nil
 }
 
-// nameless are the queues that were declared after the newest metadata that can be read. A queue's ID is its Raft index.
+// nameless are the queues that were declared after the newest metadata that can be read.
 func nameless(nodes []*dataDir) (missing []archive.Missing) {
 	where := map[backingqueue.ID]string{}
 	for _, n := range nodes {
 		for id := range n.queues {
-			if uint64(id) > nodes[0].index() {
+			if !nodes[0].metadata.HadQueue(uint64(id)) {
 				where[id] = n.path
 			}
 		}
@@ -184,7 +196,8 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 		return "none of the data directories has a copy", nil
 	}
 	pieces, doubt := choose(copies)
-	if q.Next = copies[0].Next; len(doubt) > 0 {
+	q.Next, q.Lost = copies[0].Next, copies[0].Lost
+	if len(doubt) > 0 {
 		lacks = "no copy in the data directories is both synchronised and undamaged"
 	} else if !endIsKnown(copies) {
 		lacks = endUnknown

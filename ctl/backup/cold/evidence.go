@@ -13,13 +13,13 @@ import (
 // A copy cannot know what its queue has confirmed after it dropped out. Only the metadata know which copies stayed.
 
 const endUnknown = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
-	"or has no digests, like those of releases before 0.3"
+	"was being written when its node died, or has no digests, like those of releases before 0.3"
 
 // evidence is what the newest metadata say about the directories.
 type evidence struct {
 	dirs   []*dataDir // newest first
 	queues map[uint64]*state.Queue
-	// lastDeclared is the Raft index of the newest queue.
+	// lastDeclared is the ID of the newest queue.
 	lastDeclared uint64
 	// unheard are the voters whose metadata are lacking, if they are a majority: they may have gone on alone.
 	unheard []string
@@ -61,7 +61,7 @@ func (e *evidence) unheardOf() []archive.Missing {
 	if len(e.unheard) == 0 {
 		return nil
 	}
-	name := archive.Name{Name: fmt.Sprintf("number %d or higher", e.dirs[0].index()+1)}
+	name := archive.Name{Name: fmt.Sprintf("number %d or higher", newestID(e.dirs[0].metadata)+1)}
 	return []archive.Missing{{Name: name, Reason: "there may be newer queues: " + e.wentOn()}}
 }
 
@@ -116,7 +116,7 @@ func (e *evidence) outdated(q *state.Queue, c *queueCopy) bool {
 		return false
 	}
 	// A node that was still a member has heard of its own entry into the view, and of the queues declared since.
-	return d.index() < m.JoinIndex || m.Synchronised && !d.identity.Closed && d.index() < e.lastDeclared
+	return d.index() < m.JoinIndex || m.Synchronised && !d.identity.Closed && !d.metadata.HadQueue(e.lastDeclared)
 }
 
 // stoppedLast reports whether the nodes were stopped and copied one after the other, and the copy's node came last.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/metadata/parameter"
 	"warren/metadata/placement"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -93,6 +94,9 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 	var needs []string
 	switch cmd := cmd.(type) {
 	case *state.SetParameter:
+		if !c.s.FeatureEnabled(state.FeatureRelease3) {
+			c.dropUnknownPosition(subject, cmd)
+		}
 		if !c.s.FeatureEnabled(state.FeatureRelease3) && cmd.Position == nil {
 			c.dropSite(subject, cmd)
 		}
@@ -131,6 +135,35 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 		}
 	}
 	return nil
+}
+
+// ShovelSource describes the queue that a shovel reads. name is empty if the parameter is no shovel from a queue.
+// local: the address means the shovel's own cluster.
+func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
+	if p.Component != parameter.ComponentShovel {
+		return "", "", false
+	}
+	s, err := parameter.ParseShovel(p.Value)
+	if err != nil || s.Source.Queue == nil || len(s.Source.URIs) == 0 {
+		return "", "", false
+	}
+	local = !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
+	return s.Source.URIs[0].VHostOr(p.Vhost, "/"), *s.Source.Queue, local
+}
+
+// dropUnknownPosition lets a cluster that cannot store positions have a shovel, unless that surely reads a stream.
+func (c *checker) dropUnknownPosition(subject string, cmd *state.SetParameter) {
+	vhost, name, local := ShovelSource(cmd)
+	if cmd.Position == nil || *cmd.Position != state.UnknownPosition(name) {
+		return
+	}
+	if q, ok := c.s.Queue(vhost, name); ok && local && q.Type == state.Stream {
+		return
+	}
+	if cmd.Position = nil; !local {
+		c.note(admin.ImportChanged, subject, "if it reads a stream, it skips what it had not copied at the time of the backup",
+			"first run rabbitmqctl enable_feature_flag "+state.FeatureRelease3)
+	}
 }
 
 // dropSite lets a cluster that cannot store the site of a parameter use its own name.

@@ -263,7 +263,9 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	}
 	file.size.Store(end)
 	// A torn write is followed by the zeroes that were allocated ahead; a file that was cut short has none.
-	if t == nil || t.holed || t.end == 0 || end < size && zeroes(content) == 0 {
+	// What was written after an open digest may have been confirmed, and nothing says where that ended.
+	ahead := last && t != nil && t.open && max(end, size-int64(zeroes(content))) > t.end
+	if t == nil || t.holed || t.end == 0 || end < size && zeroes(content) == 0 || ahead {
 		j.unvouched = append(j.unvouched, file.ID)
 	}
 	if t != nil && end < t.end {

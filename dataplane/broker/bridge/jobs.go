@@ -32,6 +32,8 @@ type Job struct {
 	Version string
 	// About is for who reads the statuses.
 	About any
+	// Held, if not empty, is why the job makes no attempt for now. It stays the same job, and keeps what it knows.
+	Held string
 	// Wait is for how long another node may still be at work on it.
 	Wait time.Duration
 	// Retry is the wait after a failure; 0: the first failure ends the job.
@@ -140,6 +142,7 @@ type running struct {
 	progress Progress
 	cancel   context.CancelFunc
 	again    chan struct{} // has room for one: begin anew
+	hold     *hold
 }
 
 // NewRunner makes a runner without jobs.
@@ -160,6 +163,7 @@ func (r *Runner) Set(jobs []Job) {
 		wanted[j.Key] = true
 		now, ok := r.jobs[j.Key]
 		if ok && now.Version == j.Version {
+			now.hold.set(j.Held)
 			continue
 		}
 		if ok {
@@ -178,7 +182,7 @@ func (r *Runner) Set(jobs []Job) {
 // start is called with mu held. The job begins when the one before it has ended.
 func (r *Runner) start(j Job) {
 	ctx, cancel := context.WithCancel(context.Background())
-	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1)}
+	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1), hold: newHold(j.Held)}
 	before, ended := r.last[j.Key], make(chan struct{})
 	r.last[j.Key] = ended
 	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
@@ -280,12 +284,15 @@ func pause(ctx context.Context, d time.Duration, again <-chan struct{}) bool {
 
 func (r *Runner) work(ctx context.Context, now *running) {
 	log, last := now.progress.log, ""
-	for {
+	for now.awaitRelease(ctx) {
 		attempt, cancel := context.WithCancel(ctx)
 		anew := make(chan bool, 1)
 		go func() { // ends with the attempt
 			select {
 			case <-now.again:
+				cancel()
+				anew <- true
+			case <-now.hold.changed:
 				cancel()
 				anew <- true
 			case <-attempt.Done():

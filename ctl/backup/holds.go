@@ -1,0 +1,118 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/backup/catalog"
+	"warren/ctl/why"
+	"warren/metadata/parameter"
+)
+
+// The record of a restore says which shovels and links may not run. The nodes obey it, so it does not matter who defines
+// one while the restore is unfinished.
+
+// A record lists so many queues, with names of so many bytes. It holds the others with all queues of their virtual hosts.
+const (
+	heldNames     = 5000
+	heldNamesSize = 128 << 10
+)
+
+// hold makes the holds of the record. A restore of one queue has none: it brings no routes that could be missing.
+func (r *restoration) hold(queues []*destination, movers []catalog.Object) {
+	r.run.holds = map[string]*parameter.Hold{}
+	if r.Queue != "" {
+		return
+	}
+	in := func(vhost string) *parameter.Hold {
+		if r.run.holds[vhost] == nil {
+			r.run.holds[vhost] = &parameter.Hold{}
+		}
+		return r.run.holds[vhost]
+	}
+	size := 0
+	for i, q := range queues {
+		h := in(q.VHost)
+		if size += len(q.Name.Name); i >= heldNames || size > heldNamesSize {
+			h.Queues, h.AllQueues = nil, true
+		} else {
+			h.Queues = append(h.Queues, q.Name.Name)
+		}
+	}
+	for _, o := range movers {
+		if catalog.Transfers(o) {
+			h := in(o.VHost)
+			h.Movers = append(h.Movers, parameter.MoverName(o.Detail, o.Name))
+		}
+	}
+}
+
+// toBeFilled are the queues that get messages from this attempt or a later one.
+func (r *restoration) toBeFilled() []*destination {
+	return filter(r.queues, func(q *destination) bool { return !q.skipped })
+}
+
+// loosen lets the shovels and links run that have nothing to wait for. waiting are those that were not set.
+func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) error {
+	held := len(r.run.holds) > 0
+	queues := filter(r.toBeFilled(), func(q *destination) bool {
+		return r.unfinished() && (!r.ForwardAnyway || q.failure != nil)
+	})
+	if r.hold(queues, waiting); !held {
+		return nil
+	}
+	if err := r.record(ctx); err != nil {
+		return fmt.Errorf("let the shovels and links run: %w", err)
+	}
+	return nil
+}
+
+// owes reports whether an earlier attempt has held a shovel or upstream, and has not got to set it.
+func (r *restoration) owes(o catalog.Object) bool {
+	return slices.ContainsFunc(r.run.earlier, func(e parameter.Restore) bool { return e.HoldsMover(o.VHost, o.Detail, o.Name) })
+}
+
+// readers are the cluster's shovels that read a restored queue, and that the restore does not set itself.
+func (r *restoration) readers(present []catalog.Object) []catalog.Transfer {
+	all := transfersOf(catalog.Without(slices.Clone(present), r.late))
+	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, r.toBeFilled())) == 0 })
+}
+
+func (r *restoration) tellOfHolds() {
+	if r.Queue != "" {
+		return
+	}
+	for _, t := range r.readers(r.present) {
+		r.tell("%s is in the cluster already, and waits until the restore is whole", catalog.Describe(t.Object))
+	}
+}
+
+// noteOtherRestores names the unfinished restores that this one neither continues nor gives up.
+func (r *restoration) noteOtherRestores() {
+	for _, other := range r.run.others {
+		var options []string
+		for _, option := range other.Options {
+			options = append(options, why.Quote(option))
+		}
+		r.note("the cluster has another unfinished restore, of backup %q. The shovels, links and due or dead messages "+
+			"that it holds wait until you finish it: restore with %s and no other choice of queues",
+			other.Backup, strings.Join(options, " "))
+	}
+}
+
+// options choose the backup and the queues of the run.
+func (r *restoration) options() []string {
+	options := []string{"--id", r.run.Backup}
+	for _, vhost := range r.VHosts {
+		options = append(options, "--vhost", vhost)
+	}
+	if r.Queue != "" {
+		options = append(options, "--queue", r.Queue)
+	}
+	if r.ToQueue != "" {
+		options = append(options, "--to-queue", r.ToQueue)
+	}
+	return options
+}

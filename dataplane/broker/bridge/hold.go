@@ -1,0 +1,52 @@
+package bridge
+
+import (
+	"context"
+	"sync"
+)
+
+// hold is the present value of Job.Held.
+type hold struct {
+	changed chan struct{} // has room for one
+	mu      sync.Mutex
+	reason  string
+}
+
+func newHold(reason string) *hold { return &hold{changed: make(chan struct{}, 1), reason: reason} }
+
+func (h *hold) set(reason string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if reason == h.reason {
+		return
+	}
+	h.reason = reason
+	select {
+	case h.changed <- struct{}{}:
+	default:
+	}
+}
+
+// take returns the reason. Afterwards, changed tells only of later ones.
+func (h *hold) take() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	select {
+	case <-h.changed:
+	default:
+	}
+	return h.reason
+}
+
+// awaitRelease returns when the job is not held, and says whether it is still wanted.
+func (now *running) awaitRelease(ctx context.Context) bool {
+	for reason := now.hold.take(); reason != ""; reason = now.hold.take() {
+		now.progress.log.Warn("shovel, link or adoption is held back", "reason", reason)
+		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, reason, "", "" })
+		if !pause(ctx, forever, now.hold.changed) {
+			return false
+		}
+		now.progress.change(func(s *Status) { s.State, s.Reason = Starting, "" })
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,199 @@
+package simulation
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+	snap "warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// Shovels and links that somebody else defines while a restore is unfinished, and backups that do not know their past.
+
+func TestMoversWaitForAnUnfinishedRestore(t *testing.T) {
+	for name, define := range map[string]func(*Node){
+		"the backup's shovel": func(n *Node) { n.putTransfer("shovel", "s", fanoutShovel) },
+		"another shovel":      func(n *Node) { n.putTransfer("shovel", "another", fanoutShovel) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := backUpForwarder(t, "shovelled")
+				cure := obstacles["max-queues"](t, b.node)
+				b.foretold(backup.RestoreOptions{})
+				define(b.node)
+				for range 2 {
+					time.Sleep(5 * time.Second)
+					if held := len(b.node.peekAll("/", "source")); held != 3 {
+						t.Fatalf("the source has %d messages", held)
+					}
+					b.node.crash("source")
+					b.foretold(backup.RestoreOptions{})
+				}
+				cure()
+				b.restore(backup.RestoreOptions{})
+				time.Sleep(5 * time.Second)
+				if got := len(b.node.takeAll("target")); got != 3 {
+					t.Errorf("the target has %d messages, want 3", got)
+				}
+			})
+		})
+	}
+}
+
+func TestLinkWaitsForAnUnfinishedRestore(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n := serving(t, 1, 1).Nodes[0]
+		n.c.fill(n, "q", 3)
+		b := tool{node: n, dir: t.TempDir()}
+		b.create()
+		n.purge("q")
+		b.stopAt(snap.StepCount)
+		declareQueue(t, n.channel(), "down", nil)
+		n.putTransfer("federation-upstream", "up", `{"uri":"amqp://","queue":"q"}`)
+		n.putPolicy("federate", "^down$", 0, `{"federation-upstream":"up"}`)
+		got, err := n.channel().Consume("down", "", true, false, false, false, nil)
+		must(t, err)
+		time.Sleep(10 * time.Second)
+		if held := len(n.peekAll("/", "q")); held != 3 {
+			t.Fatalf("the queue has %d messages", held)
+		}
+		says(t, b.restore(backup.RestoreOptions{
+			Selection: backup.Selection{Queue: "q"}, IfNotEmpty: backup.Skip,
+		}).Notes, "another unfinished restore")
+		b.restore(backup.RestoreOptions{})
+		for range 3 {
+			select {
+			case <-got:
+			case <-time.After(time.Minute):
+				t.Fatal("the link does not start")
+			}
+		}
+	})
+}
+
+const (
+	tailShovel     = `{"src-uri":"amqp://","src-queue":"log","dest-uri":"amqp://","dest-queue":"copy"}`
+	exchangeShovel = `{"src-uri":"amqp://","src-exchange":"amq.fanout","src-exchange-key":"","dest-uri":"amqp://","dest-queue":"copy"}`
+)
+
+// pasts are the ways in which a backup knows or lacks the past of its shovels.
+var pasts = map[string]struct {
+	flag   bool
+	create func(tool)
+}{
+	"flag":    {true, func(b tool) { b.create() }},
+	"no flag": {false, func(b tool) { b.create() }},
+	"JSON":    {false, tool.createOld},
+}
+
+// backUpLagging returns a tool at a new cluster, with a backup in which a shovel has not moved the numbers 0 to 4.
+func backUpLagging(t *testing.T, past, shovel string) tool {
+	c := New(t, Options{Nodes: 1, DiskSize: 64 << 20, Configure: func(c *config.Config) {
+		c.DiskFree, c.ClusterName = config.Limit{Absolute: 1}, "old"
+	}})
+	n := c.Nodes[0]
+	if !pasts[past].flag {
+		n.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease3 })
+	}
+	n.Start()
+	must(t, n.Connect().Close())
+	n.putPolicy("full", "^copy$", 0, `{"max-length":0,"overflow":"reject-publish"}`)
+	n.defineLagging(shovel)
+	must(t, n.channel().QueueBind("log", "", "amq.fanout", false, nil))
+	fanOutNumbers(t, n, 0, 5)
+	b := tool{node: n, dir: t.TempDir()}
+	pasts[past].create(b)
+	c.close()
+	b.node = serving(t, 2, 1, named("new")).Nodes[0]
+	return b
+}
+
+func (n *Node) defineLagging(shovel string) {
+	declareQueue(n.c.t, n.channel(), "log", rabbit.Table{"x-queue-type": "stream"})
+	declareQueue(n.c.t, n.channel(), "copy", nil)
+	n.putTransfer("shovel", "s", shovel)
+	time.Sleep(5 * time.Second)
+}
+
+func TestRestoredShovelsSkipNothing(t *testing.T) {
+	for past := range pasts {
+		for source, shovel := range map[string]string{"stream": tailShovel, "exchange": exchangeShovel} {
+			for _, defined := range []string{"never", "before", "in between"} {
+				t.Run(past+"/"+source+"/"+defined, func(t *testing.T) {
+					inBubble(t, func(t *testing.T) {
+						b := backUpLagging(t, past, shovel)
+						if defined == "in between" {
+							b.stopAt(snap.StepCount)
+						}
+						if defined != "never" {
+							b.node.defineLagging(shovel)
+						}
+						r := b.restore(backup.RestoreOptions{})
+						if source == "stream" && past != "flag" {
+							says(t, r.Notes, "the shovel copies it again")
+						}
+						must(t, order(b.node, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))
+						time.Sleep(time.Minute)
+						fanOutNumbers(t, b.node, 5, 7)
+						time.Sleep(5 * time.Second)
+						b.node.holdsNumbers("copy", 0, 7)
+						for name, messages := range b.node.contents() {
+							if name[1] != "log" && len(messages) > 0 {
+								t.Errorf("%s keeps %d messages", name[1], len(messages))
+							}
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestPruneKeepsTheLastBackupBeforeDamage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n := serving(t, 1, 1).Nodes[0]
+		n.c.fill(n, "q", 3)
+		d, err := n.channel().PublishWithDeferredConfirm("", "q", false, false,
+			rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte("3 <message>")})
+		if must(t, err); !d.Wait() {
+			t.Fatal("the message was nacked")
+		}
+		publish(t, n.channel(), "q", 4, 6)
+		b := tool{node: n, dir: t.TempDir()}
+		last := b.create().ID
+		must(t, n.Stop())
+		n.rotMessage("3 <message>")
+		n.Start()
+		n.sees("q", "the queue runs again", func(q info.Queue) bool { return q.State == "running" })
+		n.countsAsLost("q", 1, "4")
+		b.create()
+		dir, err := archive.OpenForWriting(b.dir, false)
+		must(t, err)
+		defer dir.Close()
+		p, err := dir.Prune(1)
+		if must(t, err); len(p.Spared) != 1 || p.Spared[0].ID != last {
+			t.Errorf("prune gives %+v, want %s spared", p, last)
+		}
+	})
+}
+
+func TestRestoreOfAVHostNamesTheDefaultUser(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		must(t, b.node.importFile([]byte(`{"vhosts":[{"name":"v"}],"users":[{"name":"guest","password":"other","tags":[]}]}`)))
+		b.create()
+		c.close()
+		b.node = serving(t, 2, 1).Nodes[0]
+		r := b.restore(backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{"v"}}})
+		says(t, r.Notes, "guest with its default password")
+	})
+}

@@ -188,3 +188,49 @@ func TestShovelWaitsForTheCopyThatHasALostMessage(t *testing.T) {
 		})
 	}
 }
+
+// All copies find their damage when they are opened, so their reports cross.
+func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
+	for name, args := range map[string]rabbit.Table{"mirrored": nil, "quorum": quorumArgs(nil), "stream": streamArgs(nil)} {
+		for _, emptied := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " emptied=", emptied), func(t *testing.T) {
+				inCluster(t, 3, "", func(t *testing.T, n []*member) {
+					c := n[0].client().declare("ha", args)
+					n[0].awaitMirrors("ha", 2)
+					for i := range 6 {
+						c.publish("ha", traceable(i))
+					}
+					stopAll(n...)
+					for i, m := range n {
+						m.rot(i + 1)
+					}
+					if emptied { // the last to return cannot continue the queue
+						startAll(n[:2]...)
+						n[2].removeBelow("/data/queues")
+						startAll(n[2])
+					} else {
+						startAll(n...)
+					}
+					n[0].awaitMirrors("ha", 2)
+					until(t, "all messages are back", func() bool {
+						f := n[0].figuresOf("ha")
+						return f.Lost == 0 && !f.LostMore
+					})
+					page, err := n[0].Masters.Peek(t.Context(), n[0].queue("ha"), 0, 9, 100)
+					if err != nil || len(page) != 6 {
+						t.Errorf("the queue has %d messages, want 6 (%v)", len(page), err)
+					}
+				})
+			})
+		}
+	}
+}
+
+// removeBelow removes all files below a directory of the node's disk.
+func (m *member) removeBelow(dir string) {
+	names, _ := m.disk.ReadDir(dir) // a file has none
+	for _, name := range names {
+		m.removeBelow(dir + "/" + name)
+		check(m.t, m.disk.Remove(dir+"/"+name))
+	}
+}

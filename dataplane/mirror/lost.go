@@ -173,14 +173,15 @@ func (r *Replica) DiskDamaged() error {
 // lost, it gives them up, as a master without a synchronised mirror does, and is Synchronised again: waiting brings no better copy, and
 // those that return are asked for the messages. Any other copy stays as it is.
 func (r *Replica) AcceptDamage() error {
-	if r.role != Idle || !r.knowsItsDamage() {
+	if r.role != Idle || !r.KnowsItsDamage() {
 		return nil
 	}
+	r.accepted = true
 	return r.acceptDamage()
 }
 
-// knowsItsDamage tells whether this copy is synchronised but for messages that its disk has lost, and can name those.
-func (r *Replica) knowsItsDamage() bool {
+// KnowsItsDamage tells whether this copy is synchronised but for messages that its disk has lost, and can name those.
+func (r *Replica) KnowsItsDamage() bool {
 	return r.torn && !r.unknown && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss
 }
 

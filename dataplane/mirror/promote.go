@@ -69,7 +69,7 @@ func (r *Replica) tryAct() error {
 	case none:
 		return r.act()
 	case contentLacking:
-		if r.knowsItsDamage() && !r.backedUp() && !r.a.Recovering { // no better copy can be chosen
+		if r.KnowsItsDamage() && !r.backedUp() && !r.a.Recovering { // no better copy can be chosen
 			r.contested = false
 			if err := r.acceptDamage(); err != nil {
 				return err
@@ -129,7 +129,7 @@ func (r *Replica) act() error {
 		return err
 	}
 	r.meta.unreconciled, r.damaged, r.torn, r.anchored, r.missing, r.unknown = false, false, false, true, 0, false
-	r.doubtful = false
+	r.doubtful, r.accepted = false, false
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
 	if err := r.saveMeta(); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (r *Replica) announce(lost int) {
 // before it joined, and not what precedes a loss that it did not see. What is not is set aside, and the floor recorded.
 // A copy that continues a queue which was down was opened for that, and keeps all that it holds, as the operator was told.
 func (r *Replica) settleContent() error {
-	if r.torn && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss {
+	if (r.torn || r.accepted) && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss {
 		return nil // it was synchronised, and knows what its disk has lost: the rest is the queue's history as before
 	}
 	f := floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown}

@@ -37,6 +37,7 @@ type Replica struct {
 	anchored  bool         // this copy follows the stream from meta.baseline on
 	damaged   bool         // what is here is not the queue's, or was lost as a whole
 	torn      bool         // the disk has lost some messages (backingqueue.Queue.Lost); what is here is the queue's
+	accepted  bool         // it was torn, and has given those messages up as the last copy that vouched (AcceptDamage)
 	doubtful  bool         // since it was opened it has been in a ring without following it, while consumers went on
 	missing   int          // how many messages below the baseline the master holds and this copy does not
 	unknown   bool         // it may be more than that
@@ -502,7 +503,7 @@ func (r *Replica) contest(why string) {
 		r.contested = true
 		r.env.Propose(&state.MirrorUnsynchronised{
 			Queue: uint64(r.cfg.Queue), Node: r.self.Node, Incarnation: r.self.Incarnation, JoinIndex: r.self.JoinIndex, Reason: why,
-			UnlessLast: r.knowsItsDamage() && (r.anchored || r.role == Promoting),
+			UnlessLast: r.KnowsItsDamage() && (r.anchored || r.role == Promoting),
 		})
 	}
 }

@@ -216,6 +216,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return err
 	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
+	r.accepted = false
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.env.Report(r.event(BaselineKnown, sender, r.missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()

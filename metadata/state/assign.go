@@ -174,7 +174,7 @@ func (q *Queue) always(reason Reason) bool {
 // promote names a member that is in the view master under a new epoch.
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node
-	q.Unwritten, q.Written, q.Empty = nil, false, nil
+	q.Unwritten, q.Written, q.Empty, q.Torn = nil, false, nil, nil
 	q.Epoch++
 	m := q.member(node)
 	m.Synchronised, m.Leaving = true, false // the master is what the others are measured by

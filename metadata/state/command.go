@@ -138,7 +138,8 @@ type MirrorUnsynchronised struct {
 	// Written (FeatureUnwritten): the copy has messages, though not all. Then none that was never written is whole.
 	Written bool `msgpack:"w,omitempty"`
 	// UnlessLast (FeatureRelease3): CodeStale if the member is the master and no other is synchronised. Its copy can
-	// go on without what its disk has lost, which none that would be chosen in its place can.
+	// go on without what its disk has lost, which none that would be chosen in its place can. The same holds for the last
+	// one that vouches for a queue that is down; the others are noted in Queue.Torn.
 	UnlessLast bool `msgpack:"l,omitempty"`
 }
 

@@ -154,6 +154,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	q := was.clone()
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == node })
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
+	q.recallTorn()
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.inherit(index, q) {
 		heir, ok := q.heir()
 		if !ok {

@@ -76,16 +76,22 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	switch {
 	case c.Unwritten:
 		return s.noteUnwritten(index, q, *m)
+	case q.Status == QueueDown && c.UnlessLast && q.Vouches(c.Node) && q.OthersUnwritten(c.Node):
+		return unfit(q, "%s has the last synchronised copy", c.Node)
 	case q.Status == QueueDown:
+		q.noteTorn(c)
 		if c.Written {
 			damaged = append(damaged, q.noteWritten()...)
 		}
 		q.forgetVoucher(c.Node)
+		q.recallTorn()
 		s.noteEmpty(q, c, damaged)
 		s.reviveUnvouched(index, q)
 		s.assign(q)
 	case c.Node == q.Master && c.UnlessLast && m.Synchronised && synchronisedUp(q) == 1 && len(q.LastSynchronised) == 0:
 		return unfit(q, "%s has the last synchronised copy", c.Node)
+	case c.Node == q.Master && c.UnlessLast && len(q.LastSynchronised) > 0:
+		q.takeDown() // it was revived and has not acted, so it reports again as one of those who vouch
 	case c.Node == q.Master:
 		s.chooseAgain(q, m)
 	default:

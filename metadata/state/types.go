@@ -277,6 +277,9 @@ type Queue struct {
 	Written   bool    `msgpack:"wr,omitempty"`
 	// Empty (FeatureRelease3) are the members of a queue that is down which have returned without any message.
 	Empty []string `msgpack:"em,omitempty"`
+	// Torn (FeatureRelease3) are the nodes of a queue that is down whose copies have left LastSynchronised, and know exactly
+	// which messages they have lost.
+	Torn []string `msgpack:"torn,omitempty"`
 	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.

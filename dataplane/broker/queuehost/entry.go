@@ -76,6 +76,7 @@ func (e *entry) recover() error {
 	}
 	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && noted {
 		report.Unwritten, report.Written = c.unwritten && !last && !c.q.Written, c.store.Stats().Messages > 0
+		report.UnlessLast = c.found && c.replica.KnowsItsDamage() && c.host.enabled(state.FeatureRelease3)
 	}
 	if wait > 0 {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)

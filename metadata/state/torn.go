@@ -1,0 +1,29 @@
+package state
+
+import "slices"
+
+// A copy is torn if it was synchronised and its disk has lost messages that it can name. It stands back while a whole copy
+// may return. If none does, it can continue the queue as its history, so that the other copies are asked for the rest.
+
+// noteTorn remembers a torn copy that stops vouching for a queue that is down.
+func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
+	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return node == report.Node })
+	if report.UnlessLast && hasPlace(q.LastSynchronised, report.Node) {
+		q.Torn = append(q.Torn, report.Node)
+	}
+}
+
+// recallTorn lets one torn copy vouch again when no other does, if possible one whose node is up.
+func (q *Queue) recallTorn() {
+	if len(q.Torn) == 0 {
+		return
+	}
+	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return q.member(node) == nil })
+	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || len(q.Torn) == 0 {
+		return
+	}
+	i := max(0, slices.IndexFunc(q.Torn, func(node string) bool { return q.member(node).State != MemberAway }))
+	m := q.member(q.Torn[i])
+	q.LastSynchronised = []Place{{m.Node, m.Incarnation}}
+	q.Torn = slices.Delete(q.Torn, i, i+1)
+}

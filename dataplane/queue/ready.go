@@ -100,6 +100,7 @@ func (p *Process) headBehind(next uint64) (seq uint64, ok bool) {
 func (p *Process) Restored(seq uint64) {
 	if p.active() {
 		p.giveBack(seq)
+		p.expiring = true // it may have a time to live; expireHeads finds out
 	}
 }
 

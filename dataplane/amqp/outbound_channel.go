@@ -18,6 +18,8 @@ const maxOutboundBody = 2 << 30
 type Content struct {
 	Exchange, RoutingKey string
 	Properties, Body     []byte
+	// Spooled, if not nil, stands for Body; see Window.UseSpool.
+	Spooled *Spooled
 }
 
 // Received is a message that a broker has delivered.
@@ -262,14 +264,18 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 		}
 		in.message.Properties = slices.Clone(p.body[headerFixed:])
 		if _, delivery := in.method.(*basicDeliver); delivery && ch.window != nil {
-			in.dropped = !ch.window.admit(int64(in.size) + int64(len(in.message.Properties)))
+			spooled, keep := ch.window.admit(int64(len(in.message.Properties)), int64(in.size))
+			in.message.Spooled, in.dropped = spooled, !keep
 		}
-		if !in.dropped { // the announced size is not trusted with more memory than a large frame takes
+		if !in.dropped && in.message.Spooled == nil { // the announced size is not trusted with more memory than a large frame takes
 			in.message.Body = make([]byte, 0, min(in.size, maxOutboundFrame))
 		}
 	case in != nil && p.typ == frameBody && in.message.Properties != nil && in.got+uint64(len(p.body)) <= in.size:
+		at := int64(in.got)
 		in.got += uint64(len(p.body))
-		if !in.dropped {
+		if s := in.message.Spooled; s != nil {
+			in.dropped = in.dropped || !ch.window.write(s, at, p.body)
+		} else if !in.dropped {
 			if body := in.message.Body; in.got > uint64(cap(body)) {
 				in.message.Body = large.Append(make([]byte, 0, large.Room(int64(in.got), int64(in.size))), body)
 			}
@@ -306,7 +312,10 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 func (ch *OutboundChannel) noteReturn(c Content) {
 	for i := ch.decided; i < len(ch.sent); i++ {
 		s := &ch.sent[i]
-		if s.content.Properties != nil && s.content.RoutingKey == c.RoutingKey && bytes.Equal(s.content.Body, c.Body) {
+		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {
+			continue
+		}
+		if bytes.Equal(s.content.Body, c.Body) || s.content.Spooled != nil && s.content.BodySum() == c.BodySum() {
 			s.returned = true
 		}
 	}

@@ -171,14 +171,16 @@ func (ch *OutboundChannel) Publish(m Content, mandatory bool) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.out) > maxOutboundBuffer && ch.usable() == nil {
-		c.drained.Wait()
-	}
-	if err := ch.usable(); err != nil {
+	if err := ch.awaitBuffer(); err != nil {
 		return err
 	}
 	c.send(ch.id, &basicPublish{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Mandatory: mandatory})
-	c.out = appendHeaderFrame(c.out, ch.id, len(m.Body), m.Properties)
+	c.out = appendHeaderFrame(c.out, ch.id, m.BodySize(), m.Properties)
+	if m.Spooled != nil {
+		if err := ch.sendSpooled(m.Spooled, room); err != nil {
+			return err
+		}
+	}
 	if size := len(m.Body); size > maxOutboundBuffer { // growing frame by frame would take five times the memory
 		c.out = large.Append(make([]byte, 0, len(c.out)+size+(size/room+1)*frameOverhead), c.out)
 	}

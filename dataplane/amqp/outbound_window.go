@@ -1,10 +1,6 @@
 package amqp
 
-import (
-	"sync"
-	"sync/atomic"
-	"time"
-)
+import "time"
 
 // A prefetch count bounds how many deliveries an OutboundChannel holds, and says nothing of their size. A window bounds
 // their bytes: the connection is not read while the window is full, so the rest waits at the broker.
@@ -14,50 +10,14 @@ const (
 	MaxWindow = 32 << 20
 	// minWindow is what a window may hold however much the others do, so that no stuck one stops them.
 	minWindow = 256 << 10
-	// longestTurn is for how long a message beyond the budget keeps the next such message waiting, if it is stuck.
-	longestTurn = 5 * time.Second
-	// lookAgain is how often a window that waits for other windows, or for memory, looks whether it may go on.
-	lookAgain = 20 * time.Millisecond
+	// localCredit is how much this node may deliver beyond PrefetchBytes, apart from one message.
+	localCredit = 4 << 20
+	// LookAgain is how often a window that waits for other windows, or for memory, looks whether it may go on.
+	LookAgain = 20 * time.Millisecond
 )
 
-// Budget is the memory that the windows of a node share.
-type Budget struct {
-	// Limit is its size in bytes.
-	Limit func() int64
-	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
-	Short func() bool
-	held  atomic.Int64
-
-	mu        sync.Mutex
-	turn      *Window // that has last taken a message beyond the limit, and still holds it
-	turnBegan time.Time
-}
-
-// takeTurn reports whether an empty window may take a message for which the budget has no room. Such messages go one
-// after the other, since each costs several times its size while it moves.
-func (b *Budget) takeTurn(w *Window) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.turn != nil && time.Since(b.turnBegan) < longestTurn {
-		return false
-	}
-	b.turn, b.turnBegan = w, time.Now()
-	return true
-}
-
-func (b *Budget) endTurn(w *Window) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.turn == w {
-		b.turn = nil
-	}
-}
-
-// Held is how many bytes the windows hold.
-func (b *Budget) Held() int64 { return b.held.Load() }
-
 // Window counts the bytes of a channel's deliveries until its user releases them. An empty window takes one message of
-// any size, when it is its turn.
+// any size: into the spool, or else when it is its turn.
 //
 // An answer comes behind the deliveries that the broker has sent before. So while one is awaited, the window takes
 // twice its size, and beyond that overflows: this and all later deliveries are thrown away unacknowledged, and the
@@ -68,12 +28,16 @@ type Window struct {
 	size   int64
 
 	// Guarded by ch.conn.mu.
-	held       int64
+	held       int64 // bytes in memory
+	onDisk     int64
+	lent       int64                 // of those on disk
+	spooled    map[*Spooled]struct{} // nil: the window does not spool
+	file       *spoolFile            // for the next body
 	overflowed bool
 	starved    bool // a delivery waits for the end of a memory alarm
 }
 
-// Size is what a message counts in a Window.
+// Size is what a message takes of a Window's memory. A spooled body takes none.
 func (c *Content) Size() int64 { return int64(len(c.Properties) + len(c.Body)) }
 
 // OpenWindow bounds what the channel's consumers are given from now on. The caller closes the window.
@@ -127,6 +91,9 @@ func (w *Window) Close() {
 	defer w.ch.conn.mu.Unlock()
 	w.overflowed = true
 	w.add(-w.held)
+	for s := range w.spooled {
+		w.unspool(s)
+	}
 	w.ch.conn.drained.Broadcast()
 }
 
@@ -137,40 +104,68 @@ func (w *Window) add(bytes int64) {
 	}
 }
 
-// fits reports whether a delivery has room in a window that is enlarged by a factor.
+// fits reports whether a delivery has room in the memory of a window that is enlarged by a factor.
 func (w *Window) fits(bytes, factor int64) bool {
-	after := w.held + bytes
-	if w.held == 0 || after <= minWindow {
-		return true
-	}
-	return after <= factor*w.size && w.budget.Held()+bytes <= factor*w.budget.Limit()
+	after := w.held + w.onDisk + bytes
+	return after <= minWindow || after <= factor*w.size && w.budget.Held()+bytes <= factor*w.budget.Limit()
 }
 
-// admit waits until a delivery has room, and says whether to keep it. The connection's reader calls it with conn.mu held.
-func (w *Window) admit(bytes int64) bool {
+// admit waits until a delivery has room, and says whether to keep it, and where on disk if not in memory. The
+// connection's reader calls it with conn.mu held.
+func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	c := w.ch.conn
-	for !w.overflowed && w.ch.usable() == nil && c.awaited == 0 {
-		if !w.fits(bytes, 1) {
+	defer func() { w.starved = false }()
+	for !w.overflowed && w.ch.usable() == nil {
+		factor := int64(1)
+		if c.awaited > 0 {
+			factor = 2
+		}
+		used := w.held + w.onDisk
+		full := used >= factor*w.size
+		if c.local && w.spooled != nil { // what is not read stays in this node's memory
+			full = used >= factor*w.size+localCredit
+		}
+		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
+		if !full && !w.starved {
+			if s, keep = w.place(properties, body, factor); keep {
+				return s, true
+			}
+		}
+		switch {
+		case c.awaited > 0:
+			w.overflow()
+		case used > 0 && !w.starved:
 			c.drained.Wait()
-			continue
+		default:
+			c.mu.Unlock()
+			time.Sleep(LookAgain)
+			c.mu.Lock()
 		}
-		w.starved = !c.local && w.budget.Short != nil && w.budget.Short()
-		within := w.held+bytes <= minWindow || w.budget.Held()+bytes <= w.budget.Limit()
-		if !w.starved && (within || w.budget.takeTurn(w)) {
-			break
+	}
+	w.overflow()
+	return nil, false
+}
+
+// place finds room for a delivery in a window that is not full.
+func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) {
+	bytes := properties + body
+	if !w.fits(bytes, 1) {
+		if s = w.spool(properties, body); s != nil {
+			return s, true
 		}
-		c.mu.Unlock()
-		time.Sleep(lookAgain)
-		c.mu.Lock()
 	}
-	w.starved = false
-	if w.overflowed || w.ch.usable() != nil || !w.fits(bytes, 2) {
-		w.overflowed = true
-		notify(w.ch.news)
-		return false
+	// An answer cannot wait for a turn, and throwing away the only message would cost it an attempt each time.
+	alone, awaited := w.held+w.onDisk == 0, factor > 1
+	if w.fits(bytes, factor) || alone && (awaited || w.budget.Held()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)) {
+		w.add(bytes)
+		return nil, true
 	}
-	w.add(bytes)
-	return true
+	return nil, false
+}
+
+func (w *Window) overflow() {
+	w.overflowed = true
+	notify(w.ch.news)
 }
 
 // expectAnswer keeps the connection read, however full its windows are, until the result is called.

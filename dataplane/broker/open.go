@@ -185,7 +185,7 @@ func Start(cfg Config) (*Node, error) {
 		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
-	n.transfers = &amqp.Budget{Limit: n.transferBytes, Short: n.shortOfMemory}
+	n.transfers = &amqp.Budget{Limit: n.transferBytes, Short: n.shortOfMemory, Spool: &spool{node: n}}
 	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}

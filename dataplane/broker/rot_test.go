@@ -3,7 +3,9 @@ package broker
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -200,13 +202,13 @@ func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
 					for i := range 6 {
 						c.publish("ha", traceable(i))
 					}
-					stopAll(n...)
+					crashAll(n...)
 					for i, m := range n {
 						m.rot(i + 1)
 					}
 					if emptied { // the last to return cannot continue the queue
 						startAll(n[:2]...)
-						n[2].removeBelow("/data/queues")
+						check(t, n[2].disk.RemoveAll("/data/queues"))
 						startAll(n[2])
 					} else {
 						startAll(n...)
@@ -226,11 +228,31 @@ func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
 	}
 }
 
-// removeBelow removes all files below a directory of the node's disk.
-func (m *member) removeBelow(dir string) {
-	names, _ := m.disk.ReadDir(dir) // a file has none
-	for _, name := range names {
-		m.removeBelow(dir + "/" + name)
-		check(m.t, m.disk.Remove(dir+"/"+name))
+// crashAll stops idle nodes, and gives them the disks that they had before. So the metadata know of no farewell.
+func crashAll(n ...*member) {
+	time.Sleep(5 * time.Second)
+	t, before := n[0].t, map[*member]map[string][]byte{}
+	for _, m := range n {
+		before[m] = map[string][]byte{}
+		for paths := []string{"/data"}; len(paths) > 0; paths = paths[1:] {
+			names, _ := m.disk.ReadDir(paths[0]) // a file has none
+			for _, name := range names {
+				paths = append(paths, paths[0]+"/"+name)
+			}
+			if content, err := vfs.ReadFile(m.disk, paths[0]); err == nil {
+				before[m][paths[0]] = content
+			}
+		}
+	}
+	stopAll(n...)
+	for m, files := range before {
+		check(t, m.disk.RemoveAll("/data"))
+		for name, content := range files {
+			check(t, m.disk.MkdirAll(path.Dir(name)))
+			f, err := m.disk.Create(name)
+			check(t, err)
+			_, err = f.WriteAt(content, 0)
+			check(t, errors.Join(err, f.Close()))
+		}
 	}
 }

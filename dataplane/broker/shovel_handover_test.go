@@ -263,25 +263,6 @@ func TestShovelEmptiesItselfDuringAMemoryAlarm(t *testing.T) {
 	}
 }
 
-func TestLargeMessagesOfShovelsTakeTurns(t *testing.T) {
-	inCluster(t, 1, "vm_memory_high_watermark.absolute = 10MiB", func(t *testing.T, n []*member) {
-		const size = 2<<20 + 1 // more than all windows may hold together
-		c := n[0].client().declare("ha.to", roomForOne)
-		c.publish("ha.to", "in the way")
-		for _, name := range numbered(3) {
-			c.declare(name, nil).publish(name, strings.Repeat(" ", size))
-		}
-		for _, name := range numbered(3) {
-			n[0].do(&state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: name,
-				Value: `{` + sourceHere + `,"src-queue":"` + name + `","dest-uri":"amqp://","dest-queue":"ha.to"}`})
-		}
-		if time.Sleep(3 * time.Second); n[0].transfers.Held()/size != 1 {
-			t.Errorf("the shovels hold %d bytes at once", n[0].transfers.Held())
-		}
-		until(t, "a stuck shovel does not stop the others", func() bool { return n[0].transfers.Held()/size == 3 })
-	})
-}
-
 func TestShovelFromANumberedOffsetRecognisesANewStream(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil)

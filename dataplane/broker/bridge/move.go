@@ -44,8 +44,10 @@ type Flow struct {
 	Queue, Tag string
 	Arguments  amqp.Table
 	Window     int
-	// Sizes, if not nil, are those of the job's earlier messages.
+	// Sizes, if not nil, are those of the job's earlier messages. Such a job's bodies may be spooled, so Address leaves them as they are.
 	Sizes *Sizes
+	// CaughtUp: the source is a stream that has nothing new.
+	CaughtUp bool
 	// Got are messages that were taken on Source before the run. They come first.
 	Got []amqp.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
@@ -96,6 +98,8 @@ func (f *Flow) Run(ctx context.Context) error {
 	defer r.held.Close()
 	r.alarm.source = r.held
 	r.take(f.Got, false)
+	r.answered = r.prepareSource(ctx)
+	defer r.answered()
 	if err := r.subscribe(); err != nil {
 		return err
 	}
@@ -129,6 +133,9 @@ type run struct {
 	ending     bool
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
+	answered   func() // see amqp.Budget.Ask
+	// turnWanted is since when the next letter waits for memory; zero if it does not.
+	turnWanted time.Time
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
@@ -164,7 +171,7 @@ func (r *run) subscribe() error {
 	if r.consumer == tag {
 		tag = ""
 	}
-	tag, err := r.Source.Consume(r.Queue, tag, r.prefetch, r.Arguments)
+	tag, err := r.Source.Consume(r.Queue, tag, r.prefetch, r.consumerArguments())
 	if err != nil {
 		return fmt.Errorf("consume queue '%s' at the source: %w", r.Queue, err)
 	}
@@ -256,14 +263,15 @@ func (r *run) advance() error {
 func (r *run) take(deliveries []amqp.Received, held bool) {
 	for i := range deliveries {
 		d := &deliveries[i]
-		r.Sizes.note(d.Size())
+		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
 		l := r.Address(d)
 		if held {
-			l.size = d.Size()
+			l.size, l.Spooled = d.Size(), d.Spooled
+			r.answered()
 		}
 		if l.Drop {
 			r.transfer.Skip(d.Tag)
-			r.held.Release(l.size)
+			r.release(l)
 		} else {
 			r.transfer.Take(d.Tag, l)
 		}
@@ -273,10 +281,14 @@ func (r *run) take(deliveries []amqp.Received, held bool) {
 func (r *run) await(ctx context.Context) error {
 	var quiet <-chan time.Time
 	pause, then := r.Pause, r.unsubscribe
+	var turn <-chan time.Time
+	if !r.turnWanted.IsZero() {
+		turn = time.After(amqp.LookAgain)
+	}
 	switch {
 	case r.consumer == "":
 		pause = nil
-	case r.transfer.Unanswered() > 0:
+	case r.transfer.Unanswered() > 0 || turn != nil:
 	case r.Idle > 0 && (r.Drained == nil || !r.transfer.Acknowledgeable()):
 		quiet, then = time.After(r.Idle), r.endIfEmpty
 	case r.transfer.Acknowledgeable():
@@ -285,6 +297,7 @@ func (r *run) await(ctx context.Context) error {
 	select {
 	case <-r.Source.News():
 	case <-r.to.News():
+	case <-turn:
 	case <-quiet:
 		return then()
 	case <-pause:
@@ -316,19 +329,26 @@ func (r *run) publish() error {
 		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
 			return nil
 		}
+		if !r.hasMemory(l) {
+			return nil
+		}
 		if !queueFound && r.hidesMissingQueue(l) {
 			if queueFound = r.findQueue(); !queueFound {
+				r.held.TakeBack(l.Spooled)
 				return nil
 			}
 		}
 		if _, ok = r.transfer.Next(); !ok {
+			r.held.TakeBack(l.Spooled)
 			return nil
 		}
 		err := r.send(&l)
 		switch {
 		case err == nil && r.Mode != transfer.OnConfirm:
-			r.held.Release(l.size)
+			r.release(l)
 		case err == nil:
+		case errors.Is(err, amqp.ErrSpool):
+			return err
 		case r.Mode != transfer.OnConfirm && errors.Is(err, amqp.ErrUnsendable):
 			return r.stuck(l, err)
 		case r.Mode != transfer.OnConfirm:
@@ -364,7 +384,7 @@ func (r *run) findQueue() bool {
 // novel reports whether the destination might close the channel for a message because it is unlike those before it. Such a message waits for
 // their confirms: these would be lost with the channel, and the messages would come twice.
 func (r *run) novel(l Letter) bool {
-	return l.Err != nil || len(l.Body) > r.largestBody || len(l.Properties) > r.largestProperties ||
+	return l.Err != nil || l.BodySize() > r.largestBody || len(l.Properties) > r.largestProperties ||
 		len(r.kinds) < maxKinds && !r.kinds[kindOf(l)]
 }
 
@@ -385,7 +405,7 @@ func (r *run) send(l *Letter) error {
 	if err := r.to.Publish(l.Content, r.Mode == transfer.OnConfirm && (l.Mandatory || l.Exchange == "")); err != nil {
 		return err
 	}
-	r.largestBody, r.largestProperties = max(r.largestBody, len(l.Body)), max(r.largestProperties, len(l.Properties))
+	r.largestBody, r.largestProperties = max(r.largestBody, l.BodySize()), max(r.largestProperties, len(l.Properties))
 	r.storedApart = l.StoredApart
 	if len(r.kinds) < maxKinds {
 		r.kinds[kindOf(*l)] = true

@@ -41,7 +41,7 @@ func (s *Stuck) Error() string {
 func (s *Stuck) Unwrap() error { return s.Cause }
 
 func (r *run) stuck(l Letter, cause error) *Stuck {
-	about := fmt.Sprintf("%d bytes, routing key %q", len(l.Body), l.RoutingKey)
+	about := fmt.Sprintf("%d bytes, routing key %q", l.BodySize(), l.RoutingKey)
 	if id := amqp.EditProperties(l.Properties).Text(amqp.PropMessageID); id != "" {
 		about += fmt.Sprintf(", message_id %q", id)
 	}
@@ -64,19 +64,19 @@ func (r *run) readVerdicts() {
 		case !ok && ended == nil:
 			return
 		case !ok:
-			r.transfer.Refused()
+			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = closed("destination", ended), true
 		case v == amqp.Confirmed:
-			r.held.Release(r.transfer.Confirmed().size)
+			r.release(r.transfer.Confirmed())
 			if r.failures > 0 {
 				r.failures = 0
 				r.Refused(nil)
 			}
 		case v == amqp.Returned:
-			r.transfer.Refused()
+			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = errUnroutable, true
 		default:
-			r.transfer.Refused()
+			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal = ErrNacked
 		}
 	}
@@ -85,7 +85,7 @@ func (r *run) readVerdicts() {
 // unsent notes that the newest publish has not left. Others are unanswered only if the channel has ended: see novel.
 func (r *run) unsent(cause error) {
 	if r.to.Err() == nil && r.transfer.Unanswered() == 1 {
-		r.transfer.Refused()
+		r.held.TakeBack(r.transfer.Refused().Spooled)
 		r.refusal = cause
 		return
 	}

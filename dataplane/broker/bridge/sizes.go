@@ -1,8 +1,12 @@
 package bridge
 
 import (
+	"context"
 	"errors"
+	"maps"
+	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/stream"
 )
 
@@ -44,4 +48,64 @@ func (r *run) widen() error {
 		return nil
 	}
 	return r.subscribe()
+}
+
+// turnPatience is how long a letter waits for memory before the run counts as blocked.
+const turnPatience = 10 * time.Second
+
+var errNoTurn = errors.New("a large message waits for memory, which other shovels and links of this node hold")
+
+// prepareSource is called before the first consumer. A source on this node reads its first message before the window
+// can count it, so the run waits for others that begin. The result is called when a message has come.
+func (r *run) prepareSource(ctx context.Context) (answered func()) {
+	source := r.Source.Connection()
+	if r.Sizes == nil {
+		return func() {}
+	}
+	r.held.UseSpool()
+	if !source.Local() || source.Budget() == nil || r.CaughtUp {
+		return func() {}
+	}
+	q, err := r.Source.QueueDeclare(amqp.QueueDeclare{Name: r.Queue, Passive: true})
+	if err != nil || q.Messages == 0 { // the consumer meets the error, too
+		return func() {}
+	}
+	return source.Budget().Ask(ctx)
+}
+
+// consumerArguments keep a Warren from reading messages that the window would leave with it.
+func (r *run) consumerArguments() amqp.Table {
+	source := r.Source.Connection()
+	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
+	if r.Sizes == nil || source.Budget() == nil || !amqp.TakesResends(source.Server) || holdsAcksBack {
+		return r.Arguments
+	}
+	args := amqp.Table{amqp.PrefetchBytes: r.held.Size() / 2}
+	maps.Copy(args, r.Arguments)
+	return args
+}
+
+// hasMemory reports whether a letter may be published now. A spooled one takes memory if it goes to this node.
+func (r *run) hasMemory(l Letter) bool {
+	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnPatience && r.failures == 0
+	if l.Spooled == nil || !r.to.Connection().Local() || r.held.Lend(l.Spooled) {
+		if waited {
+			r.Refused(nil)
+		}
+		r.turnWanted = time.Time{}
+		return true
+	}
+	if waited {
+		r.Refused(errNoTurn)
+	}
+	if r.turnWanted.IsZero() {
+		r.turnWanted = time.Now()
+	}
+	return false
+}
+
+// release gives a letter's room in the window back.
+func (r *run) release(l Letter) {
+	r.held.Unspool(l.Spooled)
+	r.held.Release(l.size)
 }

@@ -109,6 +109,7 @@ func (c *Connection) StreamMessage(ctx context.Context, name string, offset int6
 func messagesFrom(
 	ctx context.Context, ch *amqp.OutboundChannel, name string, start any, wait time.Duration,
 ) ([]amqp.Received, error) {
+	defer ch.Connection().Budget().Ask(ctx)()
 	tag, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: start})
 	if err != nil {
 		return nil, err

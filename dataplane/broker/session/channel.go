@@ -24,6 +24,7 @@ type channel struct {
 	info    amqp.ChannelInfo
 	sink    amqp.Sink
 	replies replyConsumer
+	bytes   *byteLimit // nil unless the client is a shovel or link
 
 	// Of the channel's own goroutine.
 	targets []*queueproxy.Proxy // of one publish
@@ -64,6 +65,8 @@ func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
 	if s.info.Resends() {
 		c.queues.ExpectResends()
+		c.bytes = &byteLimit{Sink: sink}
+		c.sink = c.bytes
 	}
 	c.replies.init(c)
 	c.meters.open(s.service.cfg.Traffic, c.vhost)
@@ -164,7 +167,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 		acks         []uint64
 	}
 	var credits []credit
-	if c.replies.drained(tag, messages) {
+	if c.replies.drained(tag, messages) || c.bytes.withholds(tag, messages) {
 		return
 	}
 	c.mu.Lock()
@@ -204,6 +207,9 @@ var outcomes = map[amqp.Outcome]protocol.Outcome{
 
 // Settle implements amqp.ChannelBackend.
 func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
+	for tag, messages := range c.bytes.settled(tokens) {
+		c.Drained(tag, messages, 0)
+	}
 	for start := 0; start < len(tokens); {
 		from, end := tokens[start].Ref, start
 		ids := c.ids[:0]

@@ -13,6 +13,9 @@ import (
 
 // Consume implements amqp.ChannelBackend.
 func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
+	if c.bytes != nil {
+		c.bytes.consume(r)
+	}
 	if r.Queue == replyTo {
 		if err := c.access.enter(); err != nil {
 			return err

@@ -208,6 +208,7 @@ func explicit(line string) string {
 type streamCursor struct {
 	name     string
 	due      int64 // the offset that should come next; 0: any
+	caughtUp bool  // it began at the stream's end
 	underWay []streamMark
 }
 
@@ -220,7 +221,7 @@ type streamMark struct {
 // fingerprint is never 0. It leaves out the headers, which a broker may encode differently each time.
 func fingerprint(d *amqp.Received) uint64 {
 	id := amqp.EditProperties(d.Properties).Text(amqp.PropMessageID)
-	return 1<<32 | uint64(crc32.Update(crc32.ChecksumIEEE(d.Body), crc32.IEEETable, []byte(id)))
+	return 1<<32 | uint64(crc32.Update(d.BodySum(), crc32.IEEETable, []byte(id)))
 }
 
 // checkPosition returns a position in the stream as it is now. A stream that was deleted and declared again is
@@ -301,6 +302,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	}
 	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
 	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
+	s.cursor.caughtUp = at.Next >= end
 	return args, s.replicate(ctx)
 }
 

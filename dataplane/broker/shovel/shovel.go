@@ -211,7 +211,7 @@ func (s *shovel) followQueue(ctx context.Context) error {
 		defer s.keepReplicated(ctx)()
 	}
 	flow := s.flow(ctx, in, q.Name)
-	flow.Arguments = args
+	flow.Arguments, flow.CaughtUp = args, isStream && s.cursor.caughtUp
 	if start := s.ConsumerArgs[stream.OffsetHeader]; isStream && s.WholeQueue && start != nil && start != "next" {
 		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
 	}

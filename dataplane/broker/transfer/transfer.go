@@ -100,9 +100,11 @@ func (t *Transfer[M]) Confirmed() (content M) {
 	return content
 }
 
-// Refused notes that the destination has not taken that publish, or will never say.
-func (t *Transfer[M]) Refused() {
+// Refused notes that the destination has not taken that publish, or will never say, and returns it.
+func (t *Transfer[M]) Refused() (content M) {
+	content = t.sent[0].content
 	t.sent, t.next, t.careful = t.sent[1:], 0, len(t.sent)+t.window
+	return content
 }
 
 // Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are: at most most.

@@ -1,0 +1,82 @@
+package session
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/amqp"
+)
+
+// byteLimit is amqp.PrefetchBytes, for the channel of a shovel or link. While that many bytes are not settled, what the
+// client has read is not reported to the queues. So they run out of credit, and read no further message from their disks.
+type byteLimit struct {
+	amqp.Sink
+	limit atomic.Int64 // 0: none
+
+	mu        sync.Mutex
+	sizes     map[amqp.Token]int64
+	unsettled int64
+	withheld  map[string]int // deliveries that were read, by consumer tag
+}
+
+// consume takes the limit from a consumer's arguments.
+func (b *byteLimit) consume(r amqp.Consume) {
+	if bytes, ok := amqp.Integer(r.Arguments[amqp.PrefetchBytes]); ok && bytes > 0 && !r.NoAck {
+		b.limit.Store(bytes)
+	}
+}
+
+// Deliver implements amqp.Sink.
+func (b *byteLimit) Deliver(ds []amqp.Delivery) {
+	if b.limit.Load() > 0 {
+		b.count(ds)
+	}
+	b.Sink.Deliver(ds)
+}
+
+func (b *byteLimit) count(ds []amqp.Delivery) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.sizes == nil {
+		b.sizes = map[amqp.Token]int64{}
+	}
+	for i := range ds {
+		size := int64(len(ds[i].Message.Properties) + len(ds[i].Message.Body))
+		b.sizes[ds[i].Token] += size
+		b.unsettled += size
+	}
+}
+
+// withholds reports whether deliveries that the client has read are to be reported later. b may be nil.
+func (b *byteLimit) withholds(tag string, messages int) bool {
+	if b == nil || b.limit.Load() == 0 {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.unsettled < b.limit.Load() {
+		return false
+	}
+	if b.withheld == nil {
+		b.withheld = map[string]int{}
+	}
+	b.withheld[tag] += messages
+	return true
+}
+
+// settled returns what is to be reported now. b may be nil.
+func (b *byteLimit) settled(tokens []amqp.Token) (read map[string]int) {
+	if b == nil || b.limit.Load() == 0 {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, t := range tokens {
+		b.unsettled -= b.sizes[t]
+		delete(b.sizes, t)
+	}
+	if b.unsettled < b.limit.Load() {
+		read, b.withheld = b.withheld, nil
+	}
+	return read
+}

@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"sync"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/alarms"
+)
+
+// spoolMargin is how much free disk space above the limit of the disk alarm the spool leaves to the queues.
+const spoolMargin = 256 << 20
+
+// spool is the disk space for messages that shovels and links have no memory for. Its files have no names, so none
+// outlasts the process.
+type spool struct {
+	node *Node
+	mu   sync.Mutex // for the one name that each file has at first
+}
+
+// HasRoom implements amqp.Spool.
+func (s *spool) HasRoom(bytes int64) bool {
+	space, err := s.node.machine.Files().Space(s.node.cfg.DataDir)
+	_, limit := s.node.Alarms.Limits()
+	return err == nil && space.Free > uint64(bytes)+alarms.Bytes(limit)+spoolMargin
+}
+
+// Create implements amqp.Spool.
+func (s *spool) Create() (amqp.SpoolFile, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	files, name := s.node.machine.Files(), path.Join(s.node.cfg.DataDir, "spool")
+	_ = files.Remove(name) // a crash may have left it; if it stays, Create fails
+	f, err := files.Create(name)
+	if err != nil {
+		return nil, fmt.Errorf("create a spool file: %w", err)
+	}
+	if err := files.Remove(name); err != nil {
+		return nil, fmt.Errorf("unlink a spool file: %w", errors.Join(err, f.Close()))
+	}
+	return f, nil
+}

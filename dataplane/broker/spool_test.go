@@ -1,0 +1,123 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/broker/config"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// smallWatermark gives the windows of a node 400 KiB together.
+const smallWatermark = "vm_memory_high_watermark.absolute = 2000KiB"
+
+func (m *member) shovelBetween(from, to, ends string) {
+	m.t.Helper()
+	m.do(&state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: from,
+		Value: `{` + ends + `,"src-queue":"` + from + `","dest-queue":"` + to + `"}`})
+}
+
+// mostHeld is the most that the node's windows hold in memory within a time.
+func (m *member) mostHeld(within time.Duration) (most int64) {
+	for began := time.Now(); time.Since(began) < within; time.Sleep(50 * time.Millisecond) {
+		most = max(most, m.transfers.Held())
+	}
+	return most
+}
+
+func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
+	const size, blocked = 500 << 10, 4
+	large := func(name string) string { return name + strings.Repeat(" ", size) }
+	for name, tc := range map[string]struct {
+		args rabbit.Table
+		ends string
+	}{
+		"queue":  {quorumArgs(rabbit.Table{"x-delivery-limit": 0}), sourceHere + `,"dest-uri":"amqp://"`},
+		"stream": {streamArgs(nil), sourceHere + `,"dest-uri":"amqp://","src-consumer-args":{"x-stream-offset":"first"}`},
+		"remote": {nil, sourceElsewhere + `,"dest-uri":"amqp://guest:guest@a"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+				c := n[0].client().declare("full", roomForOne).declare("free", nil).declare("healthy", tc.args)
+				c.publish("full", "in the way")
+				left := map[string]bool{"in the way": true}
+				for _, name := range numbered(blocked) {
+					c.declare(name, tc.args).publish(name, large(name))
+					left[large(name)] = true
+					n[0].shovelBetween(name, "full", tc.ends)
+				}
+				if most := n[0].mostHeld(20 * time.Second); most >= 2*size {
+					t.Errorf("blocked shovels hold %d bytes in memory", most)
+				}
+				n[0].shovelBetween("healthy", "free", tc.ends)
+				began := time.Now()
+				for _, name := range numbered(3) {
+					c.publish("healthy", large(name))
+					if d := c.take("free"); d.Ack(false) != nil || string(d.Body) != large(name) {
+						t.Fatalf("the healthy shovel has moved %.12q, want message %s", d.Body, name)
+					}
+				}
+				if took := time.Since(began); took > 4*time.Second {
+					t.Errorf("the healthy shovel took %v", took)
+				}
+				for len(left) > 0 {
+					d := c.take("full")
+					if check(t, d.Ack(false)); !left[string(d.Body)] {
+						t.Fatalf("got %.12q twice, or changed", d.Body)
+					}
+					delete(left, string(d.Body))
+				}
+				until(t, "the windows are empty", func() bool { return n[0].transfers.Held() == 0 })
+			})
+		})
+	}
+}
+
+// What a source on this node has delivered, and the shovel has not read, is in this node's memory.
+func TestBlockedShovelLeavesFurtherMessagesInTheirQueue(t *testing.T) {
+	inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+		c := n[0].client().declare("full", roomForOne).declare("from", nil)
+		c.publish("full", "in the way")
+		large := strings.Repeat(" ", 5<<20)
+		c.publish("from", "1"+large, "2"+large)
+		n[0].shovelBetween("from", "full", sourceHere+`,"dest-uri":"amqp://"`)
+		time.Sleep(time.Second / 4)
+		if f := n[0].figuresOf("from"); f.MessagesReady != 1 {
+			t.Errorf("%d messages are ready, want 1", f.MessagesReady)
+		}
+		for _, want := range []string{"in the way", "1" + large, "2" + large} {
+			if d := c.take("full"); d.Ack(false) != nil || string(d.Body) != want {
+				t.Fatalf("got %.12q, want %.12q", d.Body, want)
+			}
+		}
+	})
+}
+
+func TestLargeMessagesTakeTurnsWithoutDiskSpace(t *testing.T) {
+	inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+		const size = 500 << 10
+		c := n[0].client().declare("full", roomForOne)
+		c.publish("full", "in the way")
+		space, err := n[0].disk.Space("/data")
+		check(t, err)
+		n[0].Alarms.SetDiskFreeLimit(config.Limit{Absolute: space.Free - 100<<20})
+		for _, name := range numbered(3) {
+			c.declare(name, nil).publish(name, fmt.Sprint(name, strings.Repeat(" ", size)))
+			n[0].shovelBetween(name, "full", sourceHere+`,"dest-uri":"amqp://"`)
+		}
+		if most := n[0].mostHeld(3 * time.Second); most/size != 1 {
+			t.Errorf("the shovels hold %d bytes at once", most)
+		}
+		if most := n[0].mostHeld(20 * time.Second); most/size != 2 {
+			t.Errorf("the shovels hold %d bytes, want one message beside the stuck one", most)
+		}
+		for range 4 {
+			check(t, c.take("full").Ack(false))
+		}
+	})
+}

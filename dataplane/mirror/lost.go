@@ -121,6 +121,42 @@ func (l *lostMessages) unwant(seq uint64) {
 	l.wanted = slices.Replace(slices.Clone(l.wanted), i, i+1, rest...)
 }
 
+// uncounted is how many of the positions are not wanted already.
+func (l *lostMessages) uncounted(rs []backingqueue.Range) int {
+	n := positionsIn(rs)
+	for _, r := range rs {
+		for _, w := range l.wanted {
+			if first, last := max(r.First, w.First), min(r.Last, w.Last); first <= last {
+				n -= int(last - first + 1)
+			}
+		}
+	}
+	return max(n, 0)
+}
+
+// unwantHeld is for a copy that becomes master. What the master before had lost, and this copy holds, is not lost.
+func (r *Replica) unwantHeld() {
+	for _, g := range r.meta.lost.wanted {
+		for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
+			r.meta.lost.unwant(seq)
+			r.meta.lost.found++
+		}
+	}
+}
+
+// Consumed implements queue.Backing.
+func (b backing) Consumed(seq uint64) error {
+	r := b.r
+	// A mirror that is being compared may have been left the message, and must hand it over to be like the master.
+	if r.role != Master || !r.meta.lost.wants(seq) || r.run != nil || r.Retrieving() {
+		return nil
+	}
+	r.meta.lost.unwant(seq)
+	r.meta.lost.found++
+	r.term.lossUntold = true
+	return r.saveMeta()
+}
+
 func positionsIn(rs []backingqueue.Range) (n int) {
 	for _, r := range rs {
 		n += int(r.Last - r.First + 1)
@@ -198,7 +234,7 @@ func (r *Replica) giveUp() error {
 	if n == 0 {
 		return nil
 	}
-	r.meta.lost.messages += uint64(n)
+	r.meta.lost.messages += uint64(r.meta.lost.uncounted(lost))
 	r.term.lossUntold = true
 	if err := r.forsake(lost); err != nil {
 		return err

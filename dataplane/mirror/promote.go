@@ -65,6 +65,9 @@ func (r *Replica) WaitsFor() string {
 
 // tryAct makes a promoted copy the acting master as soon as nothing stands in the way, and does what it can about the rest.
 func (r *Replica) tryAct() error {
+	if !r.torn && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not come yet
+		r.torn = true
+	}
 	switch r.obstacle() {
 	case none:
 		return r.act()
@@ -111,7 +114,7 @@ func (r *Replica) act() error {
 	}
 	lost, lostBefore := r.q.Lost(), r.meta.lost.messages
 	if lossy {
-		r.term.Lost, r.unknown = r.missing, r.unknown || r.leftBehind()
+		r.term.Lost, r.unknown = max(r.missing, r.meta.lost.uncounted(lost)), r.unknown || r.leftBehind()
 		if err := r.settleContent(); err != nil {
 			return err
 		}
@@ -122,6 +125,7 @@ func (r *Replica) act() error {
 		r.markLoss()
 		flags |= flagLossy
 	}
+	r.unwantHeld()
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next)

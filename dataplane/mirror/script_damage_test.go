@@ -78,3 +78,50 @@ func TestLastMirrorTakesOverWithItsDamage(t *testing.T) {
 		t.Errorf("it holds %d messages and has lost %d (perhaps more: %t), at %q", held, lost, more, g.rep.LostPositions())
 	}
 }
+
+// The message that the disk has lost was consumed while the copy was repaired.
+func TestRepairedCopyForgetsItsDamage(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.meetDamage(2)
+	g.assign(2, 1, mA, 1, mA, mB)
+	g.hear(mA, encodeOrigins(true, nil))
+	g.hear(mA, encodePosition(&op{epoch: 1, seq: 4, count: 2, members: []gm.Member{mB}, epochs: []epochStart{{1, 1}}}))
+	g.hear(mA, encodeSyncEnd(1, flagOver, []gm.Member{mB}))
+	g.assign(2, 1, mA, 2, mA, mB)
+	g.assign(3, 2, mB, 1, mB)
+	g.closed(mA)
+	g.role(Master)
+	if lost, _ := g.rep.Losses(); lost != 0 || g.rep.LostPositions() != "" {
+		t.Errorf("it has lost %d messages, at %q", lost, g.rep.LostPositions())
+	}
+}
+
+// A copy is named master after a reader has met damage, and before it is told of that.
+func TestCopyWithUntoldDamageLeavesTheQueueToAWholeOne(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.sync()
+	g.must(g.store.Rot(simQueue, 2))
+	if _, _, err := g.rep.Store().Get(2); err == nil {
+		t.Fatal("the message can be read")
+	}
+	g.assign(3, 2, mB, 2, mB, member3("c", 1, 3))
+	g.closed(mA)
+	g.must(g.rep.GrantsClear(3))
+	g.role(Promoting)
+}
+
+// A consumer holds a message that the next master's disk has lost.
+func TestAcknowledgedMessageIsNotLost(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.meetDamage(2)
+	g.assign(3, 2, mB, 1, mB)
+	g.closed(mA)
+	g.role(Master)
+	g.must(g.rep.Backing().Consumed(2))
+	if lost, _ := g.rep.Losses(); lost != 0 || g.rep.Wants(2, 3) {
+		t.Errorf("it has lost %d messages, at %q", lost, g.rep.LostPositions())
+	}
+}

@@ -217,6 +217,11 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
 	r.accepted = false
+	if r.noteUnsent(); !r.meta.unreconciled {
+		if err := r.forgetUnsent(); err != nil {
+			return err
+		}
+	}
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.env.Report(r.event(BaselineKnown, sender, r.missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()

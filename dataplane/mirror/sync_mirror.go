@@ -42,6 +42,8 @@ type catchUp struct {
 	incoming *incoming
 	returner bool   // came with content of an earlier membership
 	from     uint64 // the present master has been told what is held below, and has mended it
+	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
+	unsent   *roaring64.Bitmap
 	verified uint64 // nothing is held below that a master had not in this membership
 }
 
@@ -65,6 +67,9 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 		return needNothing, nil
 	}
 	r.incoming, r.missing, r.unknown = nil, 0, false
+	if err := r.forgetUnsent(); err != nil {
+		return needNothing, err
+	}
 	if !r.meta.unreconciled {
 		return needNow, nil
 	}
@@ -139,7 +144,38 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 		return r.failed("store a synchronised message", err)
 	}
 	r.missing = max(0, r.missing-1)
+	if r.unsent != nil {
+		r.unsent.Remove(e.Seq)
+	}
 	return nil
+}
+
+// noteUnsent remembers what the disk has lost, at a new baseline.
+func (r *Replica) noteUnsent() {
+	r.unsent = nil
+	for _, g := range r.q.Lost() {
+		if r.unsent == nil {
+			r.unsent = roaring64.New()
+		}
+		r.unsent.AddRange(g.First, g.Last+1)
+	}
+}
+
+// forgetUnsent is for a copy that has all that the master holds. What its disk has lost and the master has not sent was
+// removed meanwhile, or counts as lost there. The store would go on calling it damage.
+func (r *Replica) forgetUnsent() error {
+	if r.unsent == nil {
+		return nil
+	}
+	var rs []backingqueue.Range
+	for it := r.unsent.Iterator(); it.HasNext(); {
+		if seq := it.Next(); !r.q.Has(seq) {
+			rs = extend(rs, seq)
+		}
+	}
+	r.unsent = nil
+	_, _, err := r.drop(rs)
+	return err
 }
 
 // endBatch tells the master that a batch of that many bytes was taken.

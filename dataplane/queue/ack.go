@@ -92,6 +92,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	}
 	if m.Outcome == protocol.Acked {
 		p.tally[info.Acked]++
+		p.fail("note an acknowledgement", p.b.Consumed(seq))
 	}
 	return addRange(rs, seq)
 }
@@ -109,6 +110,9 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
 		}
 		return rs
+	}
+	if m.Outcome == protocol.Acked && p.b.EpochOf(nm.Seq) == nm.Epoch {
+		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
 	}
 	if p.mayCome(nm) {
 		p.note(missing{node: n, outcome: m.Outcome, session: n.session, ack: m.Number}, nm)

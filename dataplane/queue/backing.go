@@ -39,6 +39,8 @@ type Backing interface {
 	CloseOrigin(origin backingqueue.OriginID) error
 	// Remove drops messages for good; Events.OpStable(op) follows when that is persisted by all of the view.
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
+	// Consumed says that a consumer has acknowledged a message. If a disk has lost it since its delivery, it is not missed.
+	Consumed(seq uint64) error
 	// Delivered marks messages as delivered, lazily.
 	Delivered(rs []backingqueue.Range) error
 	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.

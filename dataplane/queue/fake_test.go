@@ -251,6 +251,8 @@ func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, e
 	return queue.Op(f.append(fakeOp{kind: 'r', ranges: rs, reason: reason})), nil
 }
 
+func (f *fake) Consumed(uint64) error { return nil }
+
 func (f *fake) Marked(seq uint64) bool { return f.entries[seq].Delivered }
 
 func (f *fake) Returns(seq uint64) int { return f.returns[seq] }

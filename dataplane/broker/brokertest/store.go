@@ -143,3 +143,6 @@ func (s *store) Stats() backingqueue.Stats {
 	}
 	return st
 }
+
+// Consumed implements queue.Backing.
+func (s *store) Consumed(uint64) error { return nil }

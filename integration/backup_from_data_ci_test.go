@@ -67,8 +67,8 @@ func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 	}
 	file := filepath.Join(p.root, "definitions.json")
 	check(os.WriteFile(file, []byte(`{"queues":[`+strings.Join(queues, ",")+`]}`), 0o600))
+	c.Ctl(1, "import_definitions", file) // the IDs of later queues are above the Raft index
 	declareQueue(t, c, 1, "orders")
-	c.Ctl(1, "import_definitions", file)
 	publishOrders(t, c, 1, 0, 20)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
 	digests := filepath.Join(c.DataDir(1), "queues", "digests")

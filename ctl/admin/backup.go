@@ -63,6 +63,8 @@ type BackupClusterInfo struct {
 	Counts bool `msgpack:"counts"`
 	// Sites: the feature flag is enabled with which shovels and upstreams have sites and positions.
 	Sites bool `msgpack:"sites"`
+	// DefaultType is the default_queue_type in the configuration of Node.
+	DefaultType string `msgpack:"default_type"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
 }

@@ -75,7 +75,7 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	}
 	b := &archive.Backup{
 		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
-		Predecessors: cluster.info.Predecessors,
+		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType,
 	}
 	if b.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err

@@ -35,6 +35,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	r.noteMissing(sh)
 	r.selectQueues(sh)
 	r.checkTypes()
+	r.checkDefaultType()
 	if err := r.checkEmpty(ctx); err != nil {
 		return err
 	}
@@ -136,6 +137,16 @@ func (r *restoration) checkTypes() {
 			r.refuse(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
 				"use --queue with --to-queue and a new name", cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))
 		}
+	}
+}
+
+// checkDefaultType names a setting of the old nodes without which applications cannot declare their queues again.
+func (r *restoration) checkDefaultType() {
+	was := r.out.Backup.DefaultType
+	if was != "" && was != state.Classic.String() && was != r.cluster.info.DefaultType {
+		r.announce(fmt.Sprintf("the backup's nodes had default_queue_type = %s, and %s has not, so applications that "+
+			"declare their queues without a type may get a 406 (set it in the configuration of all nodes)",
+			was, r.cluster.info.Node))
 	}
 }
 

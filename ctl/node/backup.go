@@ -82,6 +82,7 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
 			Restores: s.FeatureEnabled(state.FeatureBackup), Sites: s.FeatureEnabled(state.FeatureRelease3),
+			DefaultType: a.cfg.Config.QueueTypes.Default,
 		}
 		_, older := s.Unsupported(state.FeatureRelease3)
 		c.Counts, c.Predecessors = !older, Predecessors(s)

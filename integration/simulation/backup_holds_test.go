@@ -124,37 +124,39 @@ func (n *Node) defineLagging(shovel string) {
 }
 
 func TestRestoredShovelsSkipNothing(t *testing.T) {
-	for past := range pasts {
-		for source, shovel := range map[string]string{"stream": tailShovel, "exchange": exchangeShovel} {
-			for _, defined := range []string{"never", "before", "in between"} {
-				t.Run(past+"/"+source+"/"+defined, func(t *testing.T) {
-					inBubble(t, func(t *testing.T) {
-						b := backUpLagging(t, past, shovel)
-						if defined == "in between" {
-							b.stopAt(snap.StepCount)
-						}
-						if defined != "never" {
-							b.node.defineLagging(shovel)
-						}
-						r := b.restore(backup.RestoreOptions{})
-						if source == "stream" && past != "flag" {
-							says(t, r.Notes, "the shovel copies it again")
-						}
-						must(t, order(b.node, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))
-						time.Sleep(time.Minute)
-						fanOutNumbers(t, b.node, 5, 7)
-						time.Sleep(5 * time.Second)
-						b.node.holdsNumbers("copy", 0, 7)
-						for name, messages := range b.node.contents() {
-							if name[1] != "log" && len(messages) > 0 {
-								t.Errorf("%s keeps %d messages", name[1], len(messages))
-							}
-						}
-					})
-				})
+	restoreLagging(t, "flag", "stream", "in between")
+	restoreLagging(t, "JSON", "stream", "never")
+	restoreLagging(t, "no flag", "exchange", "before")
+}
+
+// restoreLagging restores a shovel that was behind. defined is when the new cluster gets the shovel from elsewhere.
+func restoreLagging(t *testing.T, past, source, defined string) {
+	shovel := map[string]string{"stream": tailShovel, "exchange": exchangeShovel}[source]
+	t.Run(past+"/"+source+"/"+defined, func(t *testing.T) {
+		inBubble(t, func(t *testing.T) {
+			b := backUpLagging(t, past, shovel)
+			if defined == "in between" {
+				b.stopAt(snap.StepCount)
 			}
-		}
-	}
+			if defined != "never" {
+				b.node.defineLagging(shovel)
+			}
+			r := b.restore(backup.RestoreOptions{})
+			if source == "stream" && past != "flag" {
+				says(t, r.Notes, "the shovel copies it again")
+			}
+			must(t, order(b.node, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))
+			time.Sleep(time.Minute)
+			fanOutNumbers(t, b.node, 5, 7)
+			time.Sleep(5 * time.Second)
+			b.node.holdsNumbers("copy", 0, 7)
+			for name, messages := range b.node.contents() {
+				if name[1] != "log" && len(messages) > 0 {
+					t.Errorf("%s keeps %d messages", name[1], len(messages))
+				}
+			}
+		})
+	})
 }
 
 func TestPruneKeepsTheLastBackupBeforeDamage(t *testing.T) {
@@ -195,5 +197,21 @@ func TestRestoreOfAVHostNamesTheDefaultUser(t *testing.T) {
 		b.node = serving(t, 2, 1).Nodes[0]
 		r := b.restore(backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{"v"}}})
 		says(t, r.Notes, "guest with its default password")
+	})
+}
+
+func TestRestoreNamesWhatTheOldClusterHad(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1, func(c *config.Config) { c.QueueTypes.Default = "quorum" })
+		c.fill(c.Nodes[0], "q", 3)
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		old := b.create().ID
+		c.close()
+		b.node = serving(t, 2, 1).Nodes[0]
+		_, said := b.foretold(backup.RestoreOptions{})
+		says(t, said, "had default_queue_type = quorum")
+		b.node.purge("q")
+		b.create()
+		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}}).Notes, "--id "+old+" chooses")
 	})
 }

@@ -86,6 +86,32 @@ func TestEveryDamageIsNamed(t *testing.T) {
 	}
 }
 
+func TestDamageThatNoBackupNeedsIsALeftover(t *testing.T) {
+	d := newDir(t)
+	interrupted := write(t, d)
+	must(t, d.Commit(write(t, d)))
+	file := d.join(dataDir, interrupted.Queues[0].Blocks[0].File)
+	must(t, errors.Join(os.Remove(file), os.WriteFile(file, []byte("rot"), 0o600)))
+	if found := verify(t, d); len(found.Damaged) > 0 || len(found.Leftovers) != 1 {
+		t.Errorf("verify finds %+v", found)
+	}
+}
+
+func TestPruneKeepsTheLastBackupBeforeAStepBack(t *testing.T) {
+	d := newDir(t)
+	var ids []string
+	for _, next := range []uint64{40, 50, 20, 60} {
+		b := write(t, d)
+		b.Queues[0].Next = next
+		must(t, d.Commit(b))
+		ids = append(ids, b.ID)
+	}
+	p, err := d.Prune(1)
+	if must(t, err); !slices.Equal(p.Removed, []string{ids[2], ids[0]}) {
+		t.Errorf("prune has removed %v of %v", p.Removed, ids)
+	}
+}
+
 func TestPrune(t *testing.T) {
 	d := newDir(t)
 	add := func(change func(*Backup), earlier ...Block) *Backup {

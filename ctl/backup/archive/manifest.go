@@ -38,6 +38,8 @@ type Backup struct {
 	Catalog []byte `json:"catalog,omitempty"`
 	// Predecessors are the IDs of the clusters whose backups had been restored into this one as a whole.
 	Predecessors []string `json:"predecessors,omitempty"`
+	// DefaultType is the default_queue_type in the configuration of a node, if that was known to have one.
+	DefaultType string `json:"default_queue_type,omitempty"`
 	// Verified has a stamp for each data file. Commit fills it in.
 	Verified map[string]Stamp `json:"verified,omitempty"`
 }

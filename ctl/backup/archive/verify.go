@@ -47,6 +47,7 @@ type verifier struct {
 	whole   map[blockKey]bool
 	damaged map[string]error // by file
 	needed  map[string]bool  // the data files of the backups
+	unread  bool             // a backup has no readable manifest, so it may need any file
 	buffer  []byte
 }
 
@@ -89,7 +90,7 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 		found.Losses = append(found.Losses, losses...)
 	}
 	for _, file := range slices.Sorted(maps.Keys(v.damaged)) {
-		if dir, name := path.Split(file); dir == dataDir+"/" && !v.needed[name] {
+		if dir, name := path.Split(file); dir == dataDir+"/" && !v.needed[name] && !v.unread {
 			found.Leftovers = append(found.Leftovers, v.damaged[file])
 		} else {
 			found.Damaged = append(found.Damaged, v.damaged[file])
@@ -113,6 +114,7 @@ func (v *verifier) backup(id string) (losses []Loss, _ error) {
 		}
 	}
 	if b == nil {
+		v.unread = true
 		return nil, newer
 	}
 	for _, q := range b.Queues {

@@ -143,6 +143,15 @@ func TestUnchangedDefinitionsAreNotImportedAgain(t *testing.T) {
 	if exported := c.Ctl(1, "export_definitions", "-"); strings.Contains(exported, "warren_imported") {
 		t.Errorf("the hash is exported: %s", exported)
 	}
+	older := filepath.Join(t.TempDir(), "export.json") // a node of the last release exports the hash
+	if err := os.WriteFile(older, []byte(`{"global_parameters":[{"name":"warren_imported_definitions","value":"00"}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Ctl(1, "import_definitions", older)
+	c.Ctl(1, "delete_user", "newcomer")
+	if users := usersAfterRestart(); strings.Contains(users, "newcomer") {
+		t.Errorf("an import has replaced the hash:\n%s", users)
+	}
 }
 
 // TestLongRequestsEndWithTheirRights takes rights away through another node than the one that answers.

@@ -141,3 +141,13 @@ func (r *ImportReport) Summary() string {
 	}
 	return strings.Join(parts, ", ")
 }
+
+// ImportedParameter is the global parameter with the hash of the definitions that were imported last under
+// definitions.skip_if_unchanged. It is set in the same change as they are.
+const ImportedParameter = "warren_imported_definitions"
+
+// OwnRecord says whether a global parameter is something that the cluster has noted about itself. No export has it,
+// and no import sets it. A node of an earlier version exports it all the same.
+func OwnRecord(name string) bool {
+	return name == ImportedParameter || strings.HasPrefix(name, BackupParameters)
+}

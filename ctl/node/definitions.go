@@ -98,7 +98,7 @@ func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, p
 		e.add(admin.SectionTopicPermissions, info.TopicPermission{User: p.User, VHost: p.Vhost, Exchange: p.Exchange, Write: p.Write, Read: p.Read})
 	}
 	for _, g := range globals {
-		if !strings.HasPrefix(g.Name, admin.BackupParameters) && g.Name != importedParameter {
+		if !admin.OwnRecord(g.Name) {
 			e.add(admin.SectionGlobals, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
 		}
 	}

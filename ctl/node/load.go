@@ -135,10 +135,6 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 	}
 }
 
-// importedParameter is the global parameter with the hash of the definitions that were imported last under
-// definitions.skip_if_unchanged. It is set in the same change as they are.
-const importedParameter = "warren_imported_definitions"
-
 var errUnchanged = errors.New("the definitions have not changed")
 
 // applyChanged is apply, but heeds definitions.skip_if_unchanged.
@@ -155,14 +151,14 @@ func (a *adapter) applyChanged(ctx context.Context, all []admin.Definition, o ch
 	return a.apply(ctx, all, false, o, mark)
 }
 
-// importMark sets importedParameter for definitions.
+// importMark sets admin.ImportedParameter for definitions.
 func importMark(all []admin.Definition, cfg *config.Config) *state.SetGlobalParameter {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
 	for _, d := range all {
 		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
 	}
-	return &state.SetGlobalParameter{Name: importedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
+	return &state.SetGlobalParameter{Name: admin.ImportedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
 }
 
 func hasMark(s *state.State, mark *state.SetGlobalParameter) bool {

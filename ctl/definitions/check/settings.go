@@ -128,6 +128,10 @@ func (c *checker) global(d admin.Definition) error {
 	if err != nil || p.Name == "internal_cluster_id" {
 		return err // this cluster has its own
 	}
+	if admin.OwnRecord(p.Name) {
+		c.ignore(subject(d), "it is a record that a cluster keeps about itself", "remove it from the file")
+		return nil
+	}
 	set, err := Global(p.Name, string(p.Value))
 	if err != nil {
 		return err

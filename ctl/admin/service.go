@@ -23,7 +23,13 @@ type Fault struct {
 
 // ShortOfDescriptors lists the nodes that have used up their file descriptors for clients. It asks the node that Name
 // names, or for "" all that answer.
-const ShortOfDescriptors List[Named, Named] = "short_of_descriptors"
+const ShortOfDescriptors List[Named, Shortage] = "short_of_descriptors"
+
+// Shortage names a node that is short of file descriptors, or one that was asked and did not answer.
+type Shortage struct {
+	Name   string `msgpack:"name"`
+	Silent bool   `msgpack:"silent,omitempty"`
+}
 
 // Refusal is one reason for which a node turns clients away.
 type Refusal struct {

@@ -68,16 +68,12 @@ func (c *call) result(text string) error {
 func alarmsCommand(name, summary, which string, check, local bool) command {
 	return diagnostic(name, summary, timeoutUsage, "Asking node %s to report "+which+" resource alarms ...",
 		func(ctx context.Context, c *call, node Client) error {
-			cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
-			if err != nil {
-				return err
-			}
 			var all []string
 			of := ""
 			if local {
 				of = c.node
 			}
-			raised, err := health.Alarms(ctx, node, cluster, of)
+			raised, knowledge, err := health.Alarms(ctx, node, of)
 			if err != nil {
 				return err
 			}
@@ -88,11 +84,11 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if local {
 				kind = "local alarms"
 			}
-			if doubt := cluster.Knowledge.Doubt(); doubt != "" && !local {
+			if doubt := knowledge.Doubt(); doubt != "" && !local {
 				if check && len(all) == 0 {
 					return c.unhealthy("Error:\nWhether the cluster has alarms is unknown. " + doubt)
 				}
-				c.warnOfDoubt(cluster.Knowledge)
+				c.warnOfDoubt(knowledge)
 				kind = "local alarms"
 			}
 			switch {
@@ -229,7 +225,7 @@ func checkPortConnectivityCommand() command {
 			if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 				return err
 			}
-			if len(short) > 0 {
+			if len(short) > 0 && !short[0].Silent {
 				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no connections: it has used up the file descriptors for clients", c.node))
 			}
 			var failed []string

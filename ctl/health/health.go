@@ -17,17 +17,25 @@ import (
 // DescriptorAlarm begins the text of the alarm of a node that has used up its file descriptors. It blocks no publisher.
 const DescriptorAlarm = "File descriptor limit"
 
-// Alarms returns the alarms of the node named of, or of all for "". c is what the node asked says of its cluster.
-func Alarms(ctx context.Context, node admin.Node, c admin.Cluster, of string) ([]info.NodeText, error) {
-	all := slices.DeleteFunc(slices.Clone(c.Alarms), func(a info.NodeText) bool { return of != "" && a.Node != of })
+// Alarms returns the alarms of the node named of, or of all for "", and how far the node that was asked can know them.
+func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, admin.Knowledge, error) {
+	began := time.Now()
 	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return all, nil
+	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return nil, admin.Knowledge{}, err
 	}
+	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
+	all := slices.DeleteFunc(c.Alarms, func(a info.NodeText) bool { return of != "" && a.Node != of })
+	k := c.Knowledge
 	for _, n := range short {
-		all = append(all, info.NodeText{Node: n.Name, Text: DescriptorAlarm + " alarm on node " + n.Name})
+		switch {
+		case !n.Silent:
+			all = append(all, info.NodeText{Node: n.Name, Text: DescriptorAlarm + " alarm on node " + n.Name})
+		case !slices.ContainsFunc(k.Unreachable, func(s admin.Silence) bool { return s.Node == n.Name }):
+			k.Unreachable = append(k.Unreachable, admin.Silence{Node: n.Name, For: time.Since(began)})
+		}
 	}
-	return all, err
+	return all, k, err
 }
 
 // protocolAliases are other names of the protocols of listeners.

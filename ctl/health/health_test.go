@@ -32,3 +32,17 @@ func TestVotesOfAnEarlierNodeAreCounted(t *testing.T) {
 		}
 	}
 }
+
+// The peer falls silent just before the check, so the node does not count it as silent yet.
+func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
+	node := admin.NewHandlers(nil, []admin.Handler{
+		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) { return admin.Cluster{}, nil }),
+		admin.ShortOfDescriptors.From(func(context.Context, admin.Named) ([]admin.Shortage, error) {
+			return []admin.Shortage{{Name: "b", Silent: true}, {Name: "c"}}, nil
+		}),
+	})
+	alarms, k, err := Alarms(t.Context(), node, "")
+	if err != nil || len(alarms) != 1 || alarms[0].Node != "c" || len(k.Unreachable) != 1 || k.Unreachable[0].Node != "b" {
+		t.Errorf("%+v, %+v, %v", alarms, k, err)
+	}
+}

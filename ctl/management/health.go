@@ -32,12 +32,8 @@ type alarm struct {
 }
 
 // alarms returns those of one node, or of all for "".
-func (r *request) alarms(node string) ([]alarm, error) {
-	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil {
-		return nil, err
-	}
-	raised, err := health.Alarms(r.Context(), r.node(), cluster, node)
+func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
+	raised, knowledge, err := health.Alarms(r.Context(), r.node(), node)
 	var all []alarm
 	for _, a := range raised {
 		resource := "disk"
@@ -48,12 +44,12 @@ func (r *request) alarms(node string) ([]alarm, error) {
 		}
 		all = append(all, alarm{Node: a.Node, Resource: resource})
 	}
-	return all, err
+	return all, knowledge, err
 }
 
 func (r *request) checkAlarms() (any, error) {
-	all, err := r.alarms("")
-	if doubt := r.knowledge().Doubt(); err == nil && len(all) == 0 && doubt != "" {
+	all, knowledge, err := r.alarms("")
+	if doubt := knowledge.Doubt(); err == nil && len(all) == 0 && doubt != "" {
 		return unhealthy("Whether the cluster has alarms is unknown. "+doubt, nil)
 	}
 	if err != nil || len(all) == 0 {
@@ -63,7 +59,7 @@ func (r *request) checkAlarms() (any, error) {
 }
 
 func (r *request) checkLocalAlarms() (any, error) {
-	all, err := r.alarms(r.api.node.Name())
+	all, _, err := r.alarms(r.api.node.Name())
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
 	}
@@ -97,7 +93,10 @@ func (r *request) checkNode() (any, error) {
 	if cluster.Knowledge.Stale {
 		return unhealthy(cluster.Knowledge.Doubt(), nil)
 	}
-	all, err := r.alarms(name)
+	all, knowledge, err := r.alarms(name)
+	if slices.ContainsFunc(knowledge.Unreachable, func(s admin.Silence) bool { return s.Node == name }) {
+		return unhealthy(knowledge.Doubt(), nil)
+	}
 	// Orchestrators restart a node that fails this check, which many clients are no reason for.
 	all = slices.DeleteFunc(all, func(a alarm) bool { return a.Resource == "file descriptors" })
 	if err != nil || len(all) == 0 {

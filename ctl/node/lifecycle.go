@@ -174,7 +174,7 @@ func (p *stopped) node() admin.Node {
 	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
 		admin.Status.By(p.status), admin.ClusterStatus.By(p.clusterStatus), admin.Reset.By(p.reset), admin.JoinCluster.By(p.joinCluster),
 		admin.Examine.By(p.examine), admin.BundleFiles.From(p.bundleFiles),
-		admin.ShortOfDescriptors.From(func(context.Context, admin.Named) ([]admin.Named, error) { return nil, nil }),
+		admin.ShortOfDescriptors.From(func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
 		admin.Stop.By(func(context.Context, admin.None) error { p.s.Stop(); return nil }),
 		admin.StartApp.By(func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
 		admin.StopApp.By(func(context.Context, admin.None) error { return nil }),

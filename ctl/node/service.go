@@ -166,26 +166,28 @@ func (a *adapter) refusalsOf(ctx context.Context, name string) ([]admin.Refusal,
 	return a.tryListeners(ctx, s), nil
 }
 
-// shortOfDescriptors answers admin.ShortOfDescriptors. A node that does not answer shows in the asker's Knowledge.
-func (a *adapter) shortOfDescriptors(ctx context.Context, of admin.Named) ([]admin.Named, error) {
+// shortOfDescriptors answers admin.ShortOfDescriptors. A node that is known to be silent is not asked: it shows in the
+// asker's Knowledge.
+func (a *adapter) shortOfDescriptors(ctx context.Context, of admin.Named) ([]admin.Shortage, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.n.HearingLimit())
 	defer cancel()
 	nodes := a.n.Masters.OutlookOf().Nodes
-	short := make([]admin.Named, len(nodes))
+	short := make([]admin.Shortage, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
 		if of.Name != "" && of.Name != n.Name || n.Name != a.cfg.Node && !a.n.Hears(n.Name) {
 			continue
 		}
 		asking.Go(func() {
-			all, _ := admin.Refusals.All(ctx, a.member(n.Name), admin.None{})
-			if slices.Contains(all, shortages[door.ShortOfDescriptors]) {
-				short[i].Name = n.Name
+			all, err := admin.Refusals.All(ctx, a.member(n.Name), admin.None{})
+			silent := err != nil && ctx.Err() != nil
+			if silent || slices.Contains(all, shortages[door.ShortOfDescriptors]) {
+				short[i] = admin.Shortage{Name: n.Name, Silent: silent}
 			}
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(short, func(n admin.Named) bool { return n.Name == "" }), nil
+	return slices.DeleteFunc(short, func(n admin.Shortage) bool { return n.Name == "" }), nil
 }
 
 var untried = admin.Refusal{Kind: admin.RefusalUnknown, Text: "it runs an older version, and its client ports cannot be tried from here"}

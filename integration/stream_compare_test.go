@@ -117,5 +117,5 @@ func readStream(ctx context.Context, uri string, offset int64, messages int) err
 func TestAdoptRabbitMQStream(t *testing.T) {
 	startPeer(t, peerScript)
 	base, _ := strconv.Atoi(peerPort)
-	adoptStream(t, fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d", base+1), fmt.Sprintf("http://127.0.0.1:%d", base+11))
+	adoptStream(t, fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d", base+1), fmt.Sprintf("http://127.0.0.1:%d", base+11), true)
 }

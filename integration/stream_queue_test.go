@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -87,10 +88,11 @@ func TestStreamsForOperators(t *testing.T) {
 // TestAdoptionOfAStream moves a stream whose oldest messages are gone to Warren and back, with another Warren as the old cluster.
 func TestAdoptionOfAStream(t *testing.T) {
 	old := cluster.Start(t, 1)
-	adoptStream(t, old.URI(1), old.HTTPAddress(1))
+	adoptStream(t, old.URI(1), old.HTTPAddress(1), false)
 }
 
-func adoptStream(t *testing.T, old, management string) {
+// numbersItself is for RabbitMQ, which cannot be told the offset of a message.
+func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 	o := &takeOver{movingLoad: &movingLoad{t: t}, c: cluster.Start(t, 1), old: []string{old}, management: []string{management}}
 	published := 0
 	publish := func(uri string, count int) {
@@ -148,6 +150,9 @@ func adoptStream(t *testing.T, old, management string) {
 	o.refuses("The way back", "", "--accept streams")
 	if _, err := o.try("The way back", "--accept streams"); err != nil {
 		t.Fatal(err)
+	}
+	if numbersItself { // its own records take offsets between the ten messages that went back
+		maps.DeleteFunc(offsets, func(number int, _ int64) bool { return number >= published-10 })
 	}
 	oldest(old)
 	if _, err := o.try("4. Switch", "--accept streams"); err != nil {

@@ -83,7 +83,8 @@ func (e estate) findings() (all []finding) {
 		}
 	}
 	if e.back {
-		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, or if the move is interrupted",
+		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, if the move is interrupted, "+
+			"and where RabbitMQ begins a segment",
 			queues(queue.isStream))
 	} else {
 		add("streams", "RabbitMQ keeps up to a segment more than these streams' max-length-bytes, and Warren removes that at once",

@@ -91,7 +91,7 @@ func (c *creation) reuse(ctx context.Context, q *source) error {
 // isUnfit reports whether a block lies in a file that is damaged or gone. All messages of such a file are copied again,
 // so that it is needed no longer than the older backups are.
 func (c *creation) isUnfit(b archive.Block) bool {
-	err := c.dir.Check(b.File, archive.TrustFor)
+	err := c.dir.Check(b, archive.TrustFor)
 	if err != nil {
 		c.unfit.Store(b.File, err)
 	}

@@ -224,11 +224,8 @@ func (d *Dir) hasSome(q *Queue) bool {
 // checkQueue reads those of a queue's data files that have changed. Age alone is no reason: Prune leaves no stamps, and
 // would read the files of older backups every night.
 func (d *Dir) checkQueue(q *Queue) error {
-	for i, block := range q.Blocks {
-		if i > 0 && block.File == q.Blocks[i-1].File {
-			continue
-		}
-		if err := d.Check(block.File, math.MaxInt64); err != nil {
+	for _, block := range q.Blocks {
+		if err := d.Check(block, math.MaxInt64); err != nil {
 			return err
 		}
 	}

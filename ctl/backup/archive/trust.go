@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"errors"
 	"os"
 	"path"
 	"strings"
@@ -34,7 +35,17 @@ type trust struct {
 	mu      sync.Mutex
 	stamps  map[string]Stamp
 	damaged map[string]error
+	blocks  map[string]map[extent]bool // of the files that were read
 }
+
+// extent is what a manifest and the index of a data file both say of a block.
+type extent struct {
+	offset int64
+	size   int
+	crc    uint32
+}
+
+var errOtherFile = errors.New("it is whole in itself, but not the file that was written under this name")
 
 func stateOf(path string) (fileState, error) {
 	var s unix.Stat_t
@@ -62,12 +73,25 @@ func (d *Dir) Learn(b *Backup) {
 	}
 }
 
-// Check returns nil if a data file is whole. It reads the file unless that is unchanged since a stamp that is younger
-// than maxAge. Error: *DamageError.
-func (d *Dir) Check(file string, maxAge time.Duration) error {
+// Check returns nil if a block's data file is whole and has the block. It reads the file unless that is unchanged since
+// a stamp that is younger than maxAge. Error: *DamageError.
+func (d *Dir) Check(b Block, maxAge time.Duration) error {
 	t := &d.trust
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if err := d.checkFile(b.File, maxAge); err != nil {
+		return err
+	}
+	if blocks, read := t.blocks[b.File]; read && !blocks[extent{b.Offset, b.Size, b.CRC}] {
+		delete(t.stamps, b.File)
+		t.damaged[b.File] = &DamageError{path.Join(dataDir, b.File), errOtherFile}
+	}
+	return t.damaged[b.File]
+}
+
+// checkFile is called under the lock of the trust.
+func (d *Dir) checkFile(file string, maxAge time.Duration) error {
+	t := &d.trust
 	if err := t.damaged[file]; err != nil {
 		return err
 	}
@@ -92,9 +116,16 @@ func (d *Dir) Check(file string, maxAge time.Duration) error {
 func (d *Dir) readWhole(file string) error {
 	index, err := d.ReadIndex(file)
 	var buffer []byte
+	blocks := map[extent]bool{}
 	for i := 0; err == nil && i < len(index.Blocks); i++ {
-		buffer, err = d.Read(index.Blocks[i].Block, buffer)
+		b := index.Blocks[i].Block
+		blocks[extent{b.Offset, b.Size, b.CRC}] = true
+		buffer, err = d.Read(b, buffer)
 	}
+	if d.trust.blocks == nil {
+		d.trust.blocks = map[string]map[extent]bool{}
+	}
+	d.trust.blocks[file] = blocks
 	return err
 }
 

@@ -37,7 +37,7 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 		next := reopen(t, d)
 		b.Verified[block.File] = stamp
 		next.Learn(b)
-		return next.Check(block.File, TrustFor)
+		return next.Check(block, TrustFor)
 	}
 	if err := check(fresh); err != nil {
 		t.Errorf("a file with a fresh stamp was read: %v", err)
@@ -100,5 +100,17 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 		if got, _ := d.IDs(); !slices.Equal(got, want) {
 			t.Errorf("%s: kept %v, want %v", name, got, want)
 		}
+	}
+}
+
+// An operator has brought the wrong file back, which is whole in itself.
+func TestAFileMustHaveTheBlocksOfTheManifest(t *testing.T) {
+	d := newDir(t)
+	block := write(t, d).Queues[0].Blocks[0]
+	must(t, reopen(t, d).Check(block, TrustFor))
+	block.CRC++
+	next := reopen(t, d)
+	if err := next.Check(block, TrustFor); !errors.Is(err, errOtherFile) || len(next.trust.stamps) > 0 {
+		t.Errorf("a file with other blocks is taken for whole: %v", err)
 	}
 }

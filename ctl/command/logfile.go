@@ -184,6 +184,10 @@ func logMessageOfTheDay(log *slog.Logger, path string) {
 	if path == "" {
 		return
 	}
+	if about, err := os.Stat(path); err == nil && !about.Mode().IsRegular() { // a pipe would hold up the start
+		log.Warn("cannot read motd_file", "error", path+" is not a regular file")
+		return
+	}
 	file, err := os.Open(path)
 	var text []byte
 	if err == nil {

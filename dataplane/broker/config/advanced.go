@@ -183,7 +183,7 @@ func (c *termConverter) special(key string, t term) bool {
 	case key == "default_consumer_prefetch" && isPair:
 		c.add("warren.default_prefetch.global", t, first)
 		c.add("warren.default_prefetch.count", t, second.text)
-	case key == "default_consumer_prefetch", key == "quorum_queue.initial_cluster_size" && t.text == "0": // RabbitMQ starts with them
+	case key == "default_consumer_prefetch", key == "quorum_queue.initial_cluster_size" && !isGroupSize(t.text): // RabbitMQ starts with them
 		c.ignore(t.line, key)
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
 		c.add(key, t, formatters[first])

@@ -33,6 +33,7 @@ func TestValuesWithWhichRabbitMQStarts(t *testing.T) {
 	for term, warned := range map[string]int{
 		"{total_memory_available_override_value, undefined}": 1, `{total_memory_available_override_value, "1.5GB"}`: 1,
 		"{default_consumer_prefetch, {false, 100000}}": 1, "{default_consumer_prefetch, 7}": 1, "{quorum_cluster_size, 0}": 1,
+		"{quorum_cluster_size, undefined}": 1,
 	} {
 		if _, warnings, err := Parse("advanced.config", []byte("[{rabbit, ["+term+"]}].")); err != nil || len(warnings) != warned {
 			t.Errorf("%s: %v, %v", term, warnings, err)

@@ -31,3 +31,8 @@ func queueTypeKeys() []key {
 			}, given[string]}),
 	)
 }
+
+func isGroupSize(text string) bool {
+	_, err := number(1, 1<<16).read(text)
+	return err == nil
+}

@@ -10,8 +10,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
-	"warren/metadata/forecast"
-	"warren/metadata/state"
 )
 
 // DescriptorAlarm begins the text of the alarm of a node that has used up its file descriptors. It blocks no publisher.
@@ -122,7 +120,11 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 	if err == nil && !critical.Alone && !critical.Counted {
 		critical.Cluster, err = majorityCosts(ctx, node)
 		critical.Costs = critical.Cluster
-		critical.Unchecked = []string{"the disks of the other nodes and the links between them, since this node runs an older version"}
+		critical.Unchecked = []string{"the disks of the other nodes, the links between them and whether they take clients, " +
+			"since this node runs an older version"}
+		if err == nil && request == admin.CriticalQueues {
+			err = addRefusing(ctx, node, &critical)
+		}
 	}
 	if err != nil || critical.Alone {
 		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
@@ -136,30 +138,4 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
 	}
 	return v, nil
-}
-
-// majorityCosts says what the stop of a node of an earlier version, which does not count votes itself, would cost the
-// cluster as a whole.
-func majorityCosts(ctx context.Context, node admin.Node) ([]string, error) {
-	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
-	if err != nil {
-		return nil, err
-	}
-	var outlook forecast.Cluster
-	for _, n := range cluster.Nodes {
-		status := state.NodeDown
-		for _, known := range []state.NodeStatus{state.NodeRunning, state.NodeDraining, state.NodeStopped} {
-			if n.Status == known.String() {
-				status = known
-			}
-		}
-		outlook.Nodes = append(outlook.Nodes, &state.Node{Name: n.Name, Status: status, Witness: n.Witness})
-		if n.Voter {
-			outlook.Voters = append(outlook.Voters, n.Name)
-		}
-	}
-	for _, unreachable := range cluster.Unreachable {
-		outlook.Silent = append(outlook.Silent, unreachable.Node)
-	}
-	return forecast.Of(outlook, forecast.Stop(cluster.Node)).ClusterCosts(), nil
 }

@@ -9,8 +9,10 @@ import (
 )
 
 // earlierNode answers as a node that neither counts votes nor knows quorum queues. third is the status of node c.
-func earlierNode(third string) admin.Node {
+func earlierNode(third string, queues ...info.Queue) admin.Node {
 	return admin.NewHandlers(nil, []admin.Handler{
+		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
+		admin.ListQueues.From(func(context.Context, admin.QueueQuery) ([]info.Queue, error) { return queues, nil }),
 		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{}, nil }),
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "a", Nodes: []info.Node{
@@ -44,5 +46,21 @@ func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 	alarms, k, err := Alarms(t.Context(), node, "")
 	if err != nil || len(alarms) != 1 || alarms[0].Node != "c" || len(k.Unreachable) != 1 || k.Unreachable[0].Node != "b" {
 		t.Errorf("%+v, %+v, %v", alarms, k, err)
+	}
+}
+
+func TestQueuesOfAnEarlierNodeAreJudgedByItsListing(t *testing.T) {
+	mirrors := []info.PID{{Node: "a"}, {Node: "c"}}
+	node := earlierNode("running",
+		info.Queue{Name: "strict", Type: "classic", Node: "b", InSync: mirrors, SynchronisedCopies: 3, MinCopies: 3},
+		info.Queue{Name: "spare", Type: "classic", Node: "b", InSync: mirrors, SynchronisedCopies: 3, MinCopies: 2},
+		info.Queue{Name: "elsewhere", Type: "classic", Node: "b", InSync: mirrors[1:], SynchronisedCopies: 2, MinCopies: 2},
+		info.Queue{Name: "waits", Type: "classic", Node: "c", State: "down", Mirrored: true},
+		info.Queue{Name: "alone", Type: "classic", Node: "c", State: "down"})
+	if v, err := Critical(t.Context(), node, admin.CriticalQueues); err != nil || len(v.Queues) != 1 || v.Queues[0].Name != "strict" {
+		t.Errorf("the stop is forbidden by %+v, %v", v.Queues, err)
+	}
+	if waiting, err := AwaitedBy(t.Context(), node, "c"); err != nil || len(waiting) != 1 || waiting[0].Name != "waits" {
+		t.Errorf("%+v wait for the node, %v", waiting, err)
 	}
 }

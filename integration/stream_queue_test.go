@@ -151,9 +151,7 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 	if _, err := o.try("The way back", "--accept streams"); err != nil {
 		t.Fatal(err)
 	}
-	if numbersItself { // its own records take offsets between the ten messages that went back
-		maps.DeleteFunc(offsets, func(number int, _ int64) bool { return number >= published-10 })
-	}
+	maps.DeleteFunc(offsets, func(number int, _ int64) bool { return numbersItself && number >= published-10 }) // those went back
 	oldest(old)
 	if _, err := o.try("4. Switch", "--accept streams"); err != nil {
 		t.Fatal(err)

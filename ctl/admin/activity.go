@@ -22,6 +22,11 @@ type NodeActivity struct {
 	Deaths  []info.Deaths  `json:"deaths"`
 	// Protocols is Traffic by the protocols of the clients.
 	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
+	// QueueTypes is what consumers did with each type of queue, and Streams what they read from each stream.
+	QueueTypes []info.QueueTraffic `json:"queue_types,omitempty"`
+	Streams    []info.QueueTraffic `json:"streams,omitempty"`
+	// ConfiguredNodes is how many nodes the configuration lists.
+	ConfiguredNodes int `json:"configured_nodes,omitempty"`
 	// LastBackup is when the cluster's last complete backup was finished, in Unix seconds; 0: never.
 	LastBackup int64 `json:"last_backup"`
 }
@@ -61,4 +66,21 @@ type SeriesQuery struct {
 type FigureSeries struct {
 	Columns []string        `msgpack:"columns"`
 	Samples []series.Sample `msgpack:"samples"`
+	// Until is the time that the newest sample has, or would have.
+	Until int64 `msgpack:"until,omitempty"`
+}
+
+// UnknownQueues is the column of a virtual host that says how many queues its lengths lack.
+const UnknownQueues = "warren_unknown_queues"
+
+// PastHeld says how much of the cluster's samples, and of the asked node's events, a node has.
+type PastHeld struct {
+	Series []series.Holding `msgpack:"series"`
+	Events history.Cursor   `msgpack:"events"`
+}
+
+// PastOffer is what a node has beyond a PastHeld.
+type PastOffer struct {
+	Series []series.Offer `msgpack:"series"`
+	Events history.News   `msgpack:"events"`
 }

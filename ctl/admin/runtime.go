@@ -3,6 +3,8 @@ package admin
 import (
 	"time"
 
+	"warren/ctl/series"
+
 	"warren/dataplane/info"
 )
 
@@ -35,6 +37,12 @@ const (
 	Activity Query[None, NodeActivity] = "activity"
 	// Series returns how figures of objects on the node went: for each query the sums of the objects that it names.
 	Series List[[]SeriesQuery, FigureSeries] = "series"
+	// ClusterSeries is Series for the whole cluster, from the node's copy of what all nodes have measured. It leaves out
+	// the times for which figures are missing. Error: CodeUnsupported if the node keeps no such copy.
+	ClusterSeries List[[]SeriesQuery, FigureSeries] = "cluster_series"
+	// OfferPast and SeriesPage are how nodes copy samples and events from each other.
+	OfferPast  Query[PastHeld, PastOffer]             = "offer_past"
+	SeriesPage Query[series.PageQuery, []series.News] = "series_page"
 	// Logins counts the logins of clients: one row, or one for each address and user while sources are tracked.
 	Logins            List[Switch, LoginCount] = "logins"
 	ResetLogins       Action[None]             = "reset_logins"

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/redact"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
+	"warren/dataplane/info"
 	"warren/metadata/bounds"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -18,6 +19,17 @@ import (
 // reasonOf is an error of a shovel or link, which may quote anything that another broker has said.
 func reasonOf(text string) string { return bounds.Clip(redact.Text(text), 2*bounds.Name) }
 
+// ShovelFailure says why a shovel moves no messages. It is empty if nothing is wrong.
+func ShovelFailure(s info.Shovel) string {
+	if s.Reason == "" && (s.State == "running" || s.State == "starting") {
+		return ""
+	}
+	return reasonOf(cmp.Or(s.Reason, s.State))
+}
+
+// LinkFailure is ShovelFailure for a federation link.
+func LinkFailure(l info.FederationLink) string { return reasonOf(l.Error) }
+
 func (e *examination) shovels() {
 	var failing subjects
 	runner := e.Cluster.Node
@@ -25,13 +37,13 @@ func (e *examination) shovels() {
 	for _, n := range e.Cluster.Nodes {
 		for _, s := range e.Reports[n.Name].Shovels {
 			unseen = slices.DeleteFunc(unseen, func(d admin.QueueName) bool { return d.VHost == s.VHost && d.Name == s.Name })
-			if s.State == "running" && s.Reason == "" || s.State == "starting" && s.Reason == "" {
+			if ShovelFailure(s) == "" {
 				continue
 			}
 			if failing.count == 0 {
 				runner = n.Name
 			}
-			failing.add(s.VHost, s.Name, reasonOf(cmp.Or(s.Reason, s.State)))
+			failing.add(s.VHost, s.Name, ShovelFailure(s))
 		}
 	}
 	if !e.Cluster.Knowledge.Stale {
@@ -51,7 +63,7 @@ func (e *examination) links() {
 	runner := ""
 	for _, n := range e.Cluster.Nodes {
 		for _, l := range e.Reports[n.Name].Links {
-			if l.Error != "" {
+			if LinkFailure(l) != "" {
 				runner = cmp.Or(runner, n.Name)
 				failing.add(l.VHost, cmp.Or(l.Queue, l.Exchange), reasonOf("upstream "+l.Upstream+": "+l.Error))
 			}

@@ -19,14 +19,18 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 		case state.NodeChanged:
 			w.node(c.OldNode, c.Node)
 		case state.NodeForgotten:
-			w.add(NodeDown, "", "", c.OldNode.Name, "%s was removed from the cluster", c.OldNode.Name)
+			w.ofNode(NodeDown, Removed, c.OldNode.Name, "was removed from the cluster")
 		case state.PoliciesChanged:
 			w.policies(c.Vhost, changes)
 		}
 	}
+	nodeWent := slices.ContainsFunc(w.events, func(e Event) bool { return e.Kind == NodeDown || e.Kind == NodeUp })
 	for _, c := range changes {
-		if c.Kind == state.QueueChanged && c.OldQueue != nil {
-			w.queue(c.OldQueue, c.Queue)
+		switch q := c.OldQueue; {
+		case c.Kind == state.QueueChanged && q != nil:
+			w.queue(q, c.Queue)
+		case c.Kind == state.QueueDeleted && nodeWent && !q.Exclusive: // an exclusive queue ends with its connection anyway
+			w.add(QueueDeleted, q.Vhost, q.Name, q.Master, "queue '%s' was deleted with its messages: its only copy was on %s", q.Name, q.Master)
 		}
 	}
 	return w.summed()
@@ -42,19 +46,29 @@ func (w *writer) add(kind Kind, vhost, queue, node, format string, args ...any) 
 	w.events = append(w.events, Event{Index: w.index, Time: w.at, Kind: kind, VHost: vhost, Queue: queue, Node: node, Text: fmt.Sprintf(format, args...)})
 }
 
+func (w *writer) ofNode(kind Kind, why Reason, node, text string) {
+	w.events = append(w.events, Event{Index: w.index, Time: w.at, Kind: kind, Reason: why, Node: node, Text: node + " " + text})
+}
+
 func (w *writer) node(old, now *state.Node) {
 	switch {
-	case now.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != now.Incarnation):
-		w.add(NodeUp, "", "", now.Name, "%s is up", now.Name)
+	case now.Status.Up() && (old == nil || old.Incarnation == 0):
+		w.ofNode(NodeUp, Joined, now.Name, "is up")
+	case now.Status.Up() && !old.Status.Up():
+		w.ofNode(NodeUp, "", now.Name, "is up")
+	case now.Status.Up() && old.Incarnation != now.Incarnation:
+		w.ofNode(NodeUp, Restarted, now.Name, "is up")
 	case old == nil || old.Status == now.Status:
+	case now.Status == state.NodeDown && now.Fenced:
+		w.ofNode(NodeDown, Died, now.Name, "failed or cannot be reached")
 	case now.Status == state.NodeDown:
-		w.add(NodeDown, "", "", now.Name, "%s failed or cannot be reached", now.Name)
+		w.ofNode(NodeDown, Silent, now.Name, "failed or cannot be reached")
 	case now.Status == state.NodeStopped:
-		w.add(NodeDown, "", "", now.Name, "%s was stopped", now.Name)
+		w.ofNode(NodeDown, Stopped, now.Name, "was stopped")
 	case now.Status == state.NodeDraining:
-		w.add(Maintenance, "", "", now.Name, "%s was put into maintenance", now.Name)
+		w.ofNode(Maintenance, Begins, now.Name, "was put into maintenance")
 	case old.Status == state.NodeDraining:
-		w.add(Maintenance, "", "", now.Name, "%s was taken out of maintenance", now.Name)
+		w.ofNode(Maintenance, Ends, now.Name, "was taken out of maintenance")
 	}
 }
 
@@ -78,6 +92,9 @@ func count(n int, one, many string) string {
 func (w *writer) queue(old, now *state.Queue) {
 	add := func(kind Kind, node, format string, args ...any) {
 		w.add(kind, now.Vhost, now.Name, node, format, args...)
+		if kind == Promotion || kind == Loss || kind == QueueUp {
+			w.events[len(w.events)-1].From = old.Master
+		}
 	}
 	lost := now.LastLossEpoch > old.LastLossEpoch
 	switch {
@@ -122,7 +139,7 @@ func (w *writer) summed() []Event {
 		kind        Kind
 		vhost, node string
 	}
-	sums := map[group]int{}
+	sums, from := map[group]int{}, map[group]string{}
 	kept := w.events[:0]
 	for _, e := range w.events {
 		if e.Queue == "" || number[e.Kind] <= single {
@@ -130,16 +147,21 @@ func (w *writer) summed() []Event {
 			continue
 		}
 		sums[group{e.Kind, e.VHost, e.Node}]++
+		from[group{e.Kind, e.VHost, e.Node}] = e.From
 	}
 	texts := map[Kind]string{
 		Promotion: "the masters of %d queues moved to %s", Loss: "%d queues continue from copies on %s that were not synchronised: messages may be lost",
 		QueueDown: "%d queues are down: %s had their masters, and no other copies may take over", QueueUp: "%d queues run again; their masters are on %s",
 		MirrorJoined: "mirrors of %d queues joined on %s", MirrorSynchronised: "the mirrors of %d queues on %s are synchronised",
 		MirrorDropped: "%d queues have no copy on %s any more, or dropped it",
+		QueueDeleted:  "%d queues were deleted with their messages: their only copies were on %s",
 	}
 	var many []Event
 	for g, n := range sums {
-		many = append(many, Event{Index: w.index, Time: w.at, Kind: g.kind, VHost: g.vhost, Node: g.node, Text: fmt.Sprintf(texts[g.kind], n, g.node)})
+		many = append(many, Event{
+			Index: w.index, Time: w.at, Kind: g.kind, VHost: g.vhost, Node: g.node, Text: fmt.Sprintf(texts[g.kind], n, g.node),
+			From: from[g], Queues: n,
+		})
 	}
 	slices.SortFunc(many, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Node, b.Node))

@@ -1,14 +1,14 @@
 // Package history keeps what happened to nodes, queues and policies, for operators who ask "what happened at 03:12".
 //
 // Most of it follows from the metadata's changes (Of), so that every node has the same events, and a node that restarts finds those again
-// that are in its Raft log. What only one node knows, such as its alarms, is added by it (Log.Add).
+// that are in its Raft log. What only one node knows, such as its alarms, is added by it (Log.Add) and copied by the others (Log.News).
+// Incidents puts together the events that have one cause.
 package history
 
 import (
 	"cmp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -21,6 +21,36 @@ type Event struct {
 	Queue string `msgpack:"queue"`
 	Node  string `msgpack:"node"`
 	Text  string `msgpack:"text"`
+
+	// Older versions send none of these.
+	Reason  Reason `msgpack:"reason,omitempty"`
+	From    string `msgpack:"from,omitempty"`    // the node that had the queue's master before
+	Subject string `msgpack:"subject,omitempty"` // tells conditions of one kind apart, such as the resource of an alarm
+	Queues  int    `msgpack:"queues,omitempty"`  // how many the event stands for, if it names none
+}
+
+// Reason tells events of one kind apart.
+type Reason string
+
+// All reasons.
+const (
+	Died      Reason = "died"
+	Silent    Reason = "silent"
+	Stopped   Reason = "stopped"
+	Removed   Reason = "removed"
+	Joined    Reason = "joined"
+	Restarted Reason = "restarted" // the cluster had not recorded its end
+	// Begins and Ends are of a condition: maintenance, an alarm, a pause, a failing shovel or link.
+	Begins Reason = "begins"
+	Ends   Reason = "ends"
+)
+
+// identity is the same for one event, whichever node of whichever version tells it.
+func (e Event) identity() Event {
+	if e.Index > 0 {
+		e.Time = 0
+	}
+	return Event{Index: e.Index, Time: e.Time, Kind: e.Kind, VHost: e.VHost, Queue: e.Queue, Node: e.Node, Text: e.Text}
 }
 
 // Kind says what an event is about.
@@ -40,36 +70,16 @@ const (
 	MirrorDropped      Kind = "mirror_dropped"
 	PolicyChange       Kind = "policy"
 	Alarm              Kind = "alarm"
+	QueueDeleted       Kind = "queue_deleted" // with its node
+	Pause              Kind = "pause"         // a node has lost its majority, or has one again
+	Bridge             Kind = "bridge"        // a shovel or a federation link fails, or runs again
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-	}
-}
-
-// Log keeps the newest events, a limited number. Its methods may be called from any goroutine.
-type Log struct {
-	limit int
-
-	mu     sync.Mutex
-	events []Event // by time, but for those that came late
-}
-
-// New makes a Log for limit events.
-func New(limit int) *Log { return &Log{limit: limit} }
-
-// Add adds events.
-func (l *Log) Add(events ...Event) {
-	if len(events) == 0 {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.events = append(l.events, events...)
-	if len(l.events) > l.limit+l.limit/4 { // not each time
-		l.events = slices.Clone(l.events[len(l.events)-l.limit:])
+		QueueDeleted, Pause, Bridge,
 	}
 }
 
@@ -89,45 +99,26 @@ func (q Query) selects(e Event) bool {
 		(e.VHost == "" || slices.Contains(q.VHosts, e.VHost)) && (q.Queue == "" || q.Queue == e.Queue)
 }
 
-// Read returns the events that a query selects, newest first.
-func (l *Log) Read(q Query) []Event {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var out []Event
-	for _, e := range slices.Backward(l.events) {
-		if len(out) == q.Limit {
-			break
-		}
-		if q.selects(e) {
-			out = append(out, e)
-		}
-	}
-	return out
-}
-
 // Merge puts together what several nodes have read: each event once, newest first, limit at most.
 func Merge(limit int, all ...[]Event) []Event {
-	type key struct {
-		index                    uint64
-		kind                     Kind
-		vhost, queue, node, text string
-	}
-	seen := map[key]bool{}
+	seen := map[Event]int{}
 	var out []Event
 	for _, some := range all {
 		for _, e := range some {
-			k := key{e.Index, e.Kind, e.VHost, e.Queue, e.Node, e.Text}
-			if e.Index > 0 && seen[k] {
-				continue
+			if i, known := seen[e.identity()]; !known {
+				seen[e.identity()] = len(out)
+				out = append(out, e)
+			} else if e.Reason != "" || e.From != "" || e.Queues > 0 { // a newer version says more
+				out[i] = e
 			}
-			seen[k] = true
-			out = append(out, e)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Event) int {
-		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.Index, a.Index), strings.Compare(a.Queue, b.Queue))
-	})
+	slices.SortStableFunc(out, newerFirst)
 	return out[:min(len(out), limit)]
+}
+
+func newerFirst(a, b Event) int {
+	return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.Index, a.Index), strings.Compare(a.Queue, b.Queue))
 }
 
 // Now is the time of an event that happens now.

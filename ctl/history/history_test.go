@@ -65,7 +65,7 @@ func TestManyQueues(t *testing.T) {
 }
 
 func TestLog(t *testing.T) {
-	l := New(100)
+	l := New(100, 1)
 	for i := range 1000 {
 		l.Add(Event{Index: uint64(i), Time: int64(i), Kind: []Kind{Alarm, Loss}[i%2], VHost: []string{"", "a", "b"}[i%3]})
 	}
@@ -106,5 +106,41 @@ func TestTally(t *testing.T) {
 				t.Errorf("%v: %v is %d, and %d on a node without the master", c.want, counter, n, other.Read()[counter])
 			}
 		}
+	}
+}
+
+func TestRoutineEventsDoNotPushOutOthers(t *testing.T) {
+	l := New(100, 1)
+	l.Add(Event{Index: 1, Time: 1, Kind: NodeDown})
+	for i := range uint64(1000) {
+		l.Add(Event{Index: 2 + i, Time: 2 + int64(i), Kind: MirrorJoined})
+	}
+	all := l.Read(Query{Limit: 1000})
+	if len(all) < 100 || len(all) > 125 || all[0].Index != 1001 || all[len(all)-1].Kind != NodeDown {
+		t.Errorf("%d events are kept, the oldest is %+v", len(all), all[len(all)-1])
+	}
+}
+
+func TestACopyGetsEachEventOnce(t *testing.T) {
+	first, other := New(100, 1), New(100, 2)
+	var cursor Cursor
+	fetch := func(from *Log) {
+		for news := from.News(cursor, 2); len(news.Events) > 0; news = from.News(cursor, 2) {
+			other.Add(news.Events...)
+			cursor = news.Next
+		}
+	}
+	first.Add(Event{Time: 5, Kind: Alarm}, Event{Index: 1, Time: 6}, Event{Time: 7, Kind: Alarm})
+	other.Add(Event{Index: 1, Time: 6})
+	fetch(first)
+	restarted := New(100, 3)
+	restarted.Add(Event{Time: 7, Kind: Alarm}, Event{Time: 2, Kind: Alarm})
+	fetch(restarted)
+	var times []int64
+	for _, e := range other.Read(Query{Limit: 100}) {
+		times = append(times, e.Time)
+	}
+	if want := []int64{7, 6, 5, 2}; !reflect.DeepEqual(times, want) {
+		t.Errorf("the copy has events at %v, want %v", times, want)
 	}
 }

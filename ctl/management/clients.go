@@ -98,7 +98,7 @@ func (r *request) recentRates(all []connection) error {
 		for i := range part {
 			of[i], columns[i] = []subject{part[i].subject()}, map[string][]series.Sample{}
 		}
-		if err := r.readSeries(sampleRange{2 * step, step}, []string{"data_rates"}, of, columns); err != nil {
+		if _, err := r.readSeries(sampleRange{2 * step, step}, []string{"data_rates"}, of, columns); err != nil {
 			return err
 		}
 		for i := range part {

@@ -177,6 +177,7 @@ func queueEndpoints() []endpoint {
 		{"queues/{vhost}/{name}/ring", []method{get(inVHost, "its copies, the reasons for their state, and what happens if its master fails", (*request).getRing)}},
 		{"copies", []method{get(user, "where the copies of queues are, those at risk first", (*request).listCopies)}},
 		{"events", []method{get(user, "what happened to nodes, queues and policies; ?since=, ?until=, ?kind=, ?vhost=, ?queue=, ?limit=", (*request).listEvents)}},
+		{"incidents", []method{get(user, "the same events, put together by their causes; the same parameters", (*request).listIncidents)}},
 		{"synchronisations", []method{get(user, "queues with mirrors that are not synchronised, and how far they are", (*request).listSynchronisations)}},
 	}
 }

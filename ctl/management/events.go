@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
+	"warren/dataplane/info"
 )
 
 const (
@@ -24,27 +25,51 @@ type event struct {
 	Text  string       `json:"text"`
 }
 
-// listEvents answers with what happened, as all nodes that run know it.
+func eventTime(millis int64) string {
+	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z07:00")
+}
+
+func describeEvents(all []history.Event) []event {
+	out := make([]event, len(all))
+	for i, e := range all {
+		out[i] = event{eventTime(e.Time), e.Kind, e.VHost, e.Queue, e.Node, e.Text}
+	}
+	return out
+}
+
+// listEvents answers with what happened.
 func (r *request) listEvents() (any, error) {
 	q, err := r.eventQuery()
 	if err != nil {
 		return nil, err
 	}
+	all, err := r.events(q)
+	return list[event]{all: describeEvents(all)}, err
+}
+
+// events asks all nodes that run. Who may not see the status of shovels and links does not see their failures either.
+func (r *request) events(q history.Query) ([]history.Event, error) {
+	if !has(r.user.Tags, monitoring) {
+		if len(q.Kinds) == 0 {
+			q.Kinds = history.Kinds()
+		}
+		if q.Kinds = slices.DeleteFunc(q.Kinds, func(k history.Kind) bool { return k == history.Bridge }); len(q.Kinds) == 0 {
+			return nil, nil
+		}
+	}
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	var all [][]history.Event
-	for _, some := range askRunning(r.Context(), r.api, cluster.Nodes, func(ctx context.Context, n admin.Node) ([]history.Event, error) {
+	own, err := admin.History.All(r.Context(), r.node(), q) // also of a node that is paused
+	all := [][]history.Event{own}
+	others := slices.DeleteFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == cluster.Node })
+	for _, some := range askRunning(r.Context(), r.api, others, func(ctx context.Context, n admin.Node) ([]history.Event, error) {
 		return admin.History.All(ctx, n, q)
 	}) {
 		all = append(all, some)
 	}
-	out := []event{}
-	for _, e := range history.Merge(q.Limit, all...) {
-		out = append(out, event{time.UnixMilli(e.Time).UTC().Format("2006-01-02T15:04:05.000Z07:00"), e.Kind, e.VHost, e.Queue, e.Node, e.Text})
-	}
-	return list[event]{all: out}, nil
+	return history.Merge(q.Limit, all...), err
 }
 
 func (r *request) eventQuery() (q history.Query, err error) {

@@ -33,6 +33,7 @@ type overview struct {
 	Node              string           `json:"node"`
 	Listeners         []listener       `json:"listeners"`
 	Contexts          []webContext     `json:"contexts"`
+	Version           string           `json:"warren_version"`
 	Alarms            []info.NodeText  `json:"warren_alarms"`
 	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
 	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
@@ -81,12 +82,12 @@ func (r *request) overview() (any, error) {
 	}
 	o := overview{
 		ManagementVersion: r.api.version(), RabbitMQVersion: r.api.version(), ProductVersion: r.api.version(), ProductName: "RabbitMQ",
-		RatesMode: "basic", Retention: map[string][]int{"global": {600, 3600}, "basic": {600, 3600}, "detailed": {600}},
+		RatesMode: "basic", Retention: map[string][]int{"global": {600, 3600, 28800, 86400}, "basic": {600, 3600, 28800, 86400}, "detailed": {600}},
 		ExchangeTypes: exchangeTypes(), ClusterName: cluster.ClusterName, ErlangVersion: strings.TrimPrefix(runtime.Version(), "go"),
 		ErlangFullVersion: runtime.Version() + ", not Erlang", SupportStatus: "supported",
 		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.NodeText{}, cluster.Alarms...),
 	}
-	o.Doubt = cluster.Knowledge.Doubt()
+	o.Doubt, o.Version = cluster.Knowledge.Doubt(), r.api.cfg.ProductVersion
 	statuses := r.api.statuses(r.Context(), cluster.Nodes)
 	for _, n := range cluster.Nodes {
 		for _, l := range statuses[n.Name].Listeners {
@@ -143,7 +144,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		o.ObjectTotals.Exchanges += len(exchanges)
 	}
 	return partial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
-		if all || c.User == r.user.Name {
+		if (all || c.User == r.user.Name) && (r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")) {
 			o.ObjectTotals.Connections++
 			o.ObjectTotals.Channels += int(c.Channels)
 		}
@@ -166,7 +167,7 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 		if !q.Known {
 			o.UnknownQueues++
 		}
-		if q.MessagesReady > 0 && q.Consumers == 0 {
+		if q.MessagesReady > 0 && q.Consumers == 0 && q.Type != "stream" { // a stream keeps what was read
 			o.Unconsumed++
 		}
 		return nil

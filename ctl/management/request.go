@@ -165,6 +165,9 @@ func (r *request) findVisible(all bool) error {
 		return err
 	}
 	only, one := r.path["vhost"]
+	if chosen := r.URL.Query().Get("warren_vhost"); chosen != "" && !one && r.Method == http.MethodGet {
+		only, one = chosen, true
+	}
 	r.visible = map[string]bool{}
 	for _, v := range vhosts {
 		if r.Context().Err() == nil && (!one || v.Name == only) && (all || r.manages(v.Name)) {

@@ -24,7 +24,8 @@ const mostSamplesInAll = largestPageSize * 60
 // rangeClasses say which range a figure belongs to; message rates are all others.
 var rangeClasses = map[string]string{
 	"messages": "lengths", "messages_ready": "lengths", "messages_unacknowledged": "lengths", "recv_oct": "data_rates", "send_oct": "data_rates",
-	"mem_used": "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
+	admin.UnknownQueues: "lengths",
+	"mem_used":          "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
 }
 
 // sampleRange is one of the ranges of a request.
@@ -82,13 +83,19 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 	for class, span := range ranges {
 		spans[span] = append(spans[span], class)
 	}
+	until := map[string]int64{} // by class
 	for span, classes := range spans {
-		if err := r.readSeries(span, classes, of, columns); err != nil {
+		newest, err := r.readSeries(span, classes, of, columns)
+		if err != nil {
 			return nil, err
+		}
+		for _, class := range classes {
+			until[class] = newest
 		}
 	}
 	out := make([]any, len(all))
 	for i := range all {
+		dropUnknownLengths(columns[i])
 		sumColumns(columns[i])
 		if some := columns[i]["messages"]; some != nil { // Erlang's, which a client wants to see all the same
 			columns[i]["reductions"] = addColumn(nil, some, 1)
@@ -99,7 +106,10 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 		if out[i], err = plain(all[i]); err != nil {
 			return nil, err
 		}
-		addSamples(out[i], columns[i])
+		if object, is := out[i].(map[string]any); is {
+			makeRoom(object, columns[i], of[i])
+		}
+		addSamples(out[i], columns[i], until)
 	}
 	return out, nil
 }
@@ -122,8 +132,8 @@ func classOf(column string) string {
 	return "msg_rates"
 }
 
-// readSeries asks all nodes for some classes of figures: an object may have been on another node before.
-func (r *request) readSeries(span sampleRange, classes []string, of [][]subject, columns []map[string][]series.Sample) error {
+// readSeries adds some classes of figures to columns, and returns the time that the newest sample has or would have.
+func (r *request) readSeries(span sampleRange, classes []string, of [][]subject, columns []map[string][]series.Sample) (until int64, _ error) {
 	var questions []admin.SeriesQuery
 	var owners []int
 	for i := range of {
@@ -132,23 +142,41 @@ func (r *request) readSeries(span sampleRange, classes []string, of [][]subject,
 			owners = append(owners, i)
 		}
 	}
-	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
-	if err != nil {
-		return err
-	}
-	for _, answers := range askRunning(r.Context(), r.api, cluster.Nodes, func(ctx context.Context, n admin.Node) ([]admin.FigureSeries, error) {
-		return admin.Series.All(ctx, n, questions)
-	}) {
+	nodes, err := r.askSeries(questions)
+	for _, answers := range nodes {
 		for i, answer := range answers {
 			to := columns[owners[i]]
 			for figure, name := range answer.Columns {
-				if slices.Contains(classes, classOf(name)) {
+				if slices.Contains(classes, classOf(name)) && ofKind(questions[i].Kind, name) {
 					to[name] = addColumn(to[name], answer.Samples, figure)
 				}
 			}
+			until = max(until, answer.Until)
 		}
 	}
-	return nil
+	return until, err
+}
+
+// ofKind keeps the zeros that one kind of object has in a column from filling the gaps of the kind that counts it.
+func ofKind(kind, column string) bool {
+	object, _, _ := strings.Cut(column, "_")
+	churn := object == "connection" || object == "channel" || object == "queue"
+	return (kind == admin.SeriesNode) == (churn || classOf(column) == "node_stats")
+}
+
+// askSeries returns the answers of one node that has the whole cluster's samples, or else those of all nodes that run.
+func (r *request) askSeries(questions []admin.SeriesQuery) (map[string][]admin.FigureSeries, error) {
+	whole, err := admin.ClusterSeries.All(r.Context(), r.node(), questions)
+	if admin.CodeOf(err) != admin.CodeUnsupported {
+		return map[string][]admin.FigureSeries{"": whole}, err
+	}
+	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	return askRunning(r.Context(), r.api, cluster.Nodes, func(ctx context.Context, n admin.Node) ([]admin.FigureSeries, error) {
+		return admin.Series.All(ctx, n, questions)
+	}), nil
 }
 
 // addColumn adds a figure of other samples to a column. Nodes whose clocks differ have samples at the same times, but for the newest.
@@ -170,6 +198,55 @@ func addColumn(column, more []series.Sample, figure int) []series.Sample {
 	return column
 }
 
+// makeRoom adds the details of figures that an object lacks at present and has had before: those of a dead node, or of
+// a queue that is down or whose new master has counted nothing yet.
+func makeRoom(object map[string]any, columns map[string][]series.Sample, of []subject) {
+	if len(of) > 1 || of[0].kind == admin.SeriesVHost { // a total
+		if columns[admin.UnknownQueues] != nil {
+			object[admin.UnknownQueues+"_details"] = map[string]any{}
+		}
+		if len(of) > 1 {
+			return
+		}
+	}
+	for name, samples := range columns {
+		had := slices.ContainsFunc(samples, func(s series.Sample) bool { return s.Figures[0] != 0 })
+		if !had || !slices.Contains(charted, name) {
+			continue
+		}
+		in := object
+		if classOf(name) == "msg_rates" {
+			if in, _ = object["message_stats"].(map[string]any); in == nil {
+				in = map[string]any{}
+				object["message_stats"] = in
+			}
+		}
+		if in[name+"_details"] == nil {
+			in[name+"_details"] = map[string]any{}
+		}
+	}
+}
+
+// charted are the figures that makeRoom is for.
+var charted = []string{
+	"messages", "messages_ready", "messages_unacknowledged", "mem_used", "disk_free", "fd_used",
+	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver",
+}
+
+// dropUnknownLengths takes out the times at which a total was zero only as far as it was known.
+func dropUnknownLengths(columns map[string][]series.Sample) {
+	unknown, ready, unacknowledged := columns[admin.UnknownQueues], columns["messages_ready"], columns["messages_unacknowledged"]
+	if len(unknown) == 0 || len(unknown) != len(ready) { // older nodes do not count them
+		return
+	}
+	for i, u := range slices.Backward(unknown) {
+		if u.Figures[0] > 0 && ready[i].Figures[0]+unacknowledged[i].Figures[0] == 0 {
+			ready, unacknowledged = slices.Delete(ready, i, i+1), slices.Delete(unacknowledged, i, i+1)
+		}
+	}
+	columns["messages_ready"], columns["messages_unacknowledged"] = ready, unacknowledged
+}
+
 // sumColumns adds the figures that are sums of others.
 func sumColumns(columns map[string][]series.Sample) {
 	for sum, parts := range map[string][]string{
@@ -188,7 +265,7 @@ func sumColumns(columns map[string][]series.Sample) {
 }
 
 // addSamples adds to each rate, the object X_details for a figure X, the samples of X, their average, and the average rate.
-func addSamples(v any, columns map[string][]series.Sample) {
+func addSamples(v any, columns map[string][]series.Sample, until map[string]int64) {
 	object, ok := v.(map[string]any)
 	if !ok {
 		return
@@ -196,8 +273,8 @@ func addSamples(v any, columns map[string][]series.Sample) {
 	for name, one := range object {
 		details, isObject := one.(map[string]any)
 		samples := columns[strings.TrimSuffix(name, "_details")]
-		if !isObject || !strings.HasSuffix(name, "_details") || len(samples) == 0 {
-			addSamples(one, columns)
+		if !isObject || !strings.HasSuffix(name, "_details") || samples == nil {
+			addSamples(one, columns, until)
 			continue
 		}
 		type sample struct {
@@ -209,7 +286,13 @@ func addSamples(v any, columns map[string][]series.Sample) {
 			list[i] = sample{s.Figures[0], s.Time}
 			sum += float64(s.Figures[0])
 		}
-		details["samples"], details["avg"], details["avg_rate"] = list, sum/float64(len(list)), averageRate(samples)
+		details["samples"], details["avg"], details["avg_rate"] = list, nil, nil
+		if len(list) > 0 {
+			details["avg"], details["avg_rate"] = sum/float64(len(list)), averageRate(samples)
+		}
+		if newest := until[classOf(strings.TrimSuffix(name, "_details"))]; newest != 0 {
+			details["warren_until"] = newest
+		}
 	}
 }
 

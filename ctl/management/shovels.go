@@ -69,7 +69,21 @@ func (r *request) links() ([]info.FederationLink, error) {
 
 func (r *request) listLinks() (any, error) {
 	all, err := r.links()
-	return list[info.FederationLink]{all: all}, err
+	out := make([]federationLink, len(all))
+	for i, l := range all {
+		out[i].FederationLink = l
+		if l.Channel != nil {
+			out[i].LocalConnection, out[i].LocalChannel = l.Channel.Connection.PID.String(), new(describeChannel(*l.Channel))
+		}
+	}
+	return list[federationLink]{all: out}, err
+}
+
+// federationLink is a link with the channel on which it publishes here. Monitoring agents take its figures from that.
+type federationLink struct {
+	info.FederationLink
+	LocalConnection string   `json:"local_connection,omitempty"`
+	LocalChannel    *channel `json:"local_channel,omitempty"`
 }
 
 func (r *request) listAdoptions() (any, error) {

@@ -1,6 +1,9 @@
 package metrics
 
 import (
+	"maps"
+	"slices"
+
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
@@ -23,10 +26,15 @@ func (c *collector) bridges() {
 		links = append(links, link{named, s.State == "running" || s.Reason == "done", s.Messages})
 	}
 	federated, _ := admin.LinksOfNode.All(c.ctx, c.node, admin.None{})
+	statuses := map[string]float64{"running": 0}
 	for _, l := range federated {
+		statuses[l.Status]++
 		upstream := l.Upstream + "/" + l.UpstreamQueue + l.UpstreamExchange
 		named := label("kind", "federated "+l.Type, "name", l.Queue+l.Exchange, "upstream", upstream, "vhost", l.VHost)
 		links = append(links, link{named, l.Status == "running", l.Messages})
+	}
+	for _, status := range slices.Sorted(maps.Keys(statuses)) {
+		c.sendAs("rabbitmq_federation_links", "Federation links that run on this node", statuses[status], label("status", status))
 	}
 	for _, l := range links {
 		c.sendAs("warren_bridge_running", "1 if the shovel or federation link is connected and its destination takes messages", is(l.running), l.labels)

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"warren/ctl/admin"
@@ -18,6 +19,10 @@ type selection struct {
 
 func (s selection) wants(family string) bool {
 	return !s.detailed || family != "" && slices.Contains(s.families, family)
+}
+
+func (s selection) wantsVHost(name string) bool {
+	return len(s.vhosts) == 0 || slices.Contains(s.vhosts, name)
 }
 
 // collector collects once, for one request.
@@ -80,7 +85,7 @@ func (c *collector) collect() error {
 	c.clients(f.clients)
 	c.traffic(f.Traffic)
 	c.exchanges(f.Traffic)
-	if err := c.logins(); err != nil {
+	if err := errors.Join(c.logins(), c.certificates(), c.topology(&f)); err != nil {
 		return err
 	}
 	return c.queues(&f)
@@ -169,7 +174,8 @@ func (c *collector) logins() error {
 
 // queues sends the metrics of the queues whose masters are on this node.
 func (c *collector) queues(f *figures) error {
-	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") {
+	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") &&
+		!c.wantsQueueTraffic() {
 		return nil
 	}
 	if !f.hasMetadata() {
@@ -181,7 +187,7 @@ func (c *collector) queues(f *figures) error {
 	}
 	var all, orphans []info.Queue
 	for _, v := range vhosts {
-		if len(c.vhosts) > 0 && !slices.Contains(c.vhosts, v.Name) {
+		if !c.wantsVHost(v.Name) {
 			continue
 		}
 		some, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: v.Name, Local: true, Figures: true})
@@ -201,6 +207,7 @@ func (c *collector) queues(f *figures) error {
 	objects(c, "warren_", ofOutages, append(all, orphans...), of)
 	objects(c, "warren_", ofUnknown, append(all, orphans...), of)
 	objects(c, "warren_", ofDiscards, measured, of)
+	c.queueTraffic(measured, f.Streams)
 	c.worst(all, of)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)

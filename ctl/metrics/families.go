@@ -2,9 +2,11 @@ package metrics
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	dto "github.com/prometheus/client_model/go"
 )
@@ -16,9 +18,28 @@ type labels []*dto.LabelPair
 func label(pairs ...string) labels {
 	out := make(labels, len(pairs)/2)
 	for i := range out {
+		pairs[2*i+1] = validText(pairs[2*i+1])
 		out[i] = &dto.LabelPair{Name: &pairs[2*i], Value: &pairs[2*i+1]}
 	}
 	return out
+}
+
+// validText writes each byte that is not UTF-8 as the replacement character and two digits, which keeps names apart.
+// Prometheus rejects a whole scrape for one such byte.
+func validText(name string) string {
+	if utf8.ValidString(name) {
+		return name
+	}
+	var text []byte
+	for len(name) > 0 {
+		r, size := utf8.DecodeRuneInString(name)
+		text = utf8.AppendRune(text, r)
+		if r == utf8.RuneError && size == 1 {
+			text = fmt.Appendf(text, "%02X", name[0])
+		}
+		name = name[size:]
+	}
+	return string(text)
 }
 
 // families are the metrics of one answer. They do not go through the client library's registry: docs/decisions/0005-metrics.md.

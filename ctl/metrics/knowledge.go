@@ -22,6 +22,8 @@ var ofKnowledge = []metric[figures]{
 		return is(slices.ContainsFunc(f.refusals, func(r admin.Refusal) bool { return r.Trouble() && r.VHost == "" }))
 	}},
 	{"warren", "cluster_nodes", "Members of the cluster", func(f *figures) float64 { return float64(len(f.cluster.Nodes)) }},
+	{"warren", "cluster_nodes_configured", "Nodes that this node's configuration lists; 0 if it lists none",
+		func(f *figures) float64 { return float64(f.ConfiguredNodes) }},
 	{"warren", "cluster_nodes_running", "Members that run and answer this node", func(f *figures) float64 {
 		return f.countNodes(info.Node.Running)
 	}},
@@ -48,6 +50,10 @@ func (c *collector) knowledge(f *figures) {
 		if c.wants(m.family) {
 			c.sendAs("warren_"+m.name, m.help, m.of(f), nil)
 		}
+	}
+	if !c.detailed {
+		c.send("unreachable_cluster_peers_count", "Other members that are down or do not answer this node",
+			f.countNodes(func(n info.Node) bool { return n.Name != f.cluster.Node && !n.Running() && n.Status != "starting" }), nil)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
@@ -30,14 +31,16 @@ func node() admin.Node {
 	}
 	queues := []info.Queue{
 		{Name: "a", VHost: "v", Mirrored: true, CopiesWanted: 2, Figures: info.Figures{Known: true, MirrorLag: 7, MirrorWindow: 0.5, Messages: 5, MessagesReady: 3, MessagesUnacknowledged: 2}},
-		{Name: "b\"", VHost: "v", Figures: info.Figures{Known: true, Messages: 7, MessagesReady: 7}},
+		{Name: "b\"", VHost: "v", Figures: info.Figures{Known: true, MessageStats: messages, Messages: 7, MessagesReady: 7}},
 	}
 	return admin.NewHandlers(nil, []admin.Handler{
 		admin.Activity.By(func(context.Context, admin.None) (admin.NodeActivity, error) {
 			return admin.NodeActivity{
 				Events:    []admin.EventCount{{Counter: history.Counter{Name: "promotions", Reason: "failure"}, Count: 3}, {Counter: history.MessagesLost}, {Counter: history.Counter{Name: "lossy_promotions"}}, {Counter: history.Counter{Name: "mirrors_dropped", Reason: "slow"}}},
 				ClusterID: "id", ClusterName: "name", Churn: info.Messages{Counts: churn}, Masters: 2,
-				Traffic: []info.Traffic{{VHost: "v", Messages: messages}, {VHost: "v", OfExchange: true, Exchange: "x", Messages: messages}},
+				QueueTypes: []info.QueueTraffic{{Type: "classic", Messages: messages}, {Type: "quorum"}},
+				Streams:    []info.QueueTraffic{{Type: "stream", VHost: "v", Name: "caf\xe9", Messages: messages}},
+				Traffic:    []info.Traffic{{VHost: "v", Messages: messages}, {VHost: "v", OfExchange: true, Exchange: "x", Messages: messages}},
 			}, nil
 		}),
 		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) {
@@ -52,6 +55,15 @@ func node() admin.Node {
 		}),
 		admin.AdoptionsSeen.From(func(context.Context, admin.None) ([]admin.SeenAdoption, error) {
 			return []admin.SeenAdoption{{Adoption: info.Adoption{VHost: "v", Phase: "copying", Left: 9}, Mover: true}}, nil
+		}),
+		admin.Certificates.From(func(context.Context, admin.None) ([]admin.Certificate, error) {
+			return []admin.Certificate{{File: "chain", NotAfter: time.Unix(9, 0)}, {File: "chain", NotAfter: time.Unix(5, 0)}}, nil
+		}),
+		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) {
+			return []info.Exchange{{Name: "x", Type: "topic"}}, nil
+		}),
+		admin.ListBindings.From(func(context.Context, admin.Named) ([]info.Binding, error) {
+			return []info.Binding{{Source: "x"}, {Source: "x"}, {}}, nil
 		}),
 		admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
 			return []admin.LoginCount{{Protocol: "amqp091", Failed: 1, Succeeded: 2}}, nil
@@ -115,6 +127,12 @@ func TestMetrics(t *testing.T) {
 			`rabbitmq_queue_messages{queue="a",vhost="v"} 5`, `rabbitmq_queue_messages{queue="b\"",vhost="v"} 7`,
 			`rabbitmq_connection_incoming_bytes_total{channel="<n.0.1.0>"} 100`, `rabbitmq_channel_messages_published_total{vhost="v"} 10`,
 		}, ""},
+		{"/metrics/per-object", nil, []string{
+			`rabbitmq_channel_messages_acked_total{queue="b\"",vhost="v"} 4`, "rabbitmq_channel_messages_acked_total{queue=\"caf\ufffdE9\",vhost=\"v\"} 4",
+			`rabbitmq_queue_messages_published_total{queue="b\"",queue_vhost="v",vhost="v"} 10`, `warren_certificate_expiry_timestamp_seconds{file="chain"} 5`,
+			`rabbitmq_global_messages_acknowledged_total{protocol="amqp091",queue_type="rabbit_quorum_queue"} 0`,
+		}, `acked_total{vhost`},
+		{"/metrics/detailed?family=exchange_bindings&vhost=w", nil, []string{`rabbitmq_cluster_exchange_bindings{exchange="x",type="topic",vhost="w"} 2`}, `"v"`},
 		{"/metrics", perObject, []string{`rabbitmq_queue_messages{queue="a",vhost="v"} 5`}, ""},
 		{"/metrics/detailed", nil, []string{
 			`rabbitmq_identity_info{rabbitmq_cluster="name",rabbitmq_cluster_permanent_id="id",rabbitmq_endpoint="detailed",rabbitmq_node="n"} 1`,
@@ -212,7 +230,7 @@ func TestPackagedRulesFindTheirMetrics(t *testing.T) {
 			t.Errorf("%s names no metrics", file)
 		}
 		for _, name := range names {
-			if !regexp.MustCompile(`(?m)^` + name + `[ {]`).MatchString(text) {
+			if !regexp.MustCompile(`(?m)^` + name + `[ {]|[{,]` + name + `="`).MatchString(text) { // a metric or a label
 				t.Errorf("%s asks for %s, which does not exist", file, name)
 			}
 		}

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -69,6 +70,10 @@ func scrape(t *testing.T, path string) map[string]*described {
 	return all
 }
 
+var placeholders = strings.NewReplacer("{{ $labels.instance }}", "NODE", "{{ $labels.rabbitmq_cluster }}", "CLUSTER", "{{ $value }}", "N",
+	"{{ $value | humanizeDuration }}", "over 26 hours", "{{ $labels.kind }}", "shovel or link", "{{ $labels.name }}", "NAME",
+	"{{ $labels.vhost }}", "VHOST", "{{ $labels.file }}", "FILE")
+
 func TestGeneratedMetrics(t *testing.T) {
 	const page = "../../docs/monitoring.md"
 	all := scrape(t, "/metrics/per-object")
@@ -86,7 +91,7 @@ func TestGeneratedMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := recorded.Header("alert", "severity", "condition", "what to do")
+	table := recorded.Header("alert", "severity", "fires after", "what it says", "what to do")
 	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
 		field := func(name string) string {
 			if m := regexp.MustCompile(`\b` + name + `: '?(.*?)['}]?\n`).FindStringSubmatch(rule); m != nil {
@@ -94,12 +99,10 @@ func TestGeneratedMetrics(t *testing.T) {
 			}
 			return ""
 		}
-		condition := "`" + field("expr") + "`"
-		if lasting := field("for"); lasting != "" {
-			condition += " for " + lasting
-		}
 		name, _, _ := strings.Cut(rule, "\n")
-		table += recorded.Row(name, field("severity"), condition, strings.ReplaceAll(field("todo"), `"`, "`"))
+		link := "[" + name + "](" + strings.TrimPrefix(field("runbook_url"), "docs/") + ")"
+		table += recorded.Row(link, field("severity"), cmp.Or(field("for"), "0s"), placeholders.Replace(strings.Trim(field("summary"), `"`)),
+			strings.ReplaceAll(field("todo"), `"`, "`"))
 	}
 	recorded.Section(t, page, "alerts", table)
 }

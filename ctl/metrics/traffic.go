@@ -71,9 +71,11 @@ func (c *collector) global(f figures) {
 	for _, d := range published {
 		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), protocol)
 	}
-	queues := label("protocol", "amqp091", "queue_type", "rabbit_classic_queue")
-	for _, d := range consumed {
-		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), queues)
+	for _, t := range f.QueueTypes {
+		queues := label("protocol", "amqp091", "queue_type", "rabbit_"+t.Type+"_queue")
+		for _, d := range consumed {
+			c.send("global_messages_"+d.name, d.help, float64(t.Messages.Count(d.of...)), queues)
+		}
 	}
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
 	for _, d := range f.Deaths {
@@ -115,8 +117,41 @@ func (c *collector) traffic(traffic []info.Traffic) {
 		}
 	}
 	add("channel_exchange_metrics", ofVHost[:publishing]...)
-	add("channel_queue_metrics", ofVHost[publishing:]...)
-	add("channel_queue_exchange_metrics", deeds{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+	if !c.perObject { // otherwise they are sent by queue
+		add("channel_queue_metrics", ofVHost[publishing:]...)
+		add("channel_queue_exchange_metrics", deeds{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+	}
 	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
 	objects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
+}
+
+// wantsQueueTraffic says whether queueTraffic sends anything.
+func (c *collector) wantsQueueTraffic() bool {
+	return c.perObject && (c.wants("channel_queue_metrics") || c.wants("channel_queue_exchange_metrics"))
+}
+
+// queueTraffic sends what was done with each queue whose master is here. A stream's readers are counted on their own nodes.
+func (c *collector) queueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
+	if !c.wantsQueueTraffic() {
+		return
+	}
+	all := slices.DeleteFunc(slices.Clone(streams), func(s info.QueueTraffic) bool { return !c.wantsVHost(s.VHost) })
+	read := map[[2]string]bool{}
+	for _, s := range all {
+		read[[2]string{s.VHost, s.Name}] = true
+	}
+	for _, q := range queues {
+		if !read[[2]string{q.VHost, q.Name}] {
+			all = append(all, info.QueueTraffic{VHost: q.VHost, Name: q.Name, Messages: q.MessageStats})
+		}
+	}
+	var metrics []metric[info.QueueTraffic]
+	for _, d := range ofVHost[publishing:] {
+		count := func(t *info.QueueTraffic) float64 { return float64(t.Messages.Count(d.of...)) }
+		metrics = append(metrics, metric[info.QueueTraffic]{"channel_queue_metrics", d.name, d.help, count})
+	}
+	objects(c, c.prefix(), metrics, all, func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
+	stored := func(q *info.Queue) float64 { return float64(q.MessageStats.Count(info.Published)) }
+	objects(c, c.prefix(), []metric[info.Queue]{{"channel_queue_exchange_metrics", "queue_messages_published_total", routedHelp, stored}},
+		queues, func(q *info.Queue) labels { return label("queue", q.Name, "queue_vhost", q.VHost, "vhost", q.VHost) })
 }

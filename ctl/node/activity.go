@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 
 	"warren/ctl/admin"
@@ -10,6 +11,8 @@ import (
 func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, error) {
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
 	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
+	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes.All(), a.n.Traffic.Streams.All()
+	out.ConfiguredNodes = len(a.cfg.Config.Peers)
 	if a.web != nil {
 		for c, n := range a.web.tally.Read() {
 			out.Events = append(out.Events, admin.EventCount{Counter: c, Count: n})
@@ -23,5 +26,6 @@ func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, err
 			}
 		}
 	})
+	out.ClusterID = cmp.Or(out.ClusterID, a.n.ClusterOfData()) // alerts find a node without a majority by it
 	return out, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
+	"warren/ctl/past"
 	"warren/ctl/redact"
 	"warren/metadata/state"
 )
@@ -37,7 +38,7 @@ func (a *adapter) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 		fmt.Fprintf(&lines, "%s = %s\n", s.Name, redact.Setting(s.Name, s.Value))
 	}
 	b.add("configuration.txt", []byte(lines.String()), err)
-	everything := history.Query{Limit: historyEvents}
+	everything := history.Query{Limit: past.MostEvents}
 	a.n.View(func(s *state.State) {
 		for _, v := range s.Vhosts() {
 			everything.VHosts = append(everything.VHosts, v.Name)

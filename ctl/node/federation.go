@@ -25,10 +25,26 @@ func (a *adapter) federationLinks() (out []info.FederationLink) {
 	return out
 }
 
+func (a *adapter) linksWithChannels(context.Context, admin.None) ([]info.FederationLink, error) {
+	links, server := a.federationLinks(), a.n.Clients.Server()
+	if len(links) == 0 || server == nil {
+		return links, nil
+	}
+	channels := server.SystemChannels()
+	for i, l := range links {
+		for _, ch := range channels[[2]string{l.VHost, l.ConnectionName}] { // it may have one for declarations too
+			if links[i].Channel == nil || ch.Confirm || ch.MessageStats.Count(info.Published) > 0 {
+				links[i].Channel = &ch
+			}
+		}
+	}
+	return links, nil
+}
+
 func (a *adapter) describeLink(s bridge.Status, l federation.Link) info.FederationLink {
 	out := info.FederationLink{
 		Node: a.cfg.Node, Type: string(l.Kind), VHost: l.VHost, Upstream: l.Upstream.Name, ID: linkID(s.Key), Status: s.State, Error: s.Reason,
-		URI: s.From, Timestamp: rabbitTime(s.Changed), Messages: s.Moved,
+		URI: s.From, Timestamp: rabbitTime(s.Changed), Messages: s.Moved, ConnectionName: l.ConnectionName(),
 	}
 	if out.URI == "" {
 		out.URI = l.Upstream.URIs[0].Redacted()

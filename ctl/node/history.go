@@ -8,18 +8,17 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
+	"warren/ctl/past"
 	"warren/dataplane/broker/events"
 	"warren/metadata/state"
 )
-
-const historyEvents = 10_000
 
 // observe notes what the metadata's changes mean to operators.
 func (w *web) observe(index uint64, at time.Time, changes []state.Change) {
 	if at.IsZero() { // a Reset
 		return
 	}
-	w.history.Add(history.Of(index, at.UnixMilli(), changes)...)
+	w.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
 	if !at.Before(w.began) { // not found in the log after a start
 		w.tally.Apply(w.cfg.Node, changes)
 	}
@@ -29,7 +28,7 @@ func (a *adapter) history(_ context.Context, q history.Query) ([]history.Event, 
 	if a.web == nil {
 		return nil, nil
 	}
-	return a.web.history.Read(q), nil
+	return a.web.past.Events.Read(q), nil
 }
 
 // followEvents notes what only this node knows: its alarms, and how many messages were lost.
@@ -46,8 +45,10 @@ func (a *adapter) followEvents() {
 		switch h.Name {
 		case "alarm.set":
 			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s is short of %v: publishers are blocked", a.cfg.Node, resourceOf(about))
+			e.Reason, e.Subject = history.Begins, resourceOf(about)
 		case "alarm.cleared":
 			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s has enough %v again", a.cfg.Node, resourceOf(about))
+			e.Reason, e.Subject = history.Ends, resourceOf(about)
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
@@ -61,7 +62,7 @@ func (a *adapter) followEvents() {
 		default:
 			return nil
 		}
-		a.web.history.Add(e)
+		a.web.past.Events.Add(e)
 		return nil
 	})
 }
@@ -73,5 +74,11 @@ func resourceOf(about map[string]any) string {
 }
 
 func (a *adapter) historyHandlers() []admin.Handler {
-	return []admin.Handler{admin.History.From(a.history)}
+	var recorded *past.Past
+	if a.web != nil {
+		recorded = a.web.past
+	} else { // the node starts
+		recorded = past.New(a.cfg.Node, time.Now(), nil)
+	}
+	return append(recorded.Handlers(), admin.History.From(a.history), admin.ClusterSeries.From(a.clusterSeries))
 }

@@ -2,36 +2,71 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/series"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 const (
-	seriesBytes = 32 << 20
-	seriesLimit = 100_000 // samples in an answer
+	clientSeriesBytes = 16 << 20
+	seriesLimit       = 100_000 // samples in an answer
+	sweepInterval     = time.Minute
 )
+
+// seriesLevels are the figures of each kind of object that rise and fall.
+var seriesLevels = map[string][]string{
+	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
+	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
+	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
+}
+
+func seriesKinds() map[string]series.Kind {
+	return map[string]series.Kind{
+		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true},
+		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue])},
+		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true},
+	}
+}
 
 // seriesColumns are the figures of each kind of object. Where messages are counted, the deeds follow, in their order.
 func seriesColumns(kind string) []string {
-	var columns []string
-	switch kind {
-	case admin.SeriesNode:
-		columns = []string{"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"}
-	case admin.SeriesConnection:
+	if kind == admin.SeriesConnection {
 		return []string{"recv_oct", "send_oct"}
-	case admin.SeriesQueue, admin.SeriesVHost:
-		columns = []string{"messages_ready", "messages_unacknowledged"}
 	}
+	columns := slices.Clone(seriesLevels[kind])
 	for d := range info.Deeds {
 		columns = append(columns, d.String())
 	}
 	return columns
 }
 
+// storeOf keeps connections and channels apart. They end with their node, so no other node needs their samples.
+func (w *web) storeOf(kind string) *series.Store {
+	if kind == admin.SeriesConnection || kind == admin.SeriesChannel {
+		return w.clientSeries
+	}
+	return w.past.Series
+}
+
 func (a *adapter) series(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
+	return a.readSeries(queries, (*series.Store).ReadOwn)
+}
+
+func (a *adapter) clusterSeries(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
+	ofClients := func(q admin.SeriesQuery) bool { return a.web.storeOf(q.Kind) == a.web.clientSeries }
+	if a.web == nil || !a.keepsPast() || a.cfg.Config.Witness || slices.ContainsFunc(queries, ofClients) {
+		return nil, admin.Errorf(admin.CodeUnsupported, "%s has no copy of these samples", a.cfg.Node)
+	}
+	return a.readSeries(queries, (*series.Store).Read)
+}
+
+type seriesReader func(*series.Store, series.Range, string, []series.Key) []series.Sample
+
+func (a *adapter) readSeries(queries []admin.SeriesQuery, read seriesReader) ([]admin.FigureSeries, error) {
 	total := 0
 	for _, q := range queries {
 		if q.Step < time.Second || q.Age < 0 {
@@ -42,32 +77,88 @@ func (a *adapter) series(_ context.Context, queries []admin.SeriesQuery) ([]admi
 	if total > seriesLimit {
 		return nil, admin.Errorf(admin.CodeBadRequest, "%d samples requested; the limit is %d", total, seriesLimit)
 	}
+	// The nodes sample by the cluster's time, so that their samples add up whatever their clocks say.
+	now := a.n.Time()
+	ahead := time.Since(time.UnixMilli(now)).Round(2 * series.Tiers()[0].Step)
 	out := make([]admin.FigureSeries, len(queries))
 	for i, q := range queries {
 		keys := make([]series.Key, len(q.Names))
 		for i, name := range q.Names {
 			keys[i] = series.Key{Kind: q.Kind, VHost: q.VHost, Name: name}
 		}
-		out[i].Columns = seriesColumns(q.Kind)
+		span := series.Range{Now: now + ahead.Milliseconds(), Age: q.Age, Step: q.Step, Ahead: ahead}
+		out[i] = admin.FigureSeries{Columns: seriesColumns(q.Kind), Until: span.Newest()}
 		if a.web != nil {
-			out[i].Samples = a.web.series.Read(time.Now().UnixMilli(), keys, q.Age, q.Step)
+			out[i].Samples = read(a.web.storeOf(q.Kind), span, q.Kind, keys)
 		}
 	}
 	return out, nil
 }
 
-// recordSeries notes the figures of everything on this node every few seconds, at multiples of the finest step.
+// awaitRound waits until a delay after the next multiple of the finest step. It is false once the node ends.
+func (a *adapter) awaitRound(delay time.Duration) bool {
+	step := series.Tiers()[0].Step.Milliseconds()
+	select {
+	case <-time.After(time.Duration(step-(a.n.Time()-delay.Milliseconds())%step) * time.Millisecond):
+		return true
+	case <-a.web.ctx.Done():
+		return false
+	}
+}
+
+// earlyMargin keeps a timer that is a little fast, by the cluster's time, from sampling a round twice.
+const earlyMargin = 20 * time.Millisecond
+
+// recordSeries notes the figures of everything on this node every few seconds.
 func (a *adapter) recordSeries() {
-	step := series.Tiers()[0].Step
-	for sampler := new(queueSampler); ; {
-		now := time.Now()
-		select {
-		case <-time.After(now.Truncate(step).Add(step).Sub(now)):
-			a.recordNow(time.Now().UnixMilli(), sampler)
-		case <-a.web.ctx.Done():
-			return
+	sampler, swept := new(queueSampler), time.Now()
+	for a.awaitRound(earlyMargin) {
+		if !a.n.CaughtUp() { // it does not know the cluster's time yet
+			continue
+		}
+		now := a.n.Time()
+		a.recordNow(now, sampler)
+		a.web.clientSeries.Sweep(now, func(series.Key) bool { return false })
+		if time.Since(swept) >= sweepInterval {
+			a.web.past.Series.Sweep(now, a.exists)
+			swept = time.Now()
 		}
 	}
+}
+
+// exists says whether the metadata have an object.
+func (a *adapter) exists(k series.Key) (found bool) {
+	a.n.View(func(s *state.State) {
+		switch k.Kind {
+		case admin.SeriesQueue:
+			_, found = s.Queue(k.VHost, k.Name)
+		case admin.SeriesExchange:
+			if _, found = s.Exchange(k.VHost, k.Name); k.Name == "" {
+				_, found = s.Vhost(k.VHost)
+			}
+		case admin.SeriesVHost:
+			_, found = s.Vhost(k.Name)
+		default: // the rates of the cluster need those of a node that has left it
+			found = true
+		}
+	})
+	return found
+}
+
+// serving is series.Span.Serving.
+func (a *adapter) serving() (names []string) {
+	if !a.n.Up() || a.n.Paused() != "" || a.cfg.Config.Witness {
+		return nil
+	}
+	a.n.View(func(s *state.State) {
+		for _, n := range s.Nodes() {
+			if n.Status.Up() && !n.Witness {
+				names = append(names, n.Name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return names
 }
 
 func (a *adapter) recordNow(now int64, sampler *queueSampler) {
@@ -75,20 +166,20 @@ func (a *adapter) recordNow(now int64, sampler *queueSampler) {
 		for _, n := range m.Counts {
 			figures = append(figures, int64(n))
 		}
-		a.web.series.Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
+		a.web.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
 	}
-	lengths, all := a.recordQueues(now, sampler, add)
+	serving := a.serving()
+	lengths, all := a.recordQueues(now, serving, sampler, add)
 	for _, t := range a.n.Traffic.Sums() {
 		if t.OfExchange {
 			add(admin.SeriesExchange, t.VHost, t.Exchange, t.Messages)
 			continue
 		}
-		l := lengths[t.VHost]
-		add(admin.SeriesVHost, "", t.VHost, t.Messages, l[0], l[1])
+		add(admin.SeriesVHost, "", t.VHost, t.Messages, lengths[t.VHost].figures()...)
 		delete(lengths, t.VHost)
 	}
 	for vhost, l := range lengths { // without clients since the node started
-		add(admin.SeriesVHost, "", vhost, info.Messages{}, l[0], l[1])
+		add(admin.SeriesVHost, "", vhost, info.Messages{}, l.figures()...)
 	}
 	if s := a.n.Clients.Server(); s != nil {
 		for _, c := range s.Clients() {
@@ -103,7 +194,6 @@ func (a *adapter) recordNow(now int64, sampler *queueSampler) {
 		add(admin.SeriesNode, "", a.cfg.Node, a.n.Traffic.Messages(a.n.Traffic.Node),
 			int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree))
 	}
-	if all {
-		a.web.series.Sweep()
-	}
+	a.web.past.Series.EndRound(now, serving, all)
+	a.web.clientSeries.EndRound(now, serving, true)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"slices"
 
 	"warren/ctl/admin"
@@ -19,63 +20,93 @@ const (
 // addSample notes the figures of one object.
 type addSample func(kind, vhost, name string, m info.Messages, figures ...int64)
 
-// queueSampler knows which queues have to be sampled in the next round.
-type queueSampler struct {
-	skip   int                 // rounds until all queues are sampled again
-	active []*state.Queue      // those with traffic, when all were sampled last
-	idle   map[string][2]int64 // the lengths of the others, by virtual host
+// backlog is what some queues hold, and of how many of them that is unknown.
+type backlog struct{ ready, unacknowledged, unknown int64 }
+
+func (b backlog) figures() []int64 { return []int64{b.ready, b.unacknowledged, b.unknown} }
+
+// backlogs are by virtual host.
+type backlogs map[string]backlog
+
+func (all backlogs) add(vhost string, more backlog) {
+	b := all[vhost]
+	all[vhost] = backlog{b.ready + more.ready, b.unacknowledged + more.unacknowledged, b.unknown + more.unknown}
 }
 
-// recordQueues notes the queues whose masters are here, and returns how many messages each virtual host has in them: ready and
-// unacknowledged. all is false if idle queues were left out.
-func (a *adapter) recordQueues(now int64, p *queueSampler, add addSample) (lengths map[string][2]int64, all bool) {
-	lengths = map[string][2]int64{}
-	if !a.n.Up() {
+// queueSampler knows which queues have to be sampled in the next round.
+type queueSampler struct {
+	next    int64          // when all queues are sampled again
+	serving []string       // when all were sampled last
+	active  []*state.Queue // those with traffic then
+	idle    backlogs       // of the others
+}
+
+// recordQueues notes the queues whose masters are here, and returns what each virtual host has in them. all is false if
+// idle queues were left out.
+func (a *adapter) recordQueues(now int64, serving []string, p *queueSampler, add addSample) (lengths backlogs, all bool) {
+	if len(serving) == 0 {
 		*p = queueSampler{}
-		return lengths, true
+		return backlogs{}, true
 	}
 	here := p.active
-	if all = p.skip == 0; all {
-		var total int
-		here, total = a.mastersHere(now)
-		*p = queueSampler{skip: min(total/queuesPerRound, maxSkippedRounds), idle: map[string][2]int64{}}
-	} else {
-		p.skip--
+	if all = now >= p.next || !slices.Equal(serving, p.serving); all {
+		*p = queueSampler{serving: serving, idle: backlogs{}}
+		here = a.mastersHere(now, p)
 	}
-	for vhost, l := range p.idle {
-		lengths[vhost] = l
-	}
+	lengths = maps.Clone(p.idle)
+	measured := map[*state.Queue]bool{}
 	_, _ = a.n.Masters.Figures(a.web.ctx, here, func(q *state.Queue, f info.Figures) error { // what does not answer has no sample
 		if !f.Known {
 			return nil
 		}
-		ready, unacknowledged := int64(f.MessagesReady), int64(f.MessagesUnacknowledged)
-		count := func(in map[string][2]int64) {
-			in[q.Vhost] = [2]int64{in[q.Vhost][0] + ready, in[q.Vhost][1] + unacknowledged}
-		}
-		add(admin.SeriesQueue, q.Vhost, q.Name, f.MessageStats, ready, unacknowledged)
-		switch count(lengths); {
+		measured[q] = true
+		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged)}
+		add(admin.SeriesQueue, q.Vhost, q.Name, f.MessageStats, held.ready, held.unacknowledged)
+		switch lengths.add(q.Vhost, held); {
 		case !all:
 		case slices.ContainsFunc(f.MessageStats.Rates, func(rate float64) bool { return rate > 0 }):
 			p.active = append(p.active, q)
 		default:
-			count(p.idle)
+			p.idle.add(q.Vhost, held)
 		}
 		return nil
 	})
+	for _, q := range here {
+		if measured[q] || !a.exists(keyOf(q)) {
+			continue
+		}
+		a.miss(now, q, lengths)
+		if all {
+			p.active = append(p.active, q)
+		}
+	}
 	return lengths, all
 }
 
-// mastersHere returns the queues whose masters are on this node, and notes that the others are elsewhere.
-func (a *adapter) mastersHere(now int64) (here []*state.Queue, total int) {
+func keyOf(q *state.Queue) series.Key {
+	return series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}
+}
+
+func (a *adapter) miss(now int64, q *state.Queue, in backlogs) {
+	a.web.past.Series.Miss(now, keyOf(q))
+	in.add(q.Vhost, backlog{unknown: 1})
+}
+
+// mastersHere returns the queues whose masters are on this node, and plans the sampler's rounds. The first node that
+// serves also notes the queues that are down, so that each is counted once.
+func (a *adapter) mastersHere(now int64, p *queueSampler) (here []*state.Queue) {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.Queues() })
 	for _, q := range queues {
-		if q.Master == a.cfg.Node && q.Status == state.QueueRunning {
+		switch running := q.Status == state.QueueRunning && slices.Contains(p.serving, q.Master); {
+		case running && q.Master == a.cfg.Node:
 			here = append(here, q)
-		} else {
-			a.web.series.Leave(now, series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}, 2)
+		case !running && p.serving[0] == a.cfg.Node:
+			a.miss(now, q, p.idle)
 		}
 	}
-	return here, len(queues)
+	// All nodes sample all queues in the same rounds, so that one which has moved is counted once.
+	period := series.Tiers()[0].Step.Milliseconds() * int64(1+min(len(queues)/queuesPerRound, maxSkippedRounds))
+	p.next = now - now%period + period
+	return here
 }

@@ -17,7 +17,7 @@ func (a *adapter) jobHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ShovelsOfNode.From(func(context.Context, admin.None) ([]info.Shovel, error) { return a.shovels(), nil }),
 		admin.RestartJob.By(a.restartJob), admin.RestartLink.By(a.restartLink),
-		admin.LinksOfNode.From(func(context.Context, admin.None) ([]info.FederationLink, error) { return a.federationLinks(), nil }),
+		admin.LinksOfNode.From(a.linksWithChannels),
 	}
 }
 

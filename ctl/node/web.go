@@ -16,6 +16,7 @@ import (
 	"warren/ctl/launch"
 	"warren/ctl/management"
 	"warren/ctl/metrics"
+	"warren/ctl/past"
 	"warren/ctl/series"
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/clients"
@@ -43,10 +44,10 @@ type web struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	series  *series.Store // what charts are drawn from
-	history *history.Log
-	tally   *history.Tally // since began
-	began   time.Time
+	past         *past.Past // what charts and the history are drawn from
+	clientSeries *series.Store
+	tally        *history.Tally // since began
+	began        time.Time
 
 	failures failures // of logins, to the API and to the metrics
 
@@ -55,7 +56,9 @@ type web struct {
 }
 
 func newWeb(cfg launch.Config) *web {
-	w := &web{cfg: cfg, series: series.New(time.Now().UnixMilli(), seriesBytes), history: history.New(historyEvents), tally: history.NewTally(), began: time.Now()}
+	w := &web{cfg: cfg, tally: history.NewTally(), began: time.Now()}
+	w.past = past.New(cfg.Node, w.began, seriesKinds())
+	w.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: w.began.UnixMilli()}, nil, clientSeriesBytes)
 	w.failures = newFailures()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
@@ -266,5 +269,8 @@ func serveWeb(a *adapter) (stop func(), err error) {
 	}
 	a.web.wg.Go(a.recordSeries)
 	a.web.wg.Go(a.followEvents)
+	a.web.wg.Go(a.followConditions)
+	a.web.wg.Go(a.fetchPast)
+	a.web.wg.Go(a.storePast)
 	return stop, nil
 }

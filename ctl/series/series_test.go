@@ -3,85 +3,231 @@ package series
 import (
 	"fmt"
 	"math/rand/v2"
-	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
 
 const second = int64(1000)
 
-func TestSamples(t *testing.T) {
-	s := New(0, 1<<20)
-	k := Key{"queue", "/", "q"}
-	for now := int64(0); now <= 100; now += 5 {
-		figures := []int64{0}
-		if now >= 20 {
-			figures = []int64{now, 7}
+var (
+	kinds = map[string]Kind{
+		"queue": {Home: Moving, Levels: 1}, "vhost": {Levels: 1, Vital: true}, "node": {Home: Fixed, Levels: 1, Vital: true},
+	}
+	queue, unused, vhost = Key{"queue", "/", "q"}, Key{"queue", "/", "unused"}, Key{Kind: "vhost", Name: "/"}
+)
+
+func start(node string, seconds int64) *Store {
+	return New(PartID{node, seconds * second}, kinds, 1<<20)
+}
+
+// measure is a round of a node, which has the queue if it is given its length and count.
+func (s *Store) measure(seconds int64, serving string, figures ...int64) {
+	now := seconds * second
+	s.Add(now, Key{Kind: "node", Name: s.own.id.Node}, []int64{seconds})
+	if figures != nil {
+		s.Add(now, queue, figures)
+		s.Add(now, vhost, figures)
+	}
+	s.EndRound(now, strings.Fields(serving), true)
+}
+
+func (s *Store) copyFrom(t *testing.T, other *Store) {
+	t.Helper()
+	for _, o := range other.Offers(s.Holdings()) {
+		for page := range o.Pages {
+			news, _ := other.Page(PageQuery{o.Holding, page, o.Pages})
+			if err := s.TakePage(o.Part, news); err != nil {
+				t.Fatal(err)
+			}
 		}
-		s.Add(now*second, k, figures)
-		s.Sweep()
-	}
-	got := s.Read(103*second, []Key{k, {"queue", "/", "none"}}, 20*time.Second, 10*time.Second)
-	want := []Sample{{100 * second, []int64{100, 7}}, {90 * second, []int64{90, 7}}, {80 * second, []int64{80, 7}}}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-	if all := s.Read(103*second, []Key{k}, time.Hour, 5*time.Second); len(all) != 21 || all[17].Figures != nil || all[16].Figures[0] != 20 {
-		t.Errorf("%v", all)
-	}
-	s.Leave(105*second, k, 1)
-	if got := s.Read(105*second, []Key{k}, 0, 5*time.Second); !reflect.DeepEqual(got, []Sample{{105 * second, []int64{0, 7}}}) {
-		t.Errorf("after it left: %v", got)
-	}
-	if sum := s.Read(100*second, []Key{k, k}, 0, 5*time.Second); len(sum) != 1 || sum[0].Figures[0] != 200 {
-		t.Errorf("sum: %v", sum)
+		s.Take(o)
 	}
 }
 
-// Whatever was added is read again, as finely as its age allows.
+// chart writes one figure of each round up to a time, and a dash for a gap.
+func (s *Store) chart(seconds int64, k Key, figure int) string {
+	text := slices.Repeat([]string{"-"}, int(seconds/5))
+	r := Range{Now: seconds * second, Age: time.Duration(seconds-5) * time.Second, Step: roundTime}
+	for _, sample := range s.Read(r, k.Kind, []Key{k}) {
+		text[sample.Time/second/5-1] = fmt.Sprint(at(sample.Figures, figure))
+	}
+	return strings.Join(text, " ")
+}
+
+// The queue's node dies, its mirror takes over, loses its majority, and both restart.
+func TestThePastOutlivesTheNodes(t *testing.T) {
+	a, b := start("a", 0), start("b", 0)
+	for now := int64(5); now <= 10; now += 5 {
+		a.measure(now, "a b", 100, now)
+		b.measure(now, "a b")
+		b.copyFrom(t, a)
+	}
+	b.measure(15, "a b") // it has not noticed yet
+	b.measure(20, "b", 90, 1)
+	b.measure(25, "")
+	a = start("a", 26)
+	a.copyFrom(t, b)
+	b = start("b", 31)
+	b.copyFrom(t, a)
+	a.measure(35, "a b", 0, 0)
+	b.measure(35, "a b")
+	b.copyFrom(t, a)
+	for _, c := range []struct {
+		key    Key
+		figure int
+		want   string
+	}{
+		{queue, 0, "100 100 - 90 - - 0"}, {queue, 1, "5 10 - 11 - - 11"},
+		{vhost, 0, "100 100 - 90 - - 0"}, {unused, 0, "0 0 - 0 - - 0"},
+		{Key{Kind: "node", Name: "a"}, 0, "5 10 - - - - 35"}, {Key{Kind: "node", Name: "b"}, 0, "5 10 15 20 25 - 35"},
+	} {
+		if got := b.chart(35, c.key, c.figure); got != c.want {
+			t.Errorf("figure %d of %v is %q, want %q", c.figure, c.key, got, c.want)
+		}
+	}
+}
+
+func TestAQueueThatNobodyOrTwoMeasureHasAGap(t *testing.T) {
+	a, b := start("a", 0), start("b", 0)
+	a.measure(5, "a b", 7, 10)
+	b.measure(5, "a b")
+	a.measure(10, "a b")
+	b.measure(10, "a b")
+	a.measure(15, "a b", 7, 2) // its counter has begun anew
+	b.measure(15, "a b")
+	a.measure(20, "a b", 7, 2) // it does not know that it was replaced
+	b.measure(20, "b", 7, 0)
+	b.copyFrom(t, a)
+	got := []string{b.chart(20, queue, 0), b.chart(20, queue, 1), b.chart(20, vhost, 0)}
+	if want := []string{"7 - 7 -", "10 - 12 -", "7 0 7 -"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestASilenceIsAGap(t *testing.T) {
+	s := start("a", 0)
+	s.Miss(15*second, unused)
+	for _, now := range []int64{5, 15, 55} {
+		s.measure(now, "a", now)
+	}
+	if got, want := s.chart(60, queue, 0), "5 5 15 - - - - - - - 55 -"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got, want := s.chart(20, unused, 0), "0 0 - -"; got != want {
+		t.Errorf("a queue that is down has the lengths %q, want %q", got, want)
+	}
+	own := s.ReadOwn(Range{Now: 63 * second, Age: time.Hour, Step: 30 * time.Second}, "queue", []Key{queue})
+	if got, want := fmt.Sprint(own), "[{60000 [55]} {30000 [15]} {0 []}]"; got != want {
+		t.Errorf("the node's share is %s, want %s", got, want)
+	}
+}
+
+// Whatever was added is read again, as finely as its age allows, also from copies that came late or in pieces.
 func TestAges(t *testing.T) {
-	s := New(0, 1<<20)
-	k := Key{Kind: "node"}
-	value := func(now int64) int64 { return (now / 7000) * 13 }
-	const day = 86400
-	for now := int64(0); now <= 2*day; now += 5 {
-		s.Add(now*second, k, []int64{1, value(now * second), -now})
-	}
-	now := 2 * day * second
-	for _, c := range []struct{ age, step time.Duration }{{10 * time.Minute, 5 * time.Second}, {time.Hour, time.Minute}, {24 * time.Hour, 10 * time.Minute}} {
-		for _, got := range s.Read(now, []Key{k}, c.age-c.step, c.step) {
-			if got.Figures[1] != value(got.Time) || got.Figures[2] != -got.Time/second {
-				t.Fatalf("%v ago: %v, want %d", time.Duration(now-got.Time)*time.Millisecond, got, value(got.Time))
-			}
+	s, near, late := start("a", 0), start("b", 0), start("c", 0)
+	value := func(now int64) int64 { return now / 7 * 13 }
+	const end = 2 * 86400
+	for now := int64(5); now <= end; now += 5 {
+		s.Add(now*second, queue, []int64{value(now), now})
+		s.EndRound(now*second, []string{"a"}, true)
+		if now%35 == 0 || now == end {
+			near.copyFrom(t, s)
+		}
+		if now%60 == 0 {
+			s.Sweep(now*second, func(Key) bool { return true })
+			near.Sweep(now*second, func(Key) bool { return true })
 		}
 	}
-	if size := s.courses[k].size(); size > 8<<10 {
-		t.Errorf("%d bytes for one object", size)
+	late.copyFrom(t, near)
+	for _, store := range []*Store{s, near, late} {
+		for _, tier := range Tiers() {
+			samples := store.Read(Range{Now: end * second, Age: tier.Keep, Step: tier.Step}, "queue", []Key{queue})
+			if want := int(tier.Keep/tier.Step) + 1; len(samples) != want {
+				t.Fatalf("%s has %d samples of %v, want %d", store.own.id.Node, len(samples), tier.Keep, want)
+			}
+			for _, got := range samples {
+				if now := got.Time / second; !slices.Equal(got.Figures, []int64{value(now), now}) {
+					t.Fatalf("%s: %v, want %d", store.own.id.Node, got, value(now))
+				}
+			}
+		}
+		if store.Bytes() > 8<<10 {
+			t.Errorf("%d bytes for one object", store.Bytes())
+		}
 	}
 }
 
+// With too many objects, the busy ones and the totals stay, and what is dropped reads as a gap.
 func TestMemoryIsLimited(t *testing.T) {
-	s := New(0, 100_000)
+	const limit, objects = 3 << 20, 20_000
+	s, other := New(PartID{Node: "a"}, kinds, limit), New(PartID{Node: "b"}, kinds, limit/2)
 	random := rand.New(rand.NewPCG(1, 2))
-	for now := int64(0); now < 1000; now += 5 {
-		for i := range 500 {
-			figures := []int64{random.Int64N(1e6), random.Int64N(1e6)}
-			if i%2 == 1 {
-				figures = []int64{int64(i)}
+	for now := int64(5); now <= 25; now += 5 {
+		for i := range objects {
+			s.Add(now*second, Key{"queue", "/", fmt.Sprint(i)}, []int64{1 + int64(i)})
+			if i == 0 {
+				s.Add(now*second, vhost, []int64{3})
 			}
-			s.Add(now*second, Key{Name: fmt.Sprint(i)}, figures)
 		}
-		s.Sweep()
-		size := 0
-		for _, c := range s.courses {
-			size += c.size()
-		}
-		if size > 100_000 {
-			t.Fatalf("%d bytes after %d s", size, now)
+		s.Add(now*second, queue, []int64{1 + random.Int64N(9)})
+		s.EndRound(now*second, []string{"a"}, true)
+		other.copyFrom(t, s)
+		if s.Bytes() > limit || other.Bytes() > limit/2 {
+			t.Fatalf("%d and %d bytes after %d s", s.Bytes(), other.Bytes(), now)
 		}
 	}
-	s.Sweep()
-	if len(s.courses) > 0 {
-		t.Errorf("%d objects that are gone were kept", len(s.courses))
+	kept := 0
+	for i := range objects {
+		got := other.chart(25, Key{"queue", "/", fmt.Sprint(i)}, 0)
+		if strings.Trim(strings.ReplaceAll(got, fmt.Sprint(1+i), ""), "- ") != "" {
+			t.Fatalf("queue %d has the lengths %s", i, got)
+		}
+		if !strings.HasSuffix(got, "-") {
+			kept++
+		}
 	}
+	if got := other.chart(25, vhost, 0); kept < 1000 || got != "3 3 3 3 3" {
+		t.Errorf("%d queues are kept, and the total is %s", kept, got)
+	}
+}
+
+func TestWhatIsGoneIsForgotten(t *testing.T) {
+	s := start("b", 0)
+	for run := range int64(2 * mostParts) {
+		a := start("a", 1000+5*run)
+		a.measure(1005+5*run, "a", 1)
+		s.copyFrom(t, a)
+	}
+	before := start("a", 0)
+	before.measure(5, "a", 4)
+	before.measure(10, "a", 4)
+	s.copyFrom(t, before)
+	s.Sweep(4000*second, func(k Key) bool { return k != vhost })
+	if got := s.chart(10, queue, 0); len(s.parts) != mostParts+1 || got != "4 4" || s.knows(vhost) {
+		t.Errorf("%d parts are kept, and the lengths before the restarts are %s", len(s.parts), got)
+	}
+	s.Sweep(100_000*second, func(Key) bool { return true })
+	if s.Bytes() > 0 {
+		t.Errorf("%d bytes are kept after a day", s.Bytes())
+	}
+}
+
+func FuzzTakePage(f *testing.F) {
+	f.Add([]byte{1, 3, 2, 4})
+	f.Add([]byte{1, 3, 2})
+	f.Add([]byte{0x80})
+	f.Fuzz(func(t *testing.T, log []byte) {
+		s, id := start("a", 0), PartID{Node: "b"}
+		if s.TakePage(id, []News{{queue, log}}) != nil {
+			return
+		}
+		s.Take(Offer{Holding: Holding{Part: id}, Spans: []Span{{1, 9, []string{"b"}}}})
+		other := start("c", 0)
+		other.copyFrom(t, s)
+		if got, want := other.chart(45, queue, 0), s.chart(45, queue, 0); got != want {
+			t.Errorf("the copy has %s, want %s", got, want)
+		}
+	})
 }

@@ -2,167 +2,231 @@ package series
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 )
 
-// Tier says how far apart samples are and for how long they are kept.
-type Tier struct{ Step, Keep time.Duration }
-
-// Tiers returns those of every Store, the finest first.
-func Tiers() []Tier {
-	return []Tier{{5 * time.Second, 10 * time.Minute}, {time.Minute, time.Hour}, {10 * time.Minute, 24 * time.Hour}}
+// Key names an object. VHost and Name are empty where a kind of object has none.
+type Key struct {
+	Kind  string `msgpack:"k"`
+	VHost string `msgpack:"v"`
+	Name  string `msgpack:"n"`
 }
 
-// Key names an object. VHost and Name are empty where a kind of object has none.
-type Key struct{ Kind, VHost, Name string }
+// Home says which nodes measure an object.
+type Home int
+
+// All homes.
+const (
+	// Everywhere: each node measures a share, such as what its clients publish.
+	Everywhere Home = iota
+	// Moving: one node at a time measures it, as with a queue.
+	Moving
+	// Fixed: one node measures it, also while it serves no clients.
+	Fixed
+)
+
+// Kind describes the objects of one kind.
+type Kind struct {
+	Home Home
+	// Levels is how many of the figures rise and fall, such as lengths. They come first, and the others count up.
+	Levels int
+	// Vital objects are the last to be dropped for want of room.
+	Vital bool
+}
 
 // Store keeps the figures of objects. Its methods may be called from any goroutine.
 type Store struct {
+	kinds map[string]Kind
 	limit int // bytes, approximately
-	began int64
 
-	mu      sync.Mutex
-	round   int
-	courses map[Key]*course
+	mu    sync.Mutex
+	own   *part
+	parts map[PartID]*part // own is among them
 }
 
-// New makes a Store that begins at a time, in Unix milliseconds, and uses limit bytes or so.
-func New(now int64, limit int) *Store {
-	return &Store{limit: limit, began: now, courses: map[Key]*course{}}
+// New makes a Store for a run of a node, which uses limit bytes or so.
+func New(self PartID, kinds map[string]Kind, limit int) *Store {
+	s := &Store{kinds: kinds, limit: limit, parts: map[PartID]*part{}}
+	s.own = s.part(self)
+	return s
 }
 
-// course is one object's.
-type course struct {
-	round   int // of Sweep, in which it was added last
-	born    int64
-	changed int64
-	tiers   []line
+func (s *Store) part(id PartID) *part {
+	if s.parts[id] == nil {
+		s.parts[id] = &part{id: id, courses: map[Key]*course{}}
+	}
+	return s.parts[id]
 }
 
-// Add notes an object's figures. Figures that are absent at the end are zero.
+// Add notes an object's figures in a round. Figures that are absent at the end are zero.
 func (s *Store) Add(now int64, k Key, figures []int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.courses[k]
-	if c == nil {
-		if !slices.ContainsFunc(figures, func(n int64) bool { return n != 0 }) {
-			return
-		}
-		c = &course{born: now, tiers: make([]line, len(Tiers()))}
-		s.courses[k] = c
+	if !slices.ContainsFunc(figures, func(n int64) bool { return n != 0 }) && !s.knows(k) {
+		return // most of a hundred thousand queues have never had a message
 	}
-	c.round = s.round
-	for i, t := range Tiers() {
-		if c.tiers[i].add(now/t.Step.Milliseconds(), figures, int64(t.Keep/t.Step)) && i == 0 {
-			c.changed = now
-		}
-	}
+	s.own.change(k, func(c *course) {
+		c.added = roundAt(now)
+		c.note(c.added, c.continued(append([]int64{1}, figures...), 1+s.kinds[k.Kind].Levels))
+	})
 }
 
-// Leave notes that an object is elsewhere now: its first figures, which are lengths, are zero, and what was counted stays.
-func (s *Store) Leave(now int64, k Key, lengths int) {
-	s.mu.Lock()
-	c := s.courses[k]
-	if c == nil {
-		s.mu.Unlock()
-		return
-	}
-	figures := slices.Clone(c.tiers[0].last)
-	s.mu.Unlock()
-	clear(figures[:min(lengths, len(figures))])
-	s.Add(now, k, figures)
-}
-
-// Sweep is called after all objects were added. It forgets those that were not, and those that have been unchanged for longest if all
-// together are too large.
-func (s *Store) Sweep() {
+// Miss notes that an object exists and that nobody can measure it, so that it is not taken for one that is empty.
+func (s *Store) Miss(now int64, k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	size := 0
-	var all []Key
-	for k, c := range s.courses {
-		if c.round != s.round {
-			delete(s.courses, k)
-			continue
-		}
-		size += c.size()
-		all = append(all, k)
-	}
-	s.round++
-	if size <= s.limit {
-		return
-	}
-	slices.SortFunc(all, func(a, b Key) int { return cmp.Compare(s.courses[a].changed, s.courses[b].changed) })
-	for _, k := range all {
-		size -= s.courses[k].size()
-		delete(s.courses, k)
-		if size <= s.limit*9/10 {
-			return
-		}
+	if s.own.courses[k] == nil {
+		s.own.change(k, func(c *course) { c.note(roundAt(now), nil) })
 	}
 }
 
-func (c *course) size() int {
-	n := 200 // the entry itself
-	for i := range c.tiers {
-		n += cap(c.tiers[i].log) + 16*len(c.tiers[i].last)
+func (s *Store) knows(k Key) bool {
+	for _, p := range s.parts {
+		if p.courses[k] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// continued keeps the counters from first on from falling. Those of a queue begin anew when its master comes back.
+func (c *course) continued(figures []int64, first int) []int64 {
+	figures = append(figures, make([]int64, max(0, len(c.last)-len(figures)))...)
+	for i := first; i < len(figures); i++ {
+		if figures[i]+at(c.offsets, i) < at(c.last, i) {
+			c.offsets = slices.Clone(c.last)
+			break
+		}
+	}
+	for i := first; i < len(figures); i++ {
+		figures[i] += at(c.offsets, i)
+	}
+	return figures
+}
+
+// EndRound is called after the objects of a round were added. serving is that of Span. If all is set, no object was
+// left out, so those that were not added are not measured here any more.
+func (s *Store) EndRound(now int64, serving []string, all bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	when, p := roundAt(now), s.own
+	if all {
+		for k, c := range p.courses {
+			if c.added < when && at(c.last, 0) != 0 {
+				gone := slices.Clone(c.last)
+				clear(gone[:min(1+s.kinds[k.Kind].Levels, len(gone))])
+				p.change(k, func(c *course) { c.note(when, gone) })
+			}
+		}
+	}
+	from := when
+	if n := len(p.spans); n > 0 && when-p.end() <= roundsIn(longestRound) && slices.Equal(p.spans[n-1].Serving, serving) {
+		from = p.end() + 1
+	}
+	p.extend(Span{From: from, To: when, Serving: serving})
+	s.shrink()
+}
+
+const (
+	// thinEvery is how often the log of an object is written anew.
+	thinEvery = 5 * time.Minute
+	// deletedFor is how long an object that does not exist is kept: this node may not have heard of it yet.
+	deletedFor = time.Minute
+	mostParts  = 200
+	mostWaited = 60
+)
+
+// Sweep forgets what is too old, and the objects that do not exist. It is called every minute or so.
+func (s *Store) Sweep(now int64, exists func(Key) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	when := roundAt(now)
+	oldest := when - roundsIn(keepFor+thinEvery)
+	for id, p := range s.parts {
+		if p.end() == 0 && p.waited < mostWaited { // its first copy is under way
+			p.waited++
+			continue
+		}
+		if p != s.own && p.end() < oldest {
+			delete(s.parts, id)
+			continue
+		}
+		p.spans = slices.DeleteFunc(p.spans, func(span Span) bool { return span.To < oldest })
+		for k, c := range p.courses {
+			measured := p == s.own && at(c.last, 0) != 0
+			switch {
+			case !measured && when-c.latest >= roundsIn(deletedFor) && !exists(k):
+				p.drop(k)
+			case c.previous != 0 && when-c.thinned >= roundsIn(thinEvery):
+				p.change(k, func(c *course) { c.thin(when) })
+			}
+		}
+	}
+	s.dropShortParts(when)
+}
+
+// dropShortParts keeps a node that restarts again and again from pushing out what was before.
+func (s *Store) dropShortParts(now round) {
+	ended := slices.DeleteFunc(slices.Collect(maps.Values(s.parts)), func(p *part) bool {
+		return p == s.own || p.end() == 0 || now-p.end() <= roundsIn(longestRound)
+	})
+	if len(ended) <= mostParts {
+		return
+	}
+	length := func(p *part) round { return p.end() - roundAt(p.id.Began) }
+	slices.SortFunc(ended, func(a, b *part) int {
+		return cmp.Or(cmp.Compare(length(b), length(a)), cmp.Compare(a.id.Began, b.id.Began))
+	})
+	for _, p := range ended[mostParts:] {
+		delete(s.parts, p.id)
+	}
+}
+
+// Bytes is how much memory the Store uses, approximately.
+func (s *Store) Bytes() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bytes()
+}
+
+func (s *Store) bytes() (n int) {
+	for _, p := range s.parts {
+		n += p.bytes
 	}
 	return n
 }
 
-// Sample is the figures of one or more objects at a time, in Unix milliseconds.
-type Sample struct {
-	Time    int64   `msgpack:"t"`
-	Figures []int64 `msgpack:"f"`
-}
-
-// Read returns the sums of the objects' figures, newest first: at the multiples of step between now and age before, but not from before the
-// Store began. step is at least a second.
-func (s *Store) Read(now int64, keys []Key, age, step time.Duration) []Sample {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	distance := step.Milliseconds()
-	newest := now - now%distance
-	samples := []Sample{}
-	for t := newest; t >= newest-age.Milliseconds() && (t >= s.began || t == newest); t -= distance {
-		samples = append(samples, Sample{Time: t})
+// shrink drops the objects that have been unchanged for longest, while all together are too large.
+func (s *Store) shrink() {
+	size := s.bytes()
+	if size <= s.limit {
+		return
 	}
-	for _, k := range keys {
-		if c := s.courses[k]; c != nil {
-			addTo(samples, c.history())
+	type candidate struct {
+		part  *part
+		key   Key
+		worth round
+	}
+	var all []candidate
+	for _, p := range s.parts {
+		for k, c := range p.courses {
+			worth := c.previous // an object that was dropped comes back with one entry, which is no change
+			if s.kinds[k.Kind].Vital {
+				worth += 1 << 40
+			}
+			all = append(all, candidate{p, k, worth})
 		}
 	}
-	return samples
-}
-
-// addTo adds to each sample, newest first, the figures of the last entry that is not after it. history is oldest first.
-func addTo(samples []Sample, history []Sample) {
-	i := len(history) - 1
-	for at := range samples {
-		for i >= 0 && history[i].Time > samples[at].Time {
-			i--
-		}
-		if i < 0 {
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.worth, b.worth) })
+	for _, c := range all {
+		if size <= s.limit*9/10 {
 			return
 		}
-		for len(samples[at].Figures) < len(history[i].Figures) {
-			samples[at].Figures = append(samples[at].Figures, 0)
-		}
-		for j, n := range history[i].Figures {
-			samples[at].Figures[j] += n
-		}
+		size -= c.part.courses[c.key].size(c.key)
+		c.part.drop(c.key)
+		c.part.lack(c.key.Kind)
 	}
-}
-
-// history returns all samples, oldest first: for each time the finest that there are.
-func (c *course) history() (all []Sample) {
-	for i := len(c.tiers) - 1; i >= 0; i-- {
-		finer := c.tiers[i].samples(Tiers()[i].Step.Milliseconds())
-		finer[0].Time = max(finer[0].Time, c.born-c.born%Tiers()[0].Step.Milliseconds())
-		cut, _ := slices.BinarySearchFunc(all, finer[0].Time, func(s Sample, t int64) int { return cmp.Compare(s.Time, t) })
-		all = append(all[:cut], finer...)
-	}
-	return all
 }

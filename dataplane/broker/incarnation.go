@@ -304,6 +304,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.queueChanged(c.Queue)
 		case state.QueueDeleted:
 			inc.queueDeleted(backingqueue.ID(c.OldQueue.ID))
+			inc.node.Traffic.Streams.Forget(c.OldQueue.Vhost, c.OldQueue.Name)
 		case state.UsersChanged:
 			inc.sessions.UsersChanged()
 			if c.User != "" {

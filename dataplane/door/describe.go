@@ -21,10 +21,19 @@ type Description struct {
 
 // Describe describes all connections that have opened a vhost, in no order.
 func (d *Door) Describe() []Description {
+	return d.describe(func(c *Client) bool { return c.Local == nil })
+}
+
+// DescribeSystem is Describe for the connections of the broker itself, such as those of shovels.
+func (d *Door) DescribeSystem() []Description {
+	return d.describe(func(c *Client) bool { return c.Local != nil && c.Local.System })
+}
+
+func (d *Door) describe(wanted func(*Client) bool) []Description {
 	clients := d.snapshot()
 	all := make([]Description, 0, len(clients))
 	for _, c := range clients {
-		if c.open.Load() && c.Local == nil {
+		if c.open.Load() && wanted(c) {
 			all = append(all, c.describe())
 		}
 	}

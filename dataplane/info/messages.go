@@ -197,3 +197,11 @@ type Traffic struct {
 	Exchange   string   `json:"exchange"`
 	Messages   Messages `json:"messages"`
 }
+
+// QueueTraffic is what the consumers of a node have done with all queues of a type, or with the one that it names.
+type QueueTraffic struct {
+	Type     string   `json:"type"`
+	VHost    string   `json:"vhost"`
+	Name     string   `json:"name"`
+	Messages Messages `json:"messages"`
+}

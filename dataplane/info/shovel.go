@@ -41,4 +41,7 @@ type FederationLink struct {
 	URI              string `json:"uri,omitempty"` // without user, password and options
 	Timestamp        string `json:"timestamp"`     // of the last change: 2006-01-02 15:04:05
 	Messages         uint64 `json:"messages_moved"`
+	// ConnectionName is what the link calls its connections, and Channel is the one on which it publishes in this cluster.
+	ConnectionName string   `json:"-" msgpack:"-"`
+	Channel        *Channel `json:"-" msgpack:"channel,omitempty"`
 }

@@ -57,6 +57,9 @@ type Register struct {
 	Node *Meter
 	// Deaths are of the queues whose masters are here.
 	Deaths Deaths
+	// QueueTypes and Streams count deliveries and acknowledgements once more.
+	QueueTypes ByQueueType
+	Streams    Streams
 
 	mu     sync.Mutex
 	open   map[*Meter]struct{}

@@ -32,6 +32,22 @@ func (s *Server) Clients() (out []Client) {
 	return out
 }
 
+// SystemChannels describes the channels of the broker's own connections, by virtual host and connection name.
+func (s *Server) SystemChannels() map[[2]string][]info.Channel {
+	all := map[[2]string][]info.Channel{}
+	if v := s.current(); v != nil {
+		for _, d := range v.amqp.DescribeSystem() {
+			name, _ := d.ClientProperties["connection_name"].(string)
+			key, c := [2]string{d.VHost, name}, s.client(d, Channels)
+			for _, ch := range c.Channels {
+				ch.Connection = c.Connection
+				all[key] = append(all[key], ch)
+			}
+		}
+	}
+	return all
+}
+
 func (s *Server) describe() []amqp.Description {
 	if v := s.current(); v != nil {
 		return v.amqp.Describe()

@@ -67,8 +67,11 @@ func (d *Dir) Wipe() error {
 	return err
 }
 
+// History is the subdirectory with the cluster's charts and events, which go with the cluster's other data.
+const History = "history"
+
 func (d *Dir) removeData() error {
-	for _, name := range []string{"raft", "members", "queues"} {
+	for _, name := range []string{"raft", "members", "queues", History} {
 		if err := d.files.RemoveAll(filepath.Join(d.path, name)); err != nil {
 			return fmt.Errorf("empty the data directory: %w", err)
 		}

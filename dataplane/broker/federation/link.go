@@ -93,7 +93,10 @@ type link struct {
 	up, here *bridge.Connection
 }
 
-func (l *link) name() string {
+func (l *link) name() string { return l.ConnectionName() }
+
+// ConnectionName is the name that the link gives its connections.
+func (l Link) ConnectionName() string {
 	return fmt.Sprintf("Federation link (upstream: %s, policy of %s %s)", l.Upstream.Name, l.Kind, l.Name)
 }
 

@@ -18,6 +18,7 @@ import (
 type Proxy struct {
 	table  *Table
 	id     backingqueue.ID
+	quorum atomic.Bool
 	shared atomic.Bool // Table.Proxy has handed it out
 
 	mu       sync.Mutex
@@ -29,6 +30,9 @@ type Proxy struct {
 
 // ID is the queue's.
 func (p *Proxy) ID() backingqueue.ID { return p.id }
+
+// Quorum says whether the queue is a quorum queue.
+func (p *Proxy) Quorum() bool { return p.quorum.Load() }
 
 func newProxy(t *Table, id backingqueue.ID) *Proxy {
 	return &Proxy{
@@ -171,6 +175,7 @@ func (p *Proxy) output(o *origin.Output) {
 
 // assign takes the queue's record: who is master, or that nobody is.
 func (p *Proxy) assign(q *state.Queue) {
+	p.quorum.Store(q.Type == state.Quorum)
 	p.do(func(core *origin.Attachment) {
 		if m, ok := q.MasterMember(); ok {
 			core.SetMaster(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, q.Epoch)

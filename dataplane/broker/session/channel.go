@@ -94,7 +94,7 @@ func (c *channel) ConsumerCancelled(tag string) {
 // Deliver implements queueproxy.Receiver: it hands deliveries to the client, as far as the channel's global prefetch allows.
 func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	out := make([]amqp.Delivery, 0, len(ds))
-	c.meters.delivered(ds)
+	c.meters.delivered(from, ds)
 	c.mu.Lock()
 	if c.traced() {
 		c.traceDeliveries(ds)
@@ -216,13 +216,16 @@ func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
 		for ; end < len(tokens) && tokens[end].Ref == from; end++ {
 			ids = append(ids, tokens[end].Pos)
 		}
+		acked := 0
+		if o == amqp.Acked {
+			acked = len(ids)
+		}
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
+			c.meters.read(s, info.Acked, acked)
 		} else {
 			c.queues.Settle(queueOf(from), outcomes[o], ids)
-		}
-		if o == amqp.Acked {
-			c.meters.all.Count(info.Acked, len(ids))
+			c.meters.consumed(queueOf(from), info.Acked, acked)
 		}
 		c.ids, start = ids[:0], end
 	}

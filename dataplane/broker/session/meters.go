@@ -3,9 +3,11 @@ package session
 import (
 	"maps"
 
+	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/info"
 	"warren/dataplane/origin"
 	"warren/dataplane/traffic"
+	"warren/metadata/state"
 )
 
 // meters count what one channel does with messages.
@@ -63,7 +65,24 @@ func (m *meters) unroutable(how info.Deed) {
 	m.lastMeter.Count(how, 1)
 }
 
-func (m *meters) delivered(ds []origin.Delivery) {
+// consumed counts what is done with the messages of a queue that is no stream.
+func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
+	queueType := state.Classic
+	if from.Quorum() {
+		queueType = state.Quorum
+	}
+	m.all.Count(d, n)
+	m.register.QueueTypes.Of(string(queueType)).Count(d, n)
+}
+
+// read is consumed for a stream.
+func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
+	m.all.Count(d, n)
+	m.register.QueueTypes.Of(string(state.Stream)).Count(d, n)
+	s.meter.Count(d, n)
+}
+
+func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
 	var acked, free, again int
 	for i := range ds {
 		if ds[i].NoAck {
@@ -75,18 +94,18 @@ func (m *meters) delivered(ds []origin.Delivery) {
 			again++
 		}
 	}
-	m.all.Count(info.Delivered, acked)
-	m.all.Count(info.DeliveredNoAck, free)
-	m.all.Count(info.Redelivered, again)
+	m.consumed(from, info.Delivered, acked)
+	m.consumed(from, info.DeliveredNoAck, free)
+	m.consumed(from, info.Redelivered, again)
 }
 
-func (m *meters) got(noAck, again bool) {
+func (m *meters) got(from *queueproxy.Proxy, noAck, again bool) {
 	if noAck {
-		m.all.Count(info.GotNoAck, 1)
+		m.consumed(from, info.GotNoAck, 1)
 	} else {
-		m.all.Count(info.Got, 1)
+		m.consumed(from, info.Got, 1)
 	}
 	if again {
-		m.all.Count(info.Redelivered, 1)
+		m.consumed(from, info.Redelivered, 1)
 	}
 }

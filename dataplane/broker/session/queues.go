@@ -106,11 +106,11 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, b
 	d, remaining, err := c.queues.Get(ctx, from, noAck)
 	if err != nil || d == nil {
 		if err == nil {
-			c.meters.all.Count(info.GotNothing, 1)
+			c.meters.consumed(from, info.GotNothing, 1)
 		}
 		return amqp.Got{}, false, callError(q, err)
 	}
-	c.meters.got(noAck, d.Redelivered)
+	c.meters.got(from, noAck, d.Redelivered)
 	if c.traced() {
 		c.service.cfg.Tap.Delivered(c.tapChannel(), d.Message, name, d.Redelivered)
 	}

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
+	"warren/dataplane/traffic"
 	"warren/metadata/state"
 )
 
@@ -35,6 +36,7 @@ type streamConsumer struct {
 	tag      string
 	queue    *queueproxy.Proxy
 	prefetch int64
+	meter    *traffic.Meter
 
 	unsettled atomic.Int64 // deliveries
 	unwritten atomic.Int64 // bytes
@@ -49,6 +51,7 @@ type streamConsumer struct {
 // consumeStream carries out a basic.consume from a stream.
 func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r amqp.Consume, args origin.Consume) error {
 	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
+	s.meter = c.service.cfg.Traffic.Streams.Of(q.Vhost, q.Name)
 	k := consumer{info.Consumer{Queue: r.Queue, Tag: r.Tag, Ack: true, Prefetch: r.Prefetch, Arguments: r.Arguments.Describe()}, from, s}
 	c.mu.Lock()
 	start, filter, err := declare.StreamConsumer(q, r, c.global.limit > 0)
@@ -147,7 +150,7 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	if s.ctx.Err() != nil {
 		return
 	}
-	c.meters.all.Count(info.Delivered, len(out))
+	c.meters.read(s, info.Delivered, len(out))
 	s.unsettled.Add(int64(len(out)))
 	s.underWay.Add(int64(len(out)))
 	c.mu.Lock()

@@ -1,0 +1,203 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Incident is the events that have one cause, such as the death of a node with all that it did to queues.
+type Incident struct {
+	Time     int64 // Unix milliseconds
+	Ended    int64 // 0: no end was recorded, or it is of a kind that has none
+	Kind     Kind  // of the event that it began with
+	Node     string
+	Severity Severity
+	Text     string
+	Events   []Event // oldest first
+}
+
+// Details returns at most limit of the events, oldest first. Those about mirrors are the first to be left out, and then
+// those about single queues.
+func (i Incident) Details(limit int) []Event {
+	rank := func(e Event) int {
+		switch {
+		case e.routine():
+			return 3
+		case e.Kind == Promotion, e.Kind == QueueUp:
+			return 2
+		case e.Queue != "":
+			return 1
+		}
+		return 0
+	}
+	shown := slices.Clone(i.Events)
+	slices.SortStableFunc(shown, func(a, b Event) int { return cmp.Compare(rank(a), rank(b)) })
+	shown = shown[:min(limit, len(shown))]
+	slices.SortStableFunc(shown, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
+	return shown
+}
+
+// Severity says how much an incident matters.
+type Severity string
+
+// All severities, as in the doctor's findings.
+const (
+	Critical Severity = "critical"
+	Warning  Severity = "warning"
+	Note     Severity = "note"
+)
+
+const (
+	// nearby is how far apart events may be that belong together for no other reason than their times.
+	nearby = int64(time.Minute / time.Millisecond)
+	// settling is for how long after its end an incident goes on: mirrors are filled, or an alarm comes back.
+	settling = 10 * nearby
+)
+
+// draft is an incident while it is put together.
+type draft struct {
+	Incident
+	causes []Event // of nodes, conditions or policies; none if only queues have events
+}
+
+func (d *draft) ofNode() bool { return d.Kind == NodeDown || d.Kind == NodeUp || d.Kind == Maintenance }
+
+// lasts says whether the incident may have caused an event, by its time. A node hands its masters over before it stops.
+func (d *draft) lasts(e Event) bool {
+	at, begin := e.Time, d.Time
+	if len(d.causes) > 0 && d.causes[0].Reason == Stopped && (e.Kind == Promotion || e.Kind == Loss) {
+		begin -= nearby
+	}
+	return at >= begin && (d.Ended == 0 || at <= d.Ended+settling)
+}
+
+// Incidents groups events, which are given newest first, and returns the newest incident first. Mirrors that merely
+// join new queues belong to none.
+func Incidents(events []Event) []Incident {
+	events = slices.Clone(events)
+	slices.Reverse(events)
+	var g grouping
+	var effects []Event
+	for _, e := range events {
+		if !g.addCause(e) {
+			effects = append(effects, e)
+		}
+	}
+	for _, e := range effects {
+		g.addEffect(e)
+	}
+	losses := slices.DeleteFunc(effects, func(e Event) bool { return e.Kind != Loss })
+	all := make([]Incident, len(g.drafts))
+	for i, d := range g.drafts {
+		d.describe(slices.ContainsFunc(losses, func(e Event) bool { return d.lasts(e) }))
+		d.Events = append(slices.Clone(d.causes), d.Events...)
+		slices.SortStableFunc(d.Events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
+		all[len(all)-1-i] = d.Incident
+	}
+	slices.SortStableFunc(all, func(a, b Incident) int { return cmp.Compare(b.Time, a.Time) })
+	return all
+}
+
+// cause is what the events of one incident agree in.
+type cause struct {
+	kind                 Kind
+	node, vhost, subject string
+}
+
+type grouping struct {
+	drafts  []*draft
+	caused  []*draft // those of nodes and policies, oldest first
+	newest  map[cause]*draft
+	byIndex map[uint64]*draft
+	loose   *draft // the newest one without a cause
+}
+
+func (g *grouping) begin(e Event) *draft {
+	d := &draft{Incident: Incident{Time: e.Time, Kind: e.Kind, Node: e.Node}}
+	g.drafts = append(g.drafts, d)
+	return d
+}
+
+// addCause takes an event that is not about queues.
+func (g *grouping) addCause(e Event) (taken bool) {
+	if g.newest == nil {
+		g.newest, g.byIndex = map[cause]*draft{}, map[uint64]*draft{}
+	}
+	key, ends, patience := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
+	switch e.Kind {
+	case NodeUp, NodeDown, Maintenance:
+		key, patience = cause{kind: NodeDown, node: e.Node}, 0
+		ends = ends || e.Kind == NodeUp || e.Reason == Removed
+		g.endConditions(e)
+	case Bridge:
+		key.node = "" // it may run again on another node
+	case PolicyChange:
+		ends, patience = true, nearby
+	case Alarm, Pause:
+	default:
+		return false
+	}
+	d := g.newest[key]
+	if d == nil || d.Ended != 0 && e.Time > d.Ended+patience {
+		d = g.begin(e)
+		g.newest[key] = d
+		if d.ofNode() || e.Kind == PolicyChange {
+			g.caused = append(g.caused, d)
+		}
+	}
+	d.causes, d.Ended = append(d.causes, e), 0
+	if ends {
+		d.Ended = e.Time
+	}
+	if e.Index > 0 {
+		g.byIndex[e.Index] = d
+	}
+	return true
+}
+
+// endConditions ends the alarms and the pause of a node that is up anew: it could not record their ends itself.
+func (g *grouping) endConditions(e Event) {
+	if e.Kind != NodeUp {
+		return
+	}
+	for key, d := range g.newest {
+		if (key.kind == Alarm || key.kind == Pause) && key.node == e.Node && d.Ended == 0 {
+			d.Ended = e.Time
+		}
+	}
+}
+
+func (g *grouping) addEffect(e Event) {
+	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
+	if d == nil && (e.Kind == MirrorJoined || e.Kind == MirrorSynchronised) {
+		return
+	}
+	if d == nil {
+		if g.loose == nil || e.Time > g.loose.Events[len(g.loose.Events)-1].Time+nearby {
+			g.loose = g.begin(e)
+			g.loose.Node = ""
+		}
+		d = g.loose
+	}
+	d.Events = append(d.Events, e)
+}
+
+// mostConsidered is how many of the incidents before an event may be its cause.
+const mostConsidered = 100
+
+// causeOf finds the incident of the node that an event is about, or else one that has just made mirrors come or go.
+func (g *grouping) causeOf(e Event) (found *draft) {
+	end, _ := slices.BinarySearchFunc(g.caused, e.Time+nearby+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
+	for _, d := range slices.Backward(g.caused[max(0, end-mostConsidered):end]) {
+		back := d.Ended != 0 && e.Time > d.Ended // a master that leaves the node then does so for another reason
+		if d.ofNode() && d.Node == cmp.Or(e.From, e.Node) && d.lasts(e) && !(back && (e.Kind == Promotion || e.Kind == QueueDown)) {
+			return d
+		}
+		follows := e.routine() || e.Kind == Promotion && d.Kind == PolicyChange
+		if found == nil && follows && e.Time >= d.Time && e.Time <= d.causes[len(d.causes)-1].Time+nearby {
+			found = d
+		}
+	}
+	return found
+}

@@ -1,0 +1,115 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/metadata/state"
+)
+
+// night collects events.
+type night struct {
+	events []Event
+	index  uint64
+}
+
+func (n *night) at(seconds int64, changes ...[]state.Change) {
+	n.index++
+	n.events = append(n.events, Of(n.index, seconds*1000, slices.Concat(changes...))...)
+}
+
+func (n *night) tells(t *testing.T, want ...string) {
+	t.Helper()
+	var got []string
+	for _, i := range slices.Backward(Incidents(Merge(1000, n.events))) {
+		got = append(got, fmt.Sprintf("%d %s: %s", i.Time/1000, i.Severity, i.Text))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the incidents are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+func becomes(node string, was, now state.NodeStatus) []state.Change {
+	return []state.Change{{
+		Kind:    state.NodeChanged,
+		OldNode: &state.Node{Name: node, Incarnation: 1, Status: was}, Node: &state.Node{Name: node, Incarnation: 1, Status: now, Fenced: true},
+	}}
+}
+
+func each(prefix string, queues int, change func(old, now *state.Queue)) (changes []state.Change) {
+	for i := range queues {
+		old := queueOf(fmt.Sprint(prefix, i), "a", up("a", true), up("b", true))
+		now := *old
+		change(old, &now)
+		changes = append(changes, state.Change{Kind: state.QueueChanged, OldQueue: old, Queue: &now})
+	}
+	return changes
+}
+
+func moves(_, now *state.Queue)     { now.Master = "b" }
+func goesDown(_, now *state.Queue)  { now.Status = state.QueueDown }
+func comesBack(old, _ *state.Queue) { old.Status = state.QueueDown }
+func isFilled(old, now *state.Queue) {
+	old.Master, now.Master = "b", "b"
+	old.Members = []state.Member{up("a", false), up("b", true)}
+}
+
+func TestACrashIsOneIncident(t *testing.T) {
+	var n night
+	n.at(1, each("new", 3, isFilled))
+	n.at(100, becomes("a", state.NodeRunning, state.NodeDown), each("ha", 58, moves), each("alone", 11, goesDown))
+	n.tells(t, "100 critical: a died. 58 queues moved, 11 went down, no loss is known. It is not back in service.")
+	n.at(700, becomes("a", state.NodeDown, state.NodeRunning))
+	n.at(701, each("alone", 11, comesBack))
+	n.at(900, each("ha", 58, isFilled))
+	n.at(1000, each("ha", 2, moves))
+	n.tells(t, "100 critical: a died. 58 queues moved, 11 went down, 11 came back, no loss is known. It was back after 10 minutes.",
+		"1000 note: 2 queues moved.")
+	if first := Incidents(Merge(1000, n.events))[1]; len(first.Events) != 26 || first.Events[0].Kind != NodeDown {
+		t.Errorf("its details are %+v", first.Events)
+	}
+}
+
+func TestPlannedRestarts(t *testing.T) {
+	var n night
+	n.at(10, becomes("a", state.NodeRunning, state.NodeDraining))
+	n.at(11, each("q", 3, moves))
+	n.at(20, becomes("a", state.NodeDraining, state.NodeStopped))
+	n.at(30, becomes("a", state.NodeStopped, state.NodeRunning))
+	n.at(98, each("q", 1, moves)) // before the stop is recorded
+	n.at(100, becomes("a", state.NodeRunning, state.NodeStopped))
+	n.at(110, becomes("a", state.NodeStopped, state.NodeRunning))
+	n.tells(t, "10 note: a was put into maintenance, then was stopped. 3 queues moved, nothing was lost. It was back after 20 seconds.",
+		"100 note: a was stopped. 1 queue moved, nothing was lost. It was back after 10 seconds.")
+}
+
+func TestNothingWasLostIsSaidOnlyIfItHolds(t *testing.T) {
+	died := becomes("a", state.NodeRunning, state.NodeDown)
+	var lossy, deleted, elsewhere night
+	lossy.at(1, died, each("q", 1, func(_, now *state.Queue) { now.Master, now.LastLossEpoch = "b", 2 }))
+	lossy.tells(t, "1 critical: a died. 1 queue moved, 1 lost messages or may have. It is not back in service.")
+	deleted.at(1, died, []state.Change{
+		{Kind: state.QueueDeleted, OldQueue: queueOf("transient", "a")}, {Kind: state.QueueDeleted, OldQueue: &state.Queue{Exclusive: true}},
+	})
+	deleted.tells(t, "1 critical: a died. 1 queue was deleted with its messages. It is not back in service.")
+	elsewhere.at(1, died)
+	elsewhere.events = append(elsewhere.events, Event{Time: 5000, Kind: Loss, Node: "b", VHost: "/", Queue: "q", Text: "queue 'q' lost 3 messages"})
+	elsewhere.tells(t, "1 critical: a died. It is not back in service.", "5 critical: Queue 'q' lost 3 messages.")
+}
+
+func TestConditions(t *testing.T) {
+	n := night{events: []Event{
+		{Time: 1000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Begins, Text: "a is short of memory"},
+		{Time: 2000, Kind: Bridge, Node: "a", VHost: "/", Subject: "s", Reason: Begins, Text: "shovel 's' fails"},
+		{Time: 3000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Ends},
+		{Time: 4000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Begins},
+		{Time: 5000, Kind: Pause, Node: "b", Reason: Begins, Text: "b has no majority"},
+		{Time: 6000, Kind: Alarm, Node: "a", Subject: "memory", Reason: Ends},
+		{Time: 9000, Kind: Bridge, Node: "b", VHost: "/", Subject: "s", Reason: Ends},
+	}}
+	n.at(8, becomes("b", state.NodeStopped, state.NodeRunning))
+	n.tells(t, "1 critical: a is short of memory. This happened 2 times. It ended after 5 seconds.",
+		"2 warning: Shovel 's' fails. It ended after 7 seconds.", "5 critical: b has no majority. It ended after 3 seconds.", "8 note: b started.")
+}

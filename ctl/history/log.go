@@ -1,0 +1,125 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+// Log keeps the newest events, a limited number. Its methods may be called from any goroutine.
+type Log struct {
+	limit int
+	began int64
+
+	mu      sync.Mutex
+	entries []entry // as they came
+	known   map[Event]bool
+	added   uint64
+}
+
+type entry struct {
+	Event
+	number uint64
+}
+
+// New makes a Log for limit events. began tells it from the node's earlier logs.
+func New(limit int, began int64) *Log {
+	return &Log{limit: limit, began: began, known: map[Event]bool{}}
+}
+
+// Add adds the events that the log does not have.
+func (l *Log) Add(events ...Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range events {
+		if !l.known[e.identity()] {
+			l.known[e.identity()] = true
+			l.added++
+			l.entries = append(l.entries, entry{e, l.added})
+		}
+	}
+	if len(l.entries) > l.limit+l.limit/4 { // not each time
+		l.trim()
+	}
+}
+
+// routine events come by the thousand, and no incident is told by them.
+func (e Event) routine() bool {
+	return e.Kind == MirrorJoined || e.Kind == MirrorSynchronised || e.Kind == MirrorDropped
+}
+
+// trim keeps the newest events. Routine ones get half of the room, or what the others leave.
+func (l *Log) trim() {
+	slices.SortStableFunc(l.entries, func(a, b entry) int { return newerFirst(a.Event, b.Event) })
+	routine := 0
+	for _, e := range l.entries {
+		if e.routine() {
+			routine++
+		}
+	}
+	routine = min(routine, max(l.limit/2, l.limit-(len(l.entries)-routine)))
+	room := map[bool]int{true: routine, false: l.limit - routine}
+	l.entries = slices.DeleteFunc(l.entries, func(e entry) bool {
+		if room[e.routine()]--; room[e.routine()] >= 0 {
+			return false
+		}
+		delete(l.known, e.identity())
+		return true
+	})
+	slices.SortFunc(l.entries, func(a, b entry) int { return cmp.Compare(a.number, b.number) })
+}
+
+// Read returns the events that a query selects, newest first.
+func (l *Log) Read(q Query) []Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var out []Event
+	for _, e := range slices.Backward(l.entries) {
+		if q.selects(e.Event) {
+			out = append(out, e.Event)
+		}
+	}
+	slices.SortStableFunc(out, newerFirst)
+	return out[:min(len(out), max(q.Limit, 0))]
+}
+
+// Lasts says whether the condition that an event is about has begun and not ended, on whichever node.
+func (l *Log) Lasts(about Event) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var last Event
+	for _, e := range l.entries {
+		if e.Kind == about.Kind && e.VHost == about.VHost && e.Subject == about.Subject && e.Time >= last.Time {
+			last = e.Event
+		}
+	}
+	return last.Reason == Begins
+}
+
+// Cursor says how much of a log a reader has. The zero value has nothing.
+type Cursor struct {
+	Began  int64  `msgpack:"began"`
+	Number uint64 `msgpack:"number"`
+}
+
+// News are events that were added to a log.
+type News struct {
+	Events []Event `msgpack:"events"`
+	Next   Cursor  `msgpack:"next"`
+}
+
+// News returns at most limit events that a reader lacks.
+func (l *Log) News(after Cursor, limit int) News {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if after.Began != l.began {
+		after = Cursor{Began: l.began}
+	}
+	first, _ := slices.BinarySearchFunc(l.entries, after.Number+1, func(e entry, n uint64) int { return cmp.Compare(e.number, n) })
+	news := News{Next: after}
+	for _, e := range l.entries[first:][:min(limit, len(l.entries)-first)] {
+		news.Events = append(news.Events, e.Event)
+		news.Next.Number = e.number
+	}
+	return news
+}

@@ -1,0 +1,158 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// describe writes what an incident was, in a few sentences. lossNearby says that messages were lost while it lasted,
+// whatever the cause.
+func (d *draft) describe(lossNearby bool) {
+	d.Severity = Note
+	var sentences []string
+	switch {
+	case len(d.causes) == 0 && len(d.Events) == 1:
+		d.effects()
+		sentences = []string{d.Events[0].Text}
+	case len(d.causes) == 0:
+		sentences = []string{strings.Join(d.effects(), ", ")}
+	case d.ofNode():
+		sentences = d.storyOfNode(lossNearby)
+	case d.Kind == PolicyChange:
+		d.Ended = 0
+		sentences = []string{d.causes[len(d.causes)-1].Text, d.repeats(""), strings.Join(d.effects(), ", ")}
+	default:
+		sentences = d.storyOfCondition()
+	}
+	for _, s := range sentences {
+		if s == "" {
+			continue
+		}
+		if d.Node == "" || !strings.HasPrefix(s, d.Node) {
+			s = strings.ToUpper(s[:1]) + s[1:]
+		}
+		d.Text = strings.TrimSpace(d.Text + " " + strings.TrimSuffix(s, ".") + ".")
+	}
+}
+
+func (d *draft) raise(to Severity) {
+	if d.Severity != Critical {
+		d.Severity = to
+	}
+}
+
+func (d *draft) storyOfNode(lossNearby bool) []string {
+	var deeds []string
+	for i, e := range d.causes {
+		deed := map[Reason]string{Died: "died", Silent: "stopped answering", Restarted: "restarted", Joined: "joined the cluster"}[e.Reason]
+		switch {
+		case e.Reason == Died, e.Reason == Silent:
+			d.raise(Critical)
+		case e.Reason == Restarted:
+			d.raise(Warning)
+		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends):
+			continue
+		case deed == "" && e.Kind == NodeUp:
+			deed = "started"
+		case deed == "":
+			deed = strings.TrimPrefix(e.Text, e.Node+" ")
+		}
+		deeds = append(deeds, deed)
+	}
+	effects, last := d.effects(), d.causes[len(d.causes)-1]
+	switch {
+	case lossNearby, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
+	case d.queues(QueueDown) > 0: // the node's disk and its transient messages decide that
+		effects = append(effects, "no loss is known")
+	default:
+		effects = append(effects, "nothing was lost")
+	}
+	story := []string{d.Node + " " + strings.Join(slices.Compact(deeds), ", then "), strings.Join(effects, ", ")}
+	switch {
+	case d.Ended == 0:
+		story = append(story, "it is not back in service")
+	case len(d.causes) > 1 && last.Reason != Removed:
+		story = append(story, "it was back after "+d.length())
+	}
+	return story
+}
+
+func (d *draft) storyOfCondition() []string {
+	first := d.causes[0]
+	if first.Reason != Ends {
+		d.raise(map[Kind]Severity{Alarm: Critical, Pause: Critical, Bridge: Warning}[d.Kind])
+	}
+	story := []string{first.Text, d.repeats(Begins)}
+	if d.Ended > d.Time {
+		story = append(story, "it ended after "+d.length())
+	}
+	return story
+}
+
+func (d *draft) repeats(reason Reason) string {
+	times := 0
+	for _, e := range d.causes {
+		if e.Reason == reason {
+			times++
+		}
+	}
+	if times < 2 {
+		return ""
+	}
+	return fmt.Sprintf("this happened %d times", times)
+}
+
+func (d *draft) length() string {
+	switch took := time.Duration(d.Ended-d.Time) * time.Millisecond; {
+	case took < 2*time.Minute:
+		return count(max(1, int(took.Round(time.Second).Seconds())), "second", "seconds")
+	case took < 2*time.Hour:
+		return count(int(took.Round(time.Minute).Minutes()), "minute", "minutes")
+	default:
+		return count(int(took.Round(time.Hour).Hours()), "hour", "hours")
+	}
+}
+
+// effects says what became of queues, and raises the severity by it.
+func (d *draft) effects() (clauses []string) {
+	for _, effect := range []struct {
+		kind      Kind
+		one, many string
+		severity  Severity
+	}{
+		{Promotion, "moved", "moved", d.Severity},
+		{QueueDown, "went down", "went down", Critical},
+		{QueueUp, "came back", "came back", d.Severity},
+		{QueueDeleted, "was deleted with its messages", "were deleted with their messages", Critical},
+		{Loss, "lost messages or may have", "lost messages or may have", Critical},
+		{MirrorDropped, "lost a mirror", "lost a mirror", Warning},
+	} {
+		n := d.queues(effect.kind)
+		if n == 0 || effect.kind == MirrorDropped && len(d.causes) > 0 {
+			continue
+		}
+		d.raise(effect.severity)
+		if len(clauses) == 0 {
+			effect.one, effect.many = "queue "+effect.one, "queues "+effect.many
+		}
+		clauses = append(clauses, count(n, effect.one, effect.many))
+	}
+	return clauses
+}
+
+// queues counts those that have an event of a kind.
+func (d *draft) queues(kind Kind) (n int) {
+	named := map[[2]string]bool{}
+	for _, e := range d.Events {
+		switch {
+		case e.Kind != kind:
+		case e.Queue == "":
+			n += max(e.Queues, 1)
+		default:
+			named[[2]string{e.VHost, e.Queue}] = true
+		}
+	}
+	return n + len(named)
+}

@@ -1,0 +1,51 @@
+package management
+
+import (
+	"slices"
+
+	"warren/ctl/history"
+	"warren/ctl/past"
+)
+
+// mostDetails is how many events of one incident an answer has.
+const mostDetails = 100
+
+type incident struct {
+	Time     string           `json:"time"`
+	Ended    *string          `json:"ended"`
+	Kind     history.Kind     `json:"kind"`
+	Node     string           `json:"node"`
+	Severity history.Severity `json:"severity"`
+	Text     string           `json:"text"`
+	Events   []event          `json:"events"` // oldest first
+	Omitted  int              `json:"events_omitted"`
+}
+
+// listIncidents groups all events before it selects, since an incident that is cut in two would be told wrongly.
+func (r *request) listIncidents() (any, error) {
+	q, err := r.eventQuery()
+	if err != nil {
+		return nil, err
+	}
+	events, err := r.events(history.Query{VHosts: q.VHosts, Limit: 2 * past.MostEvents})
+	out := []incident{}
+	for _, i := range history.Incidents(events) {
+		concerns := func(e history.Event) bool {
+			return (len(q.Kinds) == 0 || slices.Contains(q.Kinds, e.Kind)) && (q.Queue == "" || q.Queue == e.Queue)
+		}
+		if len(out) < q.Limit && i.Time >= q.Since && (q.Until == 0 || i.Time < q.Until) && slices.ContainsFunc(i.Events, concerns) {
+			out = append(out, describeIncident(i))
+		}
+	}
+	return list[incident]{all: out}, err
+}
+
+func describeIncident(i history.Incident) incident {
+	out := incident{Time: eventTime(i.Time), Kind: i.Kind, Node: i.Node, Severity: i.Severity, Text: i.Text}
+	if i.Ended != 0 {
+		out.Ended = new(eventTime(i.Ended))
+	}
+	shown := i.Details(mostDetails)
+	out.Events, out.Omitted = describeEvents(shown), len(i.Events)-len(shown)
+	return out
+}

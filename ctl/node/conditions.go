@@ -1,0 +1,94 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/doctor"
+	"warren/ctl/history"
+	"warren/dataplane/broker/bridge"
+)
+
+const (
+	conditionInterval = time.Second
+	// bridgePatience keeps a shovel or link that reconnects at once out of the history.
+	bridgePatience = 10 * time.Second
+)
+
+// followConditions adds to the history what only this node knows: its pauses, and the failures of its shovels and links.
+func (a *adapter) followConditions() {
+	paused, bridges := false, map[bridgeName]bridgeState{}
+	tick := time.NewTicker(conditionInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			paused = a.notePause(paused)
+			bridges = a.noteBridges(bridges)
+		case <-a.web.ctx.Done():
+			return
+		}
+	}
+}
+
+func (a *adapter) notePause(was bool) (paused bool) {
+	why := a.n.Paused()
+	if paused = why != "" && a.n.CaughtUp(); paused == was {
+		return paused
+	}
+	e := history.Event{Time: history.Now(), Kind: history.Pause, Node: a.cfg.Node}
+	e.Reason, e.Text = history.Ends, a.cfg.Node+" is not paused any more"
+	if paused {
+		e.Reason, e.Text = history.Begins, fmt.Sprintf("%s paused, and served no clients: %s", a.cfg.Node, why)
+		if silent := a.n.Silent(); len(silent) > 0 {
+			e.Text += "; it did not hear " + strings.Join(silent, ", ")
+		}
+	}
+	a.web.past.Events.Add(e)
+	return paused
+}
+
+type bridgeName struct{ vhost, subject string }
+
+type bridgeState struct {
+	failing int64 // since when, in Unix milliseconds; 0: it runs
+	noted   bool  // the history has the failure
+}
+
+// noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
+// another node than the one where it began.
+func (a *adapter) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
+	now, states := history.Now(), map[bridgeName]bridgeState{}
+	note := func(vhost, subject, state, failure string) {
+		name := bridgeName{vhost, subject}
+		s, known := before[name]
+		e := history.Event{Time: now, Kind: history.Bridge, Node: a.cfg.Node, VHost: vhost, Subject: subject}
+		switch {
+		case failure == "" && state != bridge.Running:
+			return
+		case failure == "":
+			if (!known || s.failing != 0) && a.web.past.Events.Lasts(e) {
+				e.Reason, e.Text = history.Ends, subject+" runs again"
+				a.web.past.Events.Add(e)
+			}
+			s = bridgeState{}
+		case s.failing == 0:
+			s.failing = now
+		case !s.noted && now-s.failing >= bridgePatience.Milliseconds():
+			if s.noted = true; !a.web.past.Events.Lasts(e) {
+				e.Time, e.Reason, e.Text = s.failing, history.Begins, subject+" failed: "+failure
+				a.web.past.Events.Add(e)
+			}
+		}
+		states[name] = s
+	}
+	for _, s := range a.shovels() {
+		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s))
+	}
+	for _, l := range a.federationLinks() {
+		subject := fmt.Sprintf("the federation link from '%s' to %s '%s'", l.Upstream, l.Type, l.Queue+l.Exchange)
+		note(l.VHost, subject, l.Status, doctor.LinkFailure(l))
+	}
+	return states
+}

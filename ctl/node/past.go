@@ -1,0 +1,78 @@
+package node
+
+import (
+	"errors"
+	"io/fs"
+	"time"
+
+	"warren/ctl/past"
+	"warren/dataplane/broker/alarms"
+	"warren/metadata/state"
+)
+
+const (
+	// fetchDelay gives the other nodes time to finish a round.
+	fetchDelay = 500 * time.Millisecond
+	// The past is stored every saveInterval, and so much less often that no more than saveRate bytes a second are written.
+	saveInterval = 30 * time.Second
+	saveRate     = 256 << 10
+)
+
+// keepsPast says whether the nodes copy and store their samples and events.
+func (a *adapter) keepsPast() (enabled bool) {
+	a.n.View(func(s *state.State) { enabled = s.FeatureEnabled(state.FeatureRelease3) })
+	return enabled
+}
+
+// fetchPast copies what the other nodes have recorded, after each round. A witness is too small a machine for that.
+func (a *adapter) fetchPast() {
+	for !a.cfg.Config.Witness && a.awaitRound(fetchDelay) {
+		var nodes []*state.Node
+		if a.n.CaughtUp() && a.keepsPast() {
+			a.n.View(func(s *state.State) { nodes = s.Nodes() })
+		}
+		for _, n := range nodes {
+			if n.Name == a.cfg.Node || !a.n.Hears(n.Name) {
+				continue
+			}
+			if err := a.web.past.Fetch(a.web.ctx, n.Name, a.peer(n.Name)); err != nil {
+				a.cfg.Log.Debug("could not copy a peer's history; the next round tries again", "peer", n.Name, "error", err)
+			}
+		}
+	}
+}
+
+// storePast reads the stored past, and then stores it again and again, the last time when the node ends.
+func (a *adapter) storePast() {
+	for !a.keepsPast() || !a.openPast() {
+		select {
+		case <-time.After(time.Second):
+		case <-a.web.ctx.Done():
+			return
+		}
+	}
+	for failed := false; a.web.ctx.Err() == nil; {
+		select {
+		case <-time.After(saveInterval + time.Duration(a.web.past.Series.Bytes()/saveRate)*time.Second):
+		case <-a.web.ctx.Done():
+		}
+		if a.n.Alarms.Own()&alarms.Disk != 0 && a.web.past.Series.Bytes() > saveRate { // messages need what is left
+			continue
+		}
+		err := a.web.past.Save(a.cfg.Machine.Files(), a.cfg.DataDir)
+		if err != nil && !failed && !errors.Is(err, fs.ErrNotExist) {
+			a.cfg.Log.Warn("could not store charts and events; after a restart they come from the other nodes", "error", err)
+		}
+		failed = err != nil
+	}
+}
+
+// openPast is false if it has to be tried again.
+func (a *adapter) openPast() bool {
+	err := a.web.past.Open(a.cfg.Machine.Files(), a.cfg.DataDir)
+	if errors.Is(err, past.ErrUnreadable) {
+		a.cfg.Log.Warn("stored charts and events are not used; they come from the other nodes", "error", err)
+		return true
+	}
+	return err == nil
+}

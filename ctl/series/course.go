@@ -1,0 +1,183 @@
+package series
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+)
+
+// Tier says how far apart samples are and for how long they are kept.
+type Tier struct{ Step, Keep time.Duration }
+
+// Tiers returns those of every Store, the finest first.
+func Tiers() []Tier {
+	return []Tier{{roundTime, 10 * time.Minute}, {time.Minute, time.Hour}, {5 * time.Minute, keepFor}}
+}
+
+const (
+	roundTime = 5 * time.Second
+	keepFor   = 24 * time.Hour
+)
+
+// round is a time, counted in steps of the finest tier.
+type round = int64
+
+func roundAt(millis int64) round     { return millis / roundTime.Milliseconds() }
+func roundsIn(d time.Duration) round { return int64(d / roundTime) }
+
+// course is the figures of one object in one part. Its log has an entry for each round in which they changed: the rounds
+// since the entry before, a bit for each figure that changed, and by how much; all are varints. The first figure is 1
+// while the part's node measures the object.
+type course struct {
+	log      []byte
+	last     []int64 // the figures of the newest entry
+	latest   round   // of the newest entry
+	previous round   // of the entry before it; 0: there is none
+	thinned  round
+
+	// Only in the store's own part:
+	added   round
+	offsets []int64 // what counters had reached before they began anew
+}
+
+// mostFigures is how many bits an entry has for figures.
+const mostFigures = 64
+
+func at(figures []int64, i int) int64 {
+	if i < len(figures) {
+		return figures[i]
+	}
+	return 0
+}
+
+// note appends an entry, unless it is old or says nothing new.
+func (c *course) note(when round, figures []int64) {
+	var changed uint64
+	length := min(max(len(c.last), len(figures)), mostFigures)
+	for i := range length {
+		if at(c.last, i) != at(figures, i) {
+			changed |= 1 << i
+		}
+	}
+	if when <= c.latest || changed == 0 && len(c.log) > 0 {
+		return
+	}
+	c.log = binary.AppendUvarint(c.log, uint64(when-c.latest))
+	c.log = binary.AppendUvarint(c.log, changed)
+	c.last = append(c.last, make([]int64, length-len(c.last))...)
+	for i := range c.last {
+		if n := at(figures, i); n != c.last[i] {
+			c.log = binary.AppendVarint(c.log, n-c.last[i])
+			c.last[i] = n
+		}
+	}
+	c.previous, c.latest = c.latest, when
+}
+
+var errBadLog = errors.New("the samples of an object are malformed")
+
+// reader walks a log. Its figures are those of the entry at when, and are overwritten by the next one.
+type reader struct {
+	log     []byte
+	when    round
+	figures []int64
+	err     error
+}
+
+// peek is the round of the next entry.
+func (r *reader) peek() (when round, ok bool) {
+	if len(r.log) == 0 {
+		return 0, false
+	}
+	rounds, size := binary.Uvarint(r.log)
+	if size <= 0 {
+		return 0, r.fail()
+	}
+	return r.when + int64(rounds), true
+}
+
+func (r *reader) next() bool {
+	when, ok := r.peek()
+	if !ok {
+		return false
+	}
+	_, size := binary.Uvarint(r.log)
+	changed, more := binary.Uvarint(r.log[size:])
+	if more <= 0 {
+		return r.fail()
+	}
+	r.when, r.log = when, r.log[size+more:]
+	for i := 0; changed != 0; i, changed = i+1, changed>>1 {
+		if len(r.figures) <= i {
+			r.figures = append(r.figures, 0)
+		}
+		if changed&1 == 0 {
+			continue
+		}
+		by, size := binary.Varint(r.log)
+		if size <= 0 {
+			return r.fail()
+		}
+		r.figures[i] += by
+		r.log = r.log[size:]
+	}
+	return true
+}
+
+func (r *reader) fail() bool {
+	r.log, r.err = nil, errBadLog
+	return false
+}
+
+// advance reads up to the entry that holds in a round, and reports whether there is one.
+func (r *reader) advance(to round) bool {
+	for when, ok := r.peek(); ok && when <= to; when, ok = r.peek() {
+		r.next()
+	}
+	return r.when != 0
+}
+
+// since is a log of the entries after a round.
+func (c *course) since(known round) []byte {
+	var news course
+	if c.previous <= known {
+		news.note(c.latest, c.last)
+		return news.log
+	}
+	for r := (reader{log: c.log}); r.next(); {
+		if r.when > known {
+			news.note(r.when, r.figures)
+		}
+	}
+	return news.log
+}
+
+// thin keeps the last entry of each step of the tier that an entry's age puts it in. The figures at the multiples of
+// that step stay what they were.
+func (c *course) thin(now round) {
+	var kept course
+	for r := (reader{log: c.log}); r.next(); {
+		if next, more := r.peek(); !more || next > endOfStep(r.when, now) {
+			kept.note(r.when, r.figures)
+		}
+	}
+	c.log, c.latest, c.previous, c.thinned = slices.Clone(kept.log), kept.latest, kept.previous, now
+}
+
+// endOfStep is the first round from when on that is read exactly.
+func endOfStep(when, now round) round {
+	for _, t := range Tiers() {
+		if step := roundsIn(t.Step); now-when <= roundsIn(t.Keep)+step {
+			return (when + step - 1) / step * step
+		}
+	}
+	return now - roundsIn(keepFor+Tiers()[len(Tiers())-1].Step)
+}
+
+// entryBytes is what a course takes beside its log, its figures and its name.
+const entryBytes = 200
+
+func (c *course) size(k Key) int {
+	return entryBytes + len(k.VHost) + len(k.Name) + cap(c.log) + 8*(cap(c.last)+cap(c.offsets))
+}

@@ -95,9 +95,10 @@ func TestPrometheus(t *testing.T) {
 	p := startPrometheus(t, c)
 	cluster.Eventually(t, hang, "the adoption is scraped", func() bool { return p.query("warren_adoption_failing") == 1 })
 	cluster.Eventually(t, hang, "all nodes are scraped twice", func() bool { return p.query(`count_over_time(up[10m]) >= 2 and up == 1`) == 3 })
+	cluster.Eventually(t, hang, "only the missing backup is noticed", func() bool { return p.query("ALERTS") == 1 })
 	var rules struct {
 		Groups []struct {
-			Rules []struct{ Name, Query, Health, LastError, State string }
+			Rules []struct{ Name, Type, Query, Health, LastError, State string }
 		}
 	}
 	cluster.Eventually(t, hang, "all rules were evaluated", func() bool {
@@ -112,8 +113,14 @@ func TestPrometheus(t *testing.T) {
 		return true
 	})
 	expressions := dashboardExpressions(t)
+	for _, e := range expressions {
+		if p.query(e) == 0 || p.query(strings.ReplaceAll(e, `"local"`, `"other"`)) > 0 {
+			t.Errorf("the dashboard's %s has no series, or has them for another cluster", e)
+		}
+	}
 	for _, r := range rules.Groups[0].Rules {
-		if r.Health != "ok" || r.State != "inactive" {
+		quiet := r.Type == "recording" || r.State == "inactive" || r.Name == "WarrenNoBackup" // which waits for a day
+		if r.Health != "ok" || !quiet {
 			t.Errorf("%s is %s, %s on a healthy cluster: %s", r.Name, r.Health, r.State, r.LastError)
 		}
 		expressions = append(expressions, r.Query)
@@ -121,7 +128,8 @@ func TestPrometheus(t *testing.T) {
 	for _, e := range expressions {
 		p.query(e) // which says if it is not valid
 		for _, name := range regexp.MustCompile(`\b(warren|rabbitmq)_[a-z_]+`).FindAllString(e, -1) {
-			if p.query(name) == 0 {
+			isLabel := strings.HasPrefix(name, "rabbitmq_cluster") || name == "rabbitmq_node" || name == "rabbitmq_endpoint"
+			if !isLabel && name != "warren_certificate_expiry_timestamp_seconds" && p.query(name) == 0 { // these nodes have no certificate
 				t.Errorf("%s: there is no %s", e, name)
 			}
 		}
@@ -144,7 +152,7 @@ func dashboardExpressions(t *testing.T) (all []string) {
 	}
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			all = append(all, strings.ReplaceAll(target.Expr, "$__rate_interval", "1m"))
+			all = append(all, strings.NewReplacer("$__rate_interval", "1m", "$cluster", "local").Replace(target.Expr))
 		}
 	}
 	return all

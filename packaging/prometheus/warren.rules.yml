@@ -1,34 +1,129 @@
 # Alerts for a Warren cluster. Load them with rule_files in prometheus.yml; all nodes are scraped on port 15692.
+# Each runbook_url is a page of the manual: put the address of your copy in front of it.
 groups:
   - name: warren
     rules:
+      # One Prometheus may scrape several clusters, and RabbitMQ too. These rules give the series of Warren's nodes their clusters' labels.
+      - record: warren:node:info
+        expr: >-
+          max without (rabbitmq_endpoint, rabbitmq_node) (rabbitmq_identity_info)
+          and ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) warren_metadata_leader
+      - record: warren:node:leader
+        expr: >-
+          sum without (queue, vhost) (warren_metadata_leader)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:members
+        expr: >-
+          sum without (queue, vhost) (warren_cluster_nodes)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:configured
+        expr: >-
+          sum without (queue, vhost) (warren_cluster_nodes_configured)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:queues_down
+        expr: >-
+          sum without (queue, vhost) (warren_queues_down)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:queues_mirrored
+        expr: >-
+          sum without (queue, vhost) (warren_queues_mirrored)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:queues_short_of_copies
+        expr: >-
+          sum without (queue, vhost) (warren_queues_short_of_copies)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:syncs_running
+        expr: >-
+          sum without (queue, vhost) (warren_syncs_running)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:last_backup
+        expr: >-
+          sum without (queue, vhost) (warren_backup_last_success_timestamp_seconds)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:cluster:nodes_scraped
+        expr: count by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:info)
+
       - alert: WarrenNodeDown
-        expr: up == 0 and on (instance, job) last_over_time(rabbitmq_identity_info[1d])
+        expr: >-
+          up == 0 and on (instance, job, namespace) last_over_time(warren_metadata_leader[1d])
+          or up{instance=~".*:1569[12]"} == 0 and on (job, namespace) warren:node:info
+          or up{job=~"(?i).*warren.*"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           todo: Start the node. If it runs, look at its log and at "rabbitmqctl cluster_status" of another node.
+          runbook_url: docs/troubleshooting.md#node_down
       - alert: WarrenNoMajority
-        expr: max(warren_metadata_leader) == 0
+        expr: warren:cluster:nodes_scraped unless on (rabbitmq_cluster_permanent_id) warren:node:leader == 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: The cluster has no majority and serves no clients
+          summary: Cluster {{ $labels.rabbitmq_cluster }} has no majority and serves no clients
           todo: Bring nodes back until more than half of them run. If they are lost for good, see "warren recover" in docs/operations.md.
+          runbook_url: docs/troubleshooting.md#no_majority
+      - alert: WarrenNodeMissing
+        expr: >-
+          max by (rabbitmq_cluster_permanent_id) (warren:node:members > warren:node:configured or warren:node:configured or warren:node:members)
+          > on (rabbitmq_cluster_permanent_id) group_right
+          warren:cluster:nodes_scraped * 0 + on (rabbitmq_cluster_permanent_id) group_left sum by (rabbitmq_cluster_permanent_id) (warren:cluster:nodes_scraped)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.rabbitmq_cluster }} should have {{ $value }} nodes, and Prometheus gets the metrics of fewer
+          todo: Start the node, or add it to the targets. If it has left the cluster, take it out of the list of peers in the configuration.
+          runbook_url: docs/troubleshooting.md#node_down
+      - alert: WarrenClusterGone
+        expr: >-
+          last_over_time(warren:cluster:nodes_scraped{rabbitmq_cluster_permanent_id!=""}[6h])
+          unless on (rabbitmq_cluster_permanent_id) warren:cluster:nodes_scraped
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus gets no metrics of cluster {{ $labels.rabbitmq_cluster }}
+          todo: Start the nodes, or mend the targets. For a cluster that was replaced, the alert ends after six hours.
+          runbook_url: docs/troubleshooting.md#node_unavailable
+      - alert: WarrenNoMetrics
+        expr: absent(warren_metadata_leader)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus gets the metrics of no node of Warren
+          todo: Start the nodes, and have Prometheus scrape /metrics on their port 15692.
+          runbook_url: docs/monitoring.md#what-to-alert-on
+      - alert: WarrenNodePaused
+        expr: warren_paused == 1 or warren_metadata_stale == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no majority and serves no clients, and its other metrics are missing or old"
+          todo: '"warren doctor" on that node says whom it does not hear.'
+          runbook_url: docs/troubleshooting.md#node_paused
+      - alert: WarrenLongMaintenance
+        expr: warren_maintenance == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been in maintenance for over an hour"
+          todo: Finish the work on the node, and restart it or run "rabbitmq-upgrade revive".
+          runbook_url: docs/troubleshooting.md#node_maintenance
       - alert: WarrenQueueDown
-        expr: sum(warren_queues_down) > 0
+        expr: sum by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_down) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} queues have no master"
+          summary: "{{ $value }} queues of {{ $labels.rabbitmq_cluster }} have no master"
           todo: Start the node that had the master or a synchronised mirror. "warren ctl why QUEUE" names it, and says what "warren ctl promote" would lose.
+          runbook_url: docs/troubleshooting.md#queues_down
       - alert: WarrenMessagesLost
-        expr: increase(warren_messages_lost_total[1h]) > 0 or increase(warren_lossy_promotions_total[1h]) > 0
+        expr: >-
+          increase(warren_messages_lost_total[1h]) > 0 or increase(warren_lossy_promotions_total[1h]) > 0
+          or warren_messages_lost_total > 0 and rabbitmq_erlang_uptime_seconds < 3600
         labels: {severity: critical}
         annotations:
           summary: Messages were lost on {{ $labels.instance }}, or may be, when a mirror that was not synchronised became master
           todo: '"rabbitmqctl list_queues name messages_lost" names the queues; "warren ctl salvage" on the old master finds what it had set aside.'
+          runbook_url: docs/troubleshooting.md#messages_lost
       - alert: WarrenQueuesAtRisk
         expr: warren_queues_at_risk > 0
         for: 10m
@@ -36,6 +131,7 @@ groups:
         annotations:
           summary: "{{ $value }} mirrored queues would lose messages if {{ $labels.instance }} went down now"
           todo: Do not stop this node. Start the nodes of the mirrors, or have them synchronised with "rabbitmqctl sync_queue QUEUE".
+          runbook_url: docs/troubleshooting.md#queues_one_disk
       - alert: WarrenConfirmsOnOneDisk
         expr: warren_queues_on_one_disk > 0
         for: 2m
@@ -43,6 +139,7 @@ groups:
         annotations:
           summary: "{{ $value }} mirrored queues confirm messages that only the disk of {{ $labels.instance }} has"
           todo: Start the nodes of the mirrors. To refuse publishes in this state, set ha-min-in-sync to 2 in the queues' policy.
+          runbook_url: docs/troubleshooting.md#queues_one_disk
       - alert: WarrenQueuesNotConfirming
         expr: warren_queues_not_confirming > 0
         for: 1m
@@ -50,13 +147,17 @@ groups:
         annotations:
           summary: "{{ $value }} queues on {{ $labels.instance }} hold back or refuse publishes, because too few copies are synchronised"
           todo: '"rabbitmqctl list_queues name confirms" names the queues. Start the nodes of their other copies.'
+          runbook_url: docs/troubleshooting.md#queues_not_confirming
       - alert: WarrenTooFewCopies
-        expr: sum(warren_queues_short_of_copies) > 0 and sum(warren_syncs_running) == 0
+        expr: >-
+          sum by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_short_of_copies) > 0
+          unless on (rabbitmq_cluster_permanent_id) warren:node:syncs_running > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} queues have fewer synchronised copies than their policies ask for, and nothing is being copied"
+          summary: "{{ $value }} queues of {{ $labels.rabbitmq_cluster }} have fewer synchronised copies than their policies ask for, and nothing is being copied"
           todo: Start the nodes that are down. "rabbitmqctl sync_queue QUEUE" copies what mirrors lack; ha-sync-mode automatic does it always.
+          runbook_url: docs/troubleshooting.md#queues_short_of_copies
       - alert: WarrenSlowMirror
         expr: warren_mirror_window_ratio > 0.8
         for: 2m
@@ -64,13 +165,17 @@ groups:
         annotations:
           summary: A mirror of a queue on {{ $labels.instance }} is so far behind that publishers have to wait for it
           todo: '"warren ctl ring QUEUE" shows the slow mirror; look at the disk and the network of its node.'
+          runbook_url: docs/operations.md#silent-and-slow-nodes
       - alert: WarrenMastersLopsided
-        expr: max(warren_queues_mirrored) > 2 * avg(warren_queues_mirrored) + 10
+        expr: >-
+          max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_mirrored)
+          > 2 * avg by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_mirrored) + 10
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: One node has far more masters than the others
+          summary: One node of {{ $labels.rabbitmq_cluster }} has far more masters than the others
           todo: Spread them with "rabbitmq-queues rebalance all".
+          runbook_url: docs/operations.md#zones-and-balance
       - alert: WarrenBridgeDown
         expr: warren_bridge_running == 0
         for: 5m
@@ -78,6 +183,7 @@ groups:
         annotations:
           summary: "The {{ $labels.kind }} {{ $labels.name }} in vhost {{ $labels.vhost }} moves no messages"
           todo: '"rabbitmqctl shovel_status" or "federation_status" on {{ $labels.instance }} says why.'
+          runbook_url: docs/troubleshooting.md#shovels_failing
       - alert: WarrenAdoptionFailing
         expr: warren_adoption_failing == 1
         for: 2m
@@ -85,6 +191,7 @@ groups:
         annotations:
           summary: Messages of vhost {{ $labels.vhost }} cannot be moved between the old cluster and Warren
           todo: '"warren adopt status" says why.'
+          runbook_url: docs/moving.md
       - alert: WarrenAdoptionRefusesClients
         expr: warren_adoption_refusing_clients == 1
         for: 1m
@@ -92,6 +199,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses the clients of vhost {{ $labels.vhost }}: it cannot reach the old cluster"
           todo: Bring the old cluster back, name its nodes with "warren adopt start", or switch with --force.
+          runbook_url: docs/troubleshooting.md#adoption_refusing
       - alert: WarrenRefusesClients
         expr: warren_refusing_clients == 1
         for: 1m
@@ -99,30 +207,51 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} turns new clients away"
           todo: '"warren doctor" says which limit is reached.'
+          runbook_url: docs/troubleshooting.md#clients_refused
       - alert: WarrenMemoryAlarm
-        expr: rabbitmq_alarms_memory_used_watermark == 1
+        expr: rabbitmq_alarms_memory_used_watermark == 1 and warren_metadata_leader
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is short of memory: publishers are blocked on all nodes"
           todo: Let consumers catch up, or raise vm_memory_high_watermark.
+          runbook_url: docs/troubleshooting.md#alarm
       - alert: WarrenDiskAlarm
-        expr: rabbitmq_alarms_free_disk_space_watermark == 1
+        expr: rabbitmq_alarms_free_disk_space_watermark == 1 and warren_metadata_leader
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is short of disk space: publishers are blocked on all nodes"
           todo: Free disk space, or let consumers catch up.
+          runbook_url: docs/troubleshooting.md#alarm
       - alert: WarrenBackupOld
-        expr: time() - max(warren_backup_last_success_timestamp_seconds > 0) > 26 * 3600
+        expr: time() - max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:last_backup > 0) > 26 * 3600
         labels: {severity: warning}
         annotations:
-          summary: The last complete backup is {{ $value | humanizeDuration }} old
+          summary: The last complete backup of {{ $labels.rabbitmq_cluster }} is {{ $value | humanizeDuration }} old
           todo: Run "warren backup create" and read its output. If backups have ended for good, remove this alert.
+          runbook_url: docs/troubleshooting.md#backup_old
+      - alert: WarrenNoBackup
+        expr: warren:cluster:nodes_scraped * 0 unless on (rabbitmq_cluster_permanent_id) warren:node:last_backup > 0
+        for: 26h
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.rabbitmq_cluster }} has never had a complete backup
+          todo: Run "warren backup create" and read its output. If the cluster needs no backups, silence this alert.
+          runbook_url: docs/troubleshooting.md#no_backup
+      - alert: WarrenCertificateExpires
+        expr: warren_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in {{ $labels.file }} on {{ $labels.instance }} expires within 14 days, or cannot be used"
+          todo: Replace the file. "warren doctor" names the certificate.
+          runbook_url: docs/troubleshooting.md#certificate
       - alert: WarrenFileDescriptors
-        expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_tcp_sockets
+        expr: rabbitmq_process_open_fds > 0.8 * rabbitmq_process_max_tcp_sockets and warren_metadata_leader
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} will soon refuse connections"
           todo: Raise the limit (LimitNOFILE in the systemd unit), or find the client that opens too many connections.
+          runbook_url: docs/troubleshooting.md#clients_refused

@@ -1,0 +1,162 @@
+//go:build ci
+
+package integration
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// scraped is the series of one node, by name, in promtool's notation for values. Empty values leave a series out.
+type scraped map[string]string
+
+const (
+	never, always = "0x54", "1x54"
+	// A test has a sample every half hour, and is judged after 27 hours.
+	lastHour = "0x52 1x2"
+)
+
+func healthyNode(leads bool) scraped {
+	s := scraped{
+		"up": always, "rabbitmq_identity_info": always, "warren_metadata_leader": never, "warren_bridge_running": always,
+		"warren_cluster_nodes": "2x54", "warren_cluster_nodes_configured": "2x54", "warren_queues_mirrored": "5x54",
+		"warren_backup_last_success_timestamp_seconds": "1+1800x54", "warren_certificate_expiry_timestamp_seconds": "9000000x54",
+		"rabbitmq_process_open_fds": "70x54", "rabbitmq_process_max_tcp_sockets": "100x54", "rabbitmq_erlang_uptime_seconds": "0+1800x54",
+	}
+	for name := range strings.FieldsSeq(`paused metadata_stale maintenance queues_down messages_lost_total lossy_promotions_total queues_at_risk
+		queues_on_one_disk queues_not_confirming queues_short_of_copies syncs_running mirror_window_ratio adoption_failing
+		adoption_refusing_clients refusing_clients`) {
+		s["warren_"+name] = never
+	}
+	s["rabbitmq_alarms_memory_used_watermark"], s["rabbitmq_alarms_free_disk_space_watermark"] = never, never
+	if leads {
+		s["warren_metadata_leader"] = always
+	}
+	return s
+}
+
+func (s scraped) with(changes scraped) scraped {
+	s = maps.Clone(s)
+	maps.Copy(s, changes)
+	return s
+}
+
+// ended ends all series an hour before the test is judged, as with a pod that is deleted.
+func (s scraped) ended() scraped {
+	gone := scraped{}
+	for name, values := range s {
+		gone[name] = strings.Replace(values, "x54", "x51 stale", 1)
+	}
+	return gone
+}
+
+func (s scraped) text(cluster string, node int) (text string) {
+	for name, values := range s {
+		labels := fmt.Sprintf(`job="mq", namespace=%q, instance="node-%d:15692"`, cluster, node)
+		if name == "rabbitmq_identity_info" {
+			labels += fmt.Sprintf(`, rabbitmq_cluster=%q, rabbitmq_cluster_permanent_id="id-%[1]s", rabbitmq_node="n%d"`, cluster, node)
+		}
+		if values != "" {
+			text += fmt.Sprintf("      - {series: '%s{%s}', values: '%s'}\n", name, labels, values)
+		}
+	}
+	return text
+}
+
+// troubles are the nodes of a cluster, by the alerts that they raise.
+func troubles() map[string][]scraped {
+	first, second := healthyNode(true), healthyNode(false)
+	one := func(name, values string) []scraped { return []scraped{first.with(scraped{name: values}), second} }
+	all := func(changes scraped) []scraped { return []scraped{first.with(changes), second.with(changes)} }
+	three := scraped{"warren_cluster_nodes_configured": "3x54"}
+	const backup = "warren_backup_last_success_timestamp_seconds"
+	return map[string][]scraped{
+		"":                              {first, second},
+		"NodeDown NodeMissing":          {first, second.ended().with(scraped{"up": "1x51 0x3"})},
+		"NodeDown NodeMissing unborn":   append(all(three), scraped{"up": never}),
+		"NodeMissing":                   all(three),
+		"ClusterGone":                   {first.ended(), second.ended()},
+		"NoMajority":                    one("warren_metadata_leader", "1x52 0x2"),
+		"NodePaused":                    one("warren_metadata_stale", lastHour),
+		"LongMaintenance":               one("warren_maintenance", always),
+		"QueueDown":                     one("warren_queues_down", lastHour),
+		"MessagesLost":                  one("warren_lossy_promotions_total", "0+1x54"),
+		"MessagesLost found at a start": all(scraped{"warren_messages_lost_total": always, "rabbitmq_erlang_uptime_seconds": "60x54"}),
+		"QueuesAtRisk":                  one("warren_queues_at_risk", lastHour),
+		"ConfirmsOnOneDisk":             one("warren_queues_on_one_disk", lastHour),
+		"QueuesNotConfirming":           one("warren_queues_not_confirming", lastHour),
+		"TooFewCopies":                  one("warren_queues_short_of_copies", always),
+		"copies are being filled":       {first.with(scraped{"warren_queues_short_of_copies": always}), second.with(scraped{"warren_syncs_running": always})},
+		"a short maintenance":           one("warren_maintenance", lastHour),
+		"SlowMirror":                    one("warren_mirror_window_ratio", lastHour),
+		"MastersLopsided":               append(one("warren_queues_mirrored", "99x54"), second),
+		"BridgeDown":                    one("warren_bridge_running", never),
+		"AdoptionFailing":               one("warren_adoption_failing", lastHour),
+		"AdoptionRefusesClients":        one("warren_adoption_refusing_clients", lastHour),
+		"RefusesClients":                one("warren_refusing_clients", lastHour),
+		"MemoryAlarm":                   one("rabbitmq_alarms_memory_used_watermark", lastHour),
+		"DiskAlarm":                     one("rabbitmq_alarms_free_disk_space_watermark", lastHour),
+		"BackupOld":                     all(scraped{backup: always}),
+		"NoBackup":                      all(scraped{backup: never}),
+		"NoBackup without a series":     all(scraped{backup: ""}),
+		"CertificateExpires":            one("warren_certificate_expiry_timestamp_seconds", "999000x54"),
+		"FileDescriptors":               one("rabbitmq_process_open_fds", "90x54"),
+		"a RabbitMQ":                    {{"up": always, "rabbitmq_identity_info": always, "rabbitmq_alarms_memory_used_watermark": always}},
+		"NoMetrics":                     nil,
+	}
+}
+
+// Each alert fires for its own cause and for no other, while a healthy cluster whose nodes have the same names is scraped too.
+func TestAlertRules(t *testing.T) {
+	t.Parallel()
+	path, err := filepath.Abs("../packaging/prometheus/warren.rules.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var alerts []string
+	for _, m := range regexp.MustCompile(`alert: Warren(\w+)`).FindAllSubmatch(rules, -1) {
+		alerts = append(alerts, string(m[1]))
+	}
+	untested := slices.Clone(alerts)
+	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 30m\ntests:\n", path)
+	for name, nodes := range troubles() {
+		tests += fmt.Sprintf("  - name: %q\n    interval: 30m\n    input_series:\n", name)
+		for i, n := range nodes {
+			tests += n.text("production", i)
+		}
+		if nodes != nil {
+			tests += healthyNode(true).text("staging", 0) + healthyNode(false).text("staging", 1)
+		}
+		var firing []string
+		for _, alert := range strings.Fields(name) {
+			if slices.Contains(alerts, alert) {
+				firing = append(firing, fmt.Sprintf(`{labels: '{alertname="Warren%s"}', value: 1}`, alert))
+				untested = slices.DeleteFunc(untested, func(a string) bool { return a == alert })
+			}
+		}
+		tests += "    promql_expr_test:\n" +
+			`      - {eval_time: 27h, expr: 'group by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [` + strings.Join(firing, ", ") + "]}\n" +
+			`      - {eval_time: 27h, expr: 'ALERTS{namespace="staging"} or ALERTS{rabbitmq_cluster="staging"}', exp_samples: []}` + "\n"
+	}
+	file := filepath.Join(t.TempDir(), "tests.yml")
+	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if said, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, said)
+	}
+	if links := strings.Count(string(rules), "runbook_url: docs/"); len(untested) > 0 || links != len(alerts) {
+		t.Errorf("%v never fire in this test, and %d of %d alerts link to their cure", untested, links, len(alerts))
+	}
+}

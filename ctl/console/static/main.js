@@ -1,11 +1,12 @@
 // The frame of the page: who is signed in, where one can go, and the screen of the present address.
 
 import * as api from './lib/api.js';
+import { chosen, remember } from './lib/choices.js';
 import { draw, h } from './lib/dom.js';
 import { compact } from './lib/format.js';
 import { answerTo, follow } from './lib/live.js';
 import { button, notice } from './lib/parts.js';
-import { freshness, route, summary, summarySeconds, to } from './lib/view.js';
+import { amend, freshness, route, summary, summarySeconds, to } from './lib/view.js';
 import { screens } from './screens.js';
 
 const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'currentColor', 'stroke-width': 2, 'aria-hidden': 'true' },
@@ -19,14 +20,16 @@ const refusals = {
 };
 
 const freshnessSeconds = 2;
+const vhosts = 'vhosts?columns=name';
 
 class App extends HTMLElement {
   // What stands beside the names of the screens, and below them.
   #summary = {
-    asks: new Map([[summary, summarySeconds], [freshness, freshnessSeconds]]), lost() {},
+    asks: new Map([[summary, summarySeconds], [freshness, freshnessSeconds], [vhosts, summarySeconds]]), lost() {},
     heard: (fresh) => {
       const news = (path) => fresh.has(path) && answerTo(path).status < 400 && answerTo(path).answer;
-      if (!news(summary) && !news(freshness)) return;
+      if (!news(summary) && !news(freshness) && !news(vhosts)) return;
+      if (news(vhosts)) this.vhosts = news(vhosts).map((v) => v.name);
       this.overview = news(summary) || this.overview;
       this.knowledge = news(freshness) || this.knowledge;
       this.paint();
@@ -34,7 +37,7 @@ class App extends HTMLElement {
   };
 
   connectedCallback() {
-    api.onSignedOut(() => { this.user = null; this.paint(); });
+    api.onSignedOut(() => { remember('vhost', ''); this.user = null; this.paint(); });
     addEventListener('hashchange', () => { this.menu = false; this.paint(); });
     this.start();
   }
@@ -58,7 +61,9 @@ class App extends HTMLElement {
     const title = screen.title(path);
     document.title = `${title} · ${this.overview?.cluster_name ?? 'Warren'}`;
     // The key makes a new screen of another path; the same path with another query stays.
-    const at = JSON.stringify({ path, query });
+    if (query.range ?? query.span) remember('range', query.range ?? query.span);
+    if (query.vhost && path.length === 1 && ['queues', 'exchanges'].includes(path[0])) remember('vhost', query.vhost);
+    const at = JSON.stringify({ path, query, vhost: chosen('vhost') });
     if (this.shown !== at) {
       this.shown = at;
       this.where = { path, query, user: this.user };
@@ -76,9 +81,19 @@ class App extends HTMLElement {
     return h('div', { key: 'side', class: `side ${this.menu ? 'open' : ''}` },
       h('header', {}, h('a', { class: 'brand', href: '#/' }, logo(), 'Warren'),
         button('Menu', () => { this.menu = !this.menu; this.paint(); }, 'menu', { 'aria-expanded': String(!!this.menu) })),
-      h('nav', { 'aria-label': 'Screens' }, [...groups].map(([group, entries]) => h('div', {}, h('h2', {}, group), entries.map(entry)))),
-      h('footer', {}, this.overview && [h('strong', {}, this.overview.cluster_name), h('br'), `by ${this.overview.node}`, h('br')],
+      this.vhostChoice(),
+      h('nav', { key: 'screens', 'aria-label': 'Screens' }, [...groups].map(([group, entries]) => h('div', {}, h('h2', {}, group), entries.map(entry)))),
+      h('footer', {}, this.overview && [h('strong', {}, this.overview.cluster_name), h('br'), `Warren ${this.overview.warren_version} on ${this.overview.node}`, h('br')],
         this.user.name, ' · ', h('a', { href: '#/', onclick: () => api.signOut() }, 'Sign out'), ' · ', h('a', { href: 'api/index.html' }, 'HTTP API')));
+  }
+
+  // vhostChoice keeps all screens to one virtual host. One that was deleted stays in it while it is chosen, so that it can be left.
+  vhostChoice() {
+    const now = chosen('vhost') ?? '';
+    const names = [...new Set([...this.vhosts ?? [], now].filter(Boolean))];
+    const onchange = ({ target }) => { remember('vhost', target.value); amend({ vhost: '', page: '' }, true); };
+    return (names.length > 1 || now) && h('select', { key: 'vhost', 'aria-label': 'Virtual host', value: now, onchange },
+      h('option', { value: '' }, 'All virtual hosts'), names.map((name) => h('option', { value: name }, name)));
   }
 
   signIn() {

@@ -1,9 +1,11 @@
 // ListView is a screen with one long list, which the server filters, sorts and cuts into pages. The address has all of it.
 
 import * as api from './api.js';
+import { chosen, inVHost, remember } from './choices.js';
+import { check, dialog } from './dialog.js';
 import { h } from './dom.js';
 import { count, plural } from './format.js';
-import { button, head, panel, table } from './parts.js';
+import { button, empty, head, panel, table } from './parts.js';
 import { nothingFound, searchField } from './search.js';
 import { View, amend } from './view.js';
 
@@ -12,7 +14,7 @@ const pageSize = 100;
 export class ListView extends View {
   // A list has: title, word (of one row), from(where) (the path in the API), fields (columns that it needs of the API), columns(data),
   // key(row), first (the order if the address has none: {by, down}), nothing (what is shown if there are no rows at all), beside(where) (what
-  // else it asks for).
+  // else it asks for), choosable (whether the user may choose its columns, of which the optional ones are hidden at first).
   asks(where) {
     const { name, regex, page = 1, sort = this.first?.by, down = this.first?.down ? 'true' : '' } = where.query;
     return {
@@ -34,8 +36,8 @@ export class ListView extends View {
     const sorted = { by: query.sort ?? this.first?.by, down: query.sort ? query.down === 'true' : !!this.first?.down };
     const onSort = (by, down) => amend({ sort: by, down: down ? 'true' : '', page: '' });
     const body = data.items.length > 0
-      ? table(this.columns(data), data.items, { key: this.key, sorted, onSort, label: this.title })
-      : query.name ? nothingFound(this.word, query) : this.nothing();
+      ? table(this.shown(data), data.items, { key: this.key, sorted, onSort, label: this.title })
+      : query.name ? nothingFound(this.word, query) : inVHost() ? empty(`There is no ${this.word}${inVHost()}`, null) : this.nothing();
     return [
       head(this.title, { about: this.about?.(data), actions: this.actions?.(data) }),
       this.above?.(data),
@@ -43,11 +45,26 @@ export class ListView extends View {
     ];
   }
 
+  // shown are the columns that the user has chosen, at any width of the page, or else the usual ones.
+  shown(data) {
+    const heads = this.choosable && chosen(`columns.${this.word}`)?.split('\n');
+    return this.columns(data).flatMap((c, i) => (!heads ? (c.optional ? [] : c) : i === 0 || heads.includes(c.head) ? { ...c, from: undefined } : []));
+  }
+
+  chooseColumns(data) {
+    const shown = this.shown(data).map((c) => c.head);
+    dialog({
+      title: 'Columns', action: 'Show them', done: 'The list has these columns',
+      fields: () => h('div', { class: 'fields' }, this.columns(data).slice(1).map((c) => check(c.head, c.head, { checked: shown.includes(c.head) }))),
+      run: async (ticked) => { remember(`columns.${this.word}`, Object.keys(ticked).join('\n')); this.paint(); },
+    });
+  }
+
   bar(data, query) {
     const found = query.name ? `${count(data.filtered_count)} of ${plural(this.word, data.total_count)}` : plural(this.word, data.total_count);
     return h('div', { class: 'bar' },
       searchField(this.word, query),
-      this.filters?.(data, query),
+      this.choosable && button('Columns', () => this.chooseColumns(data), 'plain'),
       h('div', { class: 'pages push' }, h('span', {}, found), data.page_count > 1 && pager(data)));
   }
 }

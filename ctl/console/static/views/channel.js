@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { chart, rates } from '../lib/chart.js';
+import { sampled } from '../lib/choices.js';
 import { count, plural, rate } from '../lib/format.js';
 import { badge, empty, facts, head, inside, link, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
@@ -19,7 +20,7 @@ const consumerColumns = [
 
 class Channel extends View {
   asks = (/** @type {{path: string[]}} */ { path: [, name] }) => ({
-    channel: api.path`channels/${name}` + api.query({ msg_rates_age: 600, msg_rates_incr: 5 }),
+    channel: api.path`channels/${name}` + api.query(sampled('msg_rates')),
   });
 
   /** @param {{channel: Record<string, any>}} data */
@@ -30,11 +31,11 @@ class Channel extends View {
         where: link('#/channels', 'Channels'),
         about: [`${c.user} in ${c.vhost} · `, link(to(['connections', client.name]), 'its connection')],
       }),
-      panel('Messages a second', {}, inside(chart('Messages a second', [
+      chart('Messages a second', [
         { name: 'Published', points: rates(stats?.publish_details), shape: 'area' },
         { name: 'Delivered', points: rates(stats?.deliver_get_details), shape: 'line' },
         { name: 'Acknowledged', points: rates(stats?.ack_details), shape: 'line' },
-      ], { format: rate, nothing: 'No traffic' }))),
+      ], { format: rate, nothing: 'No traffic' }),
       panel('Consumers', { about: plural('consumer', consumers.length) }, consumers.length > 0
         ? table(consumerColumns, consumers, { key: (/** @type {Consumer} */ one) => one.consumer_tag, label: 'Consumers' })
         : empty('The channel consumes from no queue', null)),

@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { chart, rates } from '../lib/chart.js';
+import { chosen, sampled } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, duration, plural, rate } from '../lib/format.js';
@@ -18,7 +19,7 @@ class Connections extends ListView {
   title = 'Connections';
   word = 'connection';
   fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'protocol', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at'];
-  from = () => 'connections';
+  from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/connections` : 'connections');
   more = ({ query }) => ({ match_provided_name: !!query.name });
   key = (c) => c.name;
   nothing = () => empty('No client is connected', 'Connections are here as soon as a client has logged in.');
@@ -39,7 +40,7 @@ customElements.define('view-connections', Connections);
 
 class Connection extends View {
   asks = ({ path: [, name] }) => ({
-    connection: api.path`connections/${name}` + api.query({ data_rates_age: 600, data_rates_incr: 5 }), channels: api.path`connections/${name}/channels`,
+    connection: api.path`connections/${name}` + api.query(sampled('data_rates')), channels: api.path`connections/${name}/channels`,
   });
   read = (answers, { path: [, name] }) => ({ ...answers, at: api.path`connections/${name}` });
 
@@ -51,10 +52,10 @@ class Connection extends View {
         actions: button('Close', () => close(c, at), 'danger'),
       }),
       c.state === 'blocked' && h('p', { class: 'notice warn' }, 'The node does not read from this client, so that it cannot publish: an alarm is on.'),
-      panel('Bytes a second', {}, inside(chart('Bytes a second', [
+      chart('Bytes a second', [
         { name: 'From the client', points: rates(c.recv_oct_details), shape: 'area' },
         { name: 'To the client', points: rates(c.send_oct_details), shape: 'line' },
-      ], { format: bytes }))),
+      ], { format: bytes }),
       panel('Channels', { about: plural('channel', channels.length) }, channels.length > 0
         ? table(channelColumns().slice(0, -1), channels, { key: (ch) => ch.name, label: 'Channels' }) : empty('No channel is open', null)),
       panel('Client', {}, inside(facts([
@@ -86,14 +87,14 @@ const channelColumns = () => [
   { head: 'Unacked', sort: 'messages_unacknowledged', number: true, cell: (c) => figure(c.messages_unacknowledged) },
   { head: 'Prefetch', sort: 'prefetch_count', number: true, from: 's', cell: (c) => c.prefetch_count || c.global_prefetch_count || h('span', { class: 'zero' }, 'no limit') },
   { head: 'Publishes', sort: 'message_stats.publish_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.publish_details) },
-  { head: 'Gets', sort: 'message_stats.deliver_get_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.deliver_get_details) },
+  { head: 'Deliveries', sort: 'message_stats.deliver_get_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.deliver_get_details) },
   { head: 'User', sort: 'user', from: 'l', cell: (c) => c.user },
 ];
 
 class Channels extends ListView {
   title = 'Channels';
   word = 'channel';
-  from = () => 'channels';
+  from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/channels` : 'channels');
   key = (c) => c.name;
   columns = channelColumns;
   nothing = () => empty('No channel is open', 'Clients open channels on their connections to publish and consume.');

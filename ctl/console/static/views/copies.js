@@ -1,6 +1,7 @@
 // Copies × nodes: which node has what of which queue. One look says whether a node may be stopped.
 
 import * as api from '../lib/api.js';
+import { narrowed } from '../lib/choices.js';
 import { copy, legend, words } from '../lib/copies.js';
 import { h } from '../lib/dom.js';
 import { plural, shortNode } from '../lib/format.js';
@@ -36,7 +37,7 @@ class Copies extends ListView {
   first = { by: 'risk' };
   from = () => 'copies';
   key = (q) => q.vhost + '\n' + q.name;
-  more = ({ query }) => (query.sort === 'messages' ? { sort_reverse: query.down !== 'true' } : {}); // the API's order begins with the longest
+  more = ({ query }) => ({ ...narrowed(), ...(query.sort === 'messages' && { sort_reverse: query.down !== 'true' }) }); // the API's order begins with the longest
   actions = () => api.may(this.where.user, 'administrator') && button('Spread the masters', spread);
 
   about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lose messages without it.';

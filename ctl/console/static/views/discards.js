@@ -17,7 +17,7 @@ const losses = [
 
 /** @param {Record<string, number>} counts messages_discarded of the queue */
 export const discards = (counts = {}) => Object.values(counts).some((n) => n > 0) &&
-  panel('Left without a consumer', { about: 'Since the master is where it is' }, inside(facts([
+  panel('Rejected, expired and dropped messages', { about: 'Counted since the queue last started or changed its node' }, inside(facts([
     ...reasons.map(([key, text]) => [text, counts[key] > 0 && count(counts[key])]),
     ...losses.map(([key, text]) => [text, counts[key] > 0 && status('warn', count(counts[key]))]),
   ])));

@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { chart, rates } from '../lib/chart.js';
+import { chosen, sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { rate } from '../lib/format.js';
@@ -11,7 +12,7 @@ import { View, to } from '../lib/view.js';
 import { unroutable } from './discards.js';
 import { bindingsFrom, bindingsTo } from './bindings.js';
 import { publish } from './messages.js';
-import { readObject, speed, vhostFilter } from './queues.js';
+import { readObject, speed } from './queues.js';
 
 const types = ['direct', 'topic', 'fanout', 'headers', 'x-consistent-hash', 'x-random', 'x-recent-history'];
 const title = (x) => x.name || '(default)';
@@ -19,8 +20,7 @@ const title = (x) => x.name || '(default)';
 class Exchanges extends ListView {
   title = 'Exchanges';
   word = 'exchange';
-  from = ({ query }) => (query.vhost ? api.path`exchanges/${query.vhost}` : 'exchanges');
-  filters = ({ beside }, { vhost }) => vhostFilter(beside.vhosts.map((v) => v.name), vhost);
+  from = () => (chosen('vhost') ? api.path`exchanges/${chosen('vhost')}` : 'exchanges');
   key = (x) => x.vhost + '\n' + x.name;
   nothing = () => empty('There are no exchanges', null);
   beside = () => ({ vhosts: 'vhosts?columns=name' });
@@ -55,7 +55,7 @@ function declare(vhosts) {
 class Exchange extends View {
   asks({ path: [, vhost, name] }) {
     const at = api.path`exchanges/${vhost}/${name}`;
-    return { exchange: at + api.query({ msg_rates_age: 600, msg_rates_incr: 5 }), from: at + '/bindings/source', toIt: at + '/bindings/destination' };
+    return { exchange: at + api.query(sampled('msg_rates')), from: at + '/bindings/source', toIt: at + '/bindings/destination' };
   }
 
   read = (answers, { path: [, vhost, name] }) => ({ ...answers, at: api.path`exchanges/${vhost}/${name}` });
@@ -69,10 +69,10 @@ class Exchange extends View {
         where: [link('#/exchanges', 'Exchanges'), ' in ', x.vhost === '/' ? 'the virtual host /' : x.vhost], about: `${x.type} exchange`,
         actions: [!x.internal && button('Publish', () => publish(data, changed)), own && button('Delete', () => remove(x, at, from.length), 'danger')],
       }),
-      panel('Messages a second', {}, inside(chart('Messages a second', [
+      chart('Messages a second', [
         { name: 'Published', points: rates(x.message_stats?.publish_in_details), shape: 'area' },
         { name: 'Passed to queues', points: rates(x.message_stats?.publish_out_details), shape: 'line' },
-      ], { format: rate, nothing: 'Nobody has published to this exchange' }))),
+      ], { format: rate, nothing: 'Nobody has published to this exchange' }),
       unroutable(x.message_stats),
       bindingsFrom(x, from, changed),
       x.name !== '' && toIt.length > 0 && bindingsTo('e', x, toIt, changed),

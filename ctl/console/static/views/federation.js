@@ -1,6 +1,7 @@
 // Federation: its links, for those who monitor, and its upstreams, for policymakers.
 
 import * as api from '../lib/api.js';
+import { narrowed } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { button, empty, head, link, panel, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
@@ -45,9 +46,10 @@ class Federation extends View {
   /** @param {{user: object}} where */
   asks({ user }) {
     const may = api.may(user, 'policymaker');
+    const only = api.query(narrowed());
     return {
-      links: api.may(user, 'monitoring') && 'federation-links', vhosts: 'vhosts?columns=name',
-      upstreams: may && `parameters/${upstream.name}`, sets: may && `parameters/${upstreamSet.name}`,
+      links: api.may(user, 'monitoring') && 'federation-links' + only, vhosts: 'vhosts?columns=name',
+      upstreams: may && `parameters/${upstream.name}${only}`, sets: may && `parameters/${upstreamSet.name}${only}`,
     };
   }
 

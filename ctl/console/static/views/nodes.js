@@ -2,14 +2,14 @@
 
 import * as api from '../lib/api.js';
 import { chart, levels } from '../lib/chart.js';
+import { sampled } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration } from '../lib/format.js';
 import { badge, button, facts, head, inside, link, meter, panel, shell, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
+import { absence } from './absence.js';
 import { service } from './stopping.js';
-
-const history = { node_stats_age: 600, node_stats_incr: 5 };
 
 function nodeStatus(n) {
   const kinds = { running: 'ok', down: 'bad', unreachable: 'bad', paused: 'bad', starting: 'busy', stopped: 'warn' };
@@ -26,8 +26,10 @@ export function nodeColumns() {
     { head: 'State', cell: nodeStatus, tight: true },
     { head: 'Memory', from: 's', cell: up((n) => share(n.mem_used, n.mem_limit, n.mem_alarm)) },
     { head: 'Disk free', from: 'm', cell: up((n) => (n.disk_free_alarm ? badge('bad', bytes(n.disk_free)) : bytes(n.disk_free))), number: true },
+    { head: 'Descriptors', from: 'l', cell: up((n) => `${count(n.fd_used)} of ${count(n.fd_total)}`), number: true, title: 'Open files and sockets' },
     { head: 'Connections', from: 'm', cell: up((n) => count(Math.max(0, n.connection_created - n.connection_closed))), number: true, title: 'Of clients, without those to the HTTP API' },
     { head: 'Masters', from: 's', cell: up((n) => count(n.warren_masters)), number: true, title: 'Queues whose master is there' },
+    { head: 'Version', from: 'l', cell: (n) => n.warren_version },
     { head: 'Up for', from: 's', cell: up((n) => duration(n.uptime / 1000)), number: true },
   ];
 }
@@ -57,10 +59,12 @@ class Node extends View {
   seconds = 2;
 
   asks = ({ path: [, name] }) => ({
-    node: api.path`nodes/${name}` + api.query(history), outcome: api.path`what-if/stop/${name}`, failure: api.path`what-if/stop/${name}?reason=failure`, behind: 'synchronisations', overview: 'overview?columns=listeners',
+    node: api.path`nodes/${name}` + api.query(sampled('node_stats')), outcome: api.path`what-if/stop/${name}`, failure: api.path`what-if/stop/${name}?reason=failure`, behind: 'synchronisations', overview: 'overview?columns=listeners',
+    ends: ['events?kind=node_down,node_up&limit=1000', 10], diagnosis: ['findings', 5],
   });
 
-  read = ({ node, outcome, failure, behind, overview }) => ({
+  read = ({ node, outcome, failure, behind, overview, ends, diagnosis }) => ({
+    diagnosis, last: ends.find((e) => e.node === node.name),
     listeners: overview.listeners.filter((l) => l.node === node.name), node, failure, trial: { node: node.name, outcome }, behind: behind.filter((s) => s.node === node.name),
   });
 
@@ -68,14 +72,14 @@ class Node extends View {
     const n = data.node;
     return [
       head(n.name, { where: link('#/nodes', 'Nodes'), about: [nodeStatus(n), n.running && ` · up for ${duration(n.uptime / 1000)}`] }),
-      service(this, data),
-      n.running && h('div', { class: 'columns' },
-        panel('Memory', { about: `Publishers are held up at ${bytes(n.mem_limit)}` }, inside(chart('Memory', [{ name: 'Used', points: levels(n.mem_used_details), shape: 'area' }], { format: bytes }))),
-        panel('Disk', { about: `Publishers are held up below ${bytes(n.disk_free_limit)}` }, inside(chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { format: bytes })))),
+      n.running ? service(this, data) : absence(data, service(this, data)),
+      h('div', { class: 'columns' },
+        chart('Memory', [{ name: 'Used', points: levels(n.mem_used_details), shape: 'area' }], { about: n.running && `Publishers are held up at ${bytes(n.mem_limit)}`, format: bytes }),
+        chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && `Publishers are held up below ${bytes(n.disk_free_limit)}`, format: bytes })),
       panel('About this node', {}, inside(facts([
         ['Version', n.warren_version], ['Role in Raft', n.warren_metadata_leader ? 'leader' : n.warren_metadata_voter ? 'follower with a vote' : 'follower without a vote'],
         ['Files', n.running && `${count(n.fd_used)} of ${count(n.fd_total)} open`], ['Sockets', n.running && count(n.sockets_used)],
-        ['Listens on', data.listeners.map((l) => `${l.port} (${l.protocol})`).join(', ')], ['Data', n.db_dir], ['Configuration', n.config_files.join(', ')], ['Log', n.log_files.join(', ')],
+        ['Listens on', data.listeners.map((l) => `${l.port} (${l.protocol})`).join(', ')], ['Data', n.db_dir], ['Configuration', n.config_files?.join(', ')], ['Log', n.log_files?.join(', ')],
       ]))),
     ];
   }

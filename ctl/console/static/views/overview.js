@@ -2,15 +2,15 @@
 
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
+import { inVHost, narrowed, sampled } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { count, duration, plural, rate } from '../lib/format.js';
-import { badge, empty, head, inside, link, mark, notice, panel, table } from '../lib/parts.js';
+import { badge, empty, head, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { finding } from './findings.js';
 import { nodeColumns } from './nodes.js';
 import { queueName } from './queues.js';
 
-const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 const topQueues = 6;
 const hastyClients = 10; // new connections a second that are worth a word
 const topSeconds = 15; // the node measures all queues for them
@@ -18,16 +18,16 @@ const topSeconds = 15; // the node measures all queues for them
 class Overview extends View {
   asks({ user }) {
     const first = (sort, more) => ['queues' + api.query({
-      page: 1, page_size: topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,message_stats.publish_details.rate', ...more,
+      page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,message_stats.publish_details.rate', ...narrowed(), ...more,
     }), topSeconds];
     return {
-      overview: 'overview' + api.query(history), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
+      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
       growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
   }
 
   read = ({ growing, longest, ...others }) => ({
-    ...others, growing: growing.items.filter(grows), longest: longest.items.filter((q) => q.messages > 0),
+    ...others, growing: top(growing, grows), longest: top(longest, (q) => q.messages > 0),
   });
 
   show({ overview, nodes, diagnosis, growing, longest }) {
@@ -35,20 +35,27 @@ class Overview extends View {
     const { message_stats: stats, queue_totals: totals, object_totals: objects } = overview;
     return [
       head(overview.cluster_name, {
-        about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers),
+        about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers), inVHost(),
           overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet'],
       }),
       troubles(overview, diagnosis, growing, !!nodes),
-      h('div', { class: 'columns' },
-        panel('Messages a second', {}, inside(chart('Messages a second', [
+      h('div', { class: 'columns pairs' },
+        chart('Messages a second', [
           { name: 'Published', points: rates(stats.publish_details), shape: 'area' },
           { name: 'Delivered', points: rates(stats.deliver_get_details), shape: 'line' },
           { name: 'Acknowledged', points: rates(stats.ack_details), shape: 'line' },
-        ], { format: rate, nothing: 'No traffic' }))),
-        panel('Messages in queues', { about: unknown }, inside(chart('Messages in queues', [
+          { name: 'Confirmed', points: rates(stats.confirm_details), shape: 'line' },
+        ], { format: rate, nothing: 'No traffic' }),
+        chart('Messages in queues', [
           { name: 'Ready', points: levels(totals.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(totals.messages_unacknowledged_details), shape: 'line' },
-        ], { format: count })))),
+        ], { about: unknown, format: count, partial: levels(overview.warren_unknown_queues_details) }),
+        chart('Messages that need a look', [
+          { name: 'Delivered again', points: rates(stats.redeliver_details), shape: 'area' },
+          { name: 'Unroutable, dropped', points: rates(stats.drop_unroutable_details), shape: 'line' },
+          { name: 'Unroutable, returned', points: rates(stats.return_unroutable_details), shape: 'line' },
+        ], { format: rate }),
+        churn(overview.churn_rates)),
       nodes && panel('Nodes', {}, table(nodeColumns(nodes), nodes, { key: (n) => n.name, label: 'Nodes' })),
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0
@@ -56,18 +63,29 @@ class Overview extends View {
           : unknown ? empty('No queue is known to grow', unknown) : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.')),
         panel('Longest queues', { actions: link(to(['queues'], { sort: 'messages', down: 'true' }), 'All queues') }, longest.length > 0
           ? queues(longest, 'Messages', (q) => count(q.messages))
-          : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', null))),
+          : overview.warren_unconsumed_queues > 0 ? empty('Streams are longer than all queues', null) : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', 'Streams are not counted.'))),
     ];
   }
 }
 customElements.define('view-overview', Overview);
 
+// top leaves streams out: they keep what was read, so their length is no backlog.
+const top = ({ items }, that) => items.filter((q) => q.type !== 'stream' && that(q)).slice(0, topQueues);
+
+// churn is how fast connections, channels and queues come, in the whole cluster.
+const churn = (all) => chart('Churn', [
+  { name: 'Connections', points: rates(all.connection_created_details), shape: 'area' },
+  { name: 'Channels', points: rates(all.channel_created_details), shape: 'line' },
+  { name: 'Queues', points: rates(all.queue_created_details), shape: 'line' },
+  { name: 'Declarations', points: rates(all.queue_declared_details), shape: 'line' },
+], { format: rate, about: 'New ones a second, in all virtual hosts' });
+
 // grows says whether a queue is longer than it ever was in the first half of the last minute, by more than the jitter of its traffic. The
 // rate of the last seconds alone would take a retry queue, or one that is fed in bursts, for a growing one half of the time.
 function grows(q) {
-  const lengths = levels(q.messages_details).map(([, n]) => n);
+  const lengths = (q.messages_details?.samples ?? []).map((s) => s.sample).reverse();
   const before = Math.max(...lengths.slice(0, Math.ceil(lengths.length / 2)));
-  return q.messages_details.rate >= 0.1 && lengths.length > 1 && q.messages > before + 2 + (q.message_stats?.publish_details?.rate ?? 0) / 2;
+  return q.messages_details?.rate >= 0.1 && lengths.length > 1 && q.messages > before + 2 + (q.message_stats?.publish_details?.rate ?? 0) / 2;
 }
 
 const queues = (rows, title, figure) => table([
@@ -96,7 +114,7 @@ function troubles(overview, diagnosis, growing, mayMonitor) {
   const rows = (some) => some.map((f) => finding(f, mayMonitor));
   const notes = findings.filter((f) => f.severity === 'note');
   return [
-    diagnosis.healthy && all.length === 0 && notice('ok', 'No alarms, all nodes run, and no queue grows without a consumer.'),
+    diagnosis.healthy && all.length === 0 && notice('ok', `No alarms, all nodes run, and no queue${inVHost()} grows without a consumer.`),
     findings.length + all.length > 0 && panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' },
       rows(findings.filter((f) => !notes.includes(f))),
       all.map(([kind, what, more, where, query]) =>

@@ -1,6 +1,7 @@
 // Policies: which queues are mirrored, and what else applies to queues and exchanges by their names.
 
 import * as api from '../lib/api.js';
+import { narrowed } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, plural } from '../lib/format.js';
@@ -22,7 +23,7 @@ const targets = [
 const kinds = { policies: { one: 'policy', set: 'set_policy', clear: 'clear_policy' }, 'operator-policies': { one: 'operator policy', set: 'set_operator_policy', clear: 'clear_operator_policy' } };
 
 class Policies extends View {
-  asks = () => ({ policies: 'policies', operator: 'operator-policies', vhosts: 'vhosts?columns=name' });
+  asks = () => ({ policies: 'policies' + api.query(narrowed()), operator: 'operator-policies' + api.query(narrowed()), vhosts: 'vhosts?columns=name' });
 
   read = ({ vhosts, ...policies }, { user }) => ({
     ...policies, vhosts: vhosts.map((v) => v.name), admin: api.may(user, 'administrator'), may: api.may(user, 'policymaker'),

@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
+import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
@@ -14,16 +15,14 @@ import { eventList, markOf } from './events.js';
 import { messagesOf, publish } from './messages.js';
 import { stateOf } from './queues.js';
 
-const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
-
 class Queue extends View {
   seconds = 2;
 
   asks({ path: [, vhost, name], query: { tab } }) {
     const at = api.path`queues/${vhost}/${name}`;
     return {
-      queue: at + api.query(history), ring: at + '/ring', bindings: tab === 'bindings' && at + '/bindings',
-      events: tab === 'history' && 'events' + api.query({ vhost, queue: name, limit: 100 }),
+      queue: at + api.query(sampled('lengths', 'msg_rates')), ring: at + '/ring', bindings: tab === 'bindings' && at + '/bindings',
+      events: ['events' + api.query({ vhost, queue: name, limit: 100 }), 10],
     };
   }
 
@@ -38,18 +37,19 @@ class Queue extends View {
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [stateOf(q), ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
-        actions: [button('Publish', () => publish(data, () => this.refresh())), button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
+        actions: [button('Publish', () => publish(data, () => this.refresh())), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
       h('div', { class: 'columns charts' },
-        panel('Messages', {}, inside(chart('Messages in the queue', [
+        chart('Messages', [
           { name: 'Ready', points: levels(q.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(q.messages_unacknowledged_details), shape: 'line' },
-        ], { format: count }))),
-        panel('Messages a second', {}, inside(chart('Messages a second', [
+        ], { label: 'Messages in the queue', format: count, marks: data.events.map(markOf) }),
+        chart('Messages a second', [
           { name: 'Published', points: rates(q.message_stats?.publish_details), shape: 'area' },
           { name: 'Delivered', points: rates(q.message_stats?.deliver_get_details), shape: 'line' },
           { name: 'Acknowledged', points: rates(q.message_stats?.ack_details), shape: 'line' },
-        ], { format: rate, nothing: 'No traffic', marks: (data.events ?? []).map(markOf) })))),
+          { name: 'Delivered again', points: rates(q.message_stats?.redeliver_details), shape: 'line' },
+        ], { format: rate, nothing: q.warren_figures_known ? 'No traffic' : 'Unknown: the master does not answer', marks: (data.events ?? []).map(markOf) })),
       discards(q.messages_discarded),
       tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'ring' ? '' : id })),
       content(),
@@ -129,6 +129,7 @@ function syncing(q, cancel) {
 const past = (events) => events && panel(null, {}, events.length > 0 ? eventList(events) : empty('Nothing happened to this queue', 'Its master has not moved, and no mirror came or went, as far back as the nodes remember.'));
 
 function consumers(q) {
+  if (!q.warren_figures_known && q.consumer_details.length === 0) return panel(null, {}, empty('The consumers are unknown', 'The queue’s master does not answer.'));
   if (q.consumer_details.length === 0) return panel(null, {}, empty('Nobody consumes from this queue', q.messages_ready > 0 ? `Waiting: ${plural('message', q.messages_ready)}.` : null));
   return panel(null, {}, table([
     { head: 'Client', cell: ({ channel_details: c }) => link(to(['connections', c.connection_name]), c.connection_name), class: 'name' },
@@ -150,7 +151,7 @@ function about(view, { queue: q, at }) {
     ['Protected', q.protected_from_deletion && 'nobody can delete it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
-    ['Memory', bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
+    ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
     ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions`],
   ])));
 }

@@ -1,14 +1,15 @@
 // All queues.
 
 import * as api from '../lib/api.js';
+import { chosen } from '../lib/choices.js';
 import { copiesOf, copy } from '../lib/copies.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { count, known, rate } from '../lib/format.js';
-import { parse } from '../lib/json.js';
+import { bytes, count, known, rate } from '../lib/format.js';
+import { asText, parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
-import { amend, summary, summarySeconds, to } from '../lib/view.js';
+import { summary, summarySeconds, to } from '../lib/view.js';
 
 export const queueName = (q) => [link(to(['queues', q.vhost, q.name]), q.name), q.vhost !== '/' && h('small', { class: 'beside' }, q.vhost)];
 
@@ -22,13 +23,27 @@ export const figure = (n) => h('span', { class: n > 0 ? '' : 'zero' }, count(n))
 export const measured = (n) => h('span', { class: n > 0 ? '' : 'zero', title: n >= 0 && n !== null ? undefined : 'Unknown: the master does not answer' }, known(n));
 export const speed = (details) => h('span', { class: details?.rate > 0 ? '' : 'zero' }, rate(details?.rate));
 
+// features are the short names that RabbitMQ's list gives to a queue's settings.
+const features = {
+  'message-ttl': 'TTL', expires: 'Exp', 'max-length': 'Lim', 'max-length-bytes': 'Lim B', 'dead-letter-exchange': 'DLX', 'dead-letter-routing-key': 'DLK',
+  'max-priority': 'Pri', overflow: 'Ovfl', 'single-active-consumer': 'SAC', 'delivery-limit': 'Deliveries', 'max-age': 'Age',
+};
+
+// featuresOf has a badge for each setting that the queue has, from its arguments or from a policy.
+const featuresOf = (q) => h('span', { class: 'chips' }, Object.entries(features).map(([key, text]) => {
+  const [own, given] = [q.arguments?.[`x-${key}`], q.effective_policy_definition?.[key]];
+  const said = [own !== undefined && `x-${key}: ${asText(own)}`, given !== undefined && `${key}: ${asText(given)}, by a policy`].filter(Boolean);
+  return said.length > 0 && own !== false && badge('', text, said.join('; '));
+}));
+
 // traits are what a queue is that most are not.
 const traits = (q) => [q.type && q.type !== 'classic' && badge('', q.type), q.exclusive && badge('', 'exclusive'), !q.durable && !q.exclusive && badge('', 'transient'), q.auto_delete && badge('', 'deletes itself')];
 
-// vhostFilter restricts a list to a virtual host, if there are several.
-export const vhostFilter = (vhosts, vhost = '') => vhosts.length > 1
-  && h('select', { 'aria-label': 'Virtual host', value: vhost, onchange: (e) => amend({ vhost: e.target.value, page: '' }) },
-    h('option', { value: '' }, 'All virtual hosts'), vhosts.map((v) => h('option', { value: v }, v)));
+// rateOf is a column with one of a queue's rates, which is unknown while its master does not answer.
+const rateOf = (head, deed, more) => ({
+  head, sort: `message_stats.${deed}_details.rate`, number: true, from: 'm', ...more,
+  cell: (q) => (q.warren_figures_known === false ? measured(null) : speed(q.message_stats?.[`${deed}_details`])),
+});
 
 // isMirrored says whether a policy wants more copies than the master.
 function isMirrored(policy) {
@@ -42,9 +57,11 @@ class Queues extends ListView {
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_unacknowledged', 'consumers', 'message_stats',
     'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
+    'arguments', 'message_bytes', 'warren_figures_known',
   ];
 
-  from = ({ query }) => (query.vhost ? api.path`queues/${query.vhost}` : 'queues');
+  from = () => (chosen('vhost') ? api.path`queues/${chosen('vhost')}` : 'queues');
+  choosable = true;
   key = (q) => q.vhost + '\n' + q.name;
 
   beside = ({ user }) => ({ vhosts: 'vhosts?columns=name', nodes: api.may(user, 'monitoring') && 'nodes?columns=name', summary: [summary, summarySeconds] });
@@ -58,19 +75,20 @@ class Queues extends ListView {
       { head: 'Name', sort: 'name', cell: (q) => [queueName(q), ' ', traits(q), h('span', { class: 'only-s' }, places(q), ' ', q.state !== 'running' && stateOf(q))], class: 'name' },
       beside.nodes.length > 1 && { head: 'Copies', from: 's', cell: places, tight: true },
       { head: 'State', sort: 'state', from: 'm', cell: stateOf },
+      { head: 'Node', sort: 'node', optional: true, cell: (q) => q.node },
+      { head: 'Features', from: 'l', cell: featuresOf },
       { head: 'Policy', sort: 'policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
       { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => measured(q.messages_ready) },
       { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => measured(q.messages_unacknowledged) },
-      { head: 'In', sort: 'message_stats.publish_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.publish_details) },
-      { head: 'Out', sort: 'message_stats.deliver_get_details.rate', number: true, from: 'm', cell: (q) => speed(q.message_stats?.deliver_get_details) },
+      { head: 'Total', sort: 'messages', number: true, optional: true, cell: (q) => measured(q.messages) },
+      { head: 'Size', sort: 'message_bytes', number: true, optional: true, cell: (q) => known(q.message_bytes, bytes) },
+      rateOf('In', 'publish'), rateOf('Out', 'deliver_get'), rateOf('Acks', 'ack', { optional: true }), rateOf('Redeliveries', 'redeliver', { optional: true }),
       { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && q.type !== 'stream' ? badge('warn', 'none') : measured(q.consumers)) },
     ].filter(Boolean);
   }
 
   actions = ({ beside }) => button('Declare a queue', () => declare(beside));
   nothing = () => empty('There are no queues yet', 'Clients declare the queues that they need; you can also declare one here.', button('Declare a queue', () => declare(this.data.beside)));
-
-  filters = ({ beside }, { vhost }) => vhostFilter(beside.vhosts, vhost);
 }
 customElements.define('view-queues', Queues);
 

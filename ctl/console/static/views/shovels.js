@@ -1,6 +1,7 @@
 // Shovels: how they are defined, for policymakers, and how they run, for those who monitor.
 
 import * as api from '../lib/api.js';
+import { narrowed } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { button, empty, head, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
@@ -53,7 +54,8 @@ class Shovels extends View {
   seconds = 2;
 
   asks = (/** @type {{user: object}} */ { user }) => ({
-    defined: api.may(user, 'policymaker') && 'parameters/shovel', running: api.may(user, 'monitoring') && 'shovels', vhosts: 'vhosts?columns=name',
+    defined: api.may(user, 'policymaker') && 'parameters/shovel' + api.query(narrowed()),
+    running: api.may(user, 'monitoring') && 'shovels' + api.query(narrowed()), vhosts: 'vhosts?columns=name',
   });
 
   /**

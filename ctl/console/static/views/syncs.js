@@ -1,18 +1,19 @@
 // Synchronisations: all mirrors that lack messages, and how far they are.
 
 import * as api from '../lib/api.js';
+import { inVHost, narrowed } from '../lib/choices.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, plural, rate, shortNode } from '../lib/format.js';
-import { badge, button, empty, head, meter, panel, table } from '../lib/parts.js';
+import { badge, button, empty, head, link, meter, panel, table } from '../lib/parts.js';
 import { View } from '../lib/view.js';
 import { queueName } from './queues.js';
 
 class Synchronisations extends View {
   seconds = 1;
-  asks = ({ user }) => ({ rows: 'synchronisations', globals: api.may(user, 'administrator') && ['global-parameters', 5] });
+  asks = ({ user }) => ({ rows: 'synchronisations' + api.query(narrowed()), diagnosis: ['findings', 5], globals: api.may(user, 'administrator') && ['global-parameters', 5] });
 
-  show({ rows, globals }) {
+  show({ rows, globals, diagnosis }) {
     const limit = Number(globals?.find((g) => g.name === throughput)?.value ?? 0);
     const running = rows.filter((s) => s.running).length;
     const may = api.may(this.where.user, 'administrator');
@@ -24,7 +25,7 @@ class Synchronisations extends View {
         about: rows.length > 0 && `${plural('queue', rows.length)} with mirrors that lack messages; ${count(running)} being synchronised`,
         actions: may && button(limit > 0 ? `At most ${limit / mega} MB a second` : 'Limit the rate', () => throttle(limit, () => this.refresh())),
       }),
-      panel(null, {}, rows.length === 0 ? empty('All mirrors are synchronised', 'A mirror that joins a queue lacks the messages from before it joined. It is listed here until it has them.') : table([
+      panel(null, {}, rows.length === 0 ? nothingToCopy(diagnosis) : table([
         { head: 'Queue', cell: (s) => queueName({ vhost: s.vhost, name: s.queue }), class: 'name' },
         { head: 'From', from: 'm', cell: (s) => shortNode(s.node, [s.node, ...s.mirrors]) },
         { head: 'To', from: 's', cell: (s) => s.mirrors.map((m) => shortNode(m, [s.node, ...s.mirrors])).join(', ') },
@@ -37,6 +38,15 @@ class Synchronisations extends View {
   }
 }
 customElements.define('view-synchronisations', Synchronisations);
+
+// Findings under which a mirror may lack messages although none is listed: it is away, or nobody can tell.
+const mirrorsInDoubt = /^(no_majority|partition|node_(unavailable|down|paused|starting)|queues_(down|unknown|one_disk|short_of_copies|not_confirming))$/;
+
+function nothingToCopy({ findings }) {
+  const doubts = findings.filter((f) => mirrorsInDoubt.test(f.kind));
+  if (doubts.length === 0) return empty(`All mirrors${inVHost()} are synchronised`, 'A mirror that joins a queue lacks the messages from before it joined. It is listed here until it has them.');
+  return empty('No mirror can be synchronised now', `${doubts.map((f) => f.summary).join('. ')}. A mirror on a node that is away is listed when it is back.`, link('#/copies', 'See the copies'));
+}
 
 const throughput = 'warren_sync_throughput'; // the global parameter
 const mega = 1e6;

@@ -1,6 +1,7 @@
 // The messages of a virtual host as they are published and delivered.
 
 import * as api from '../lib/api.js';
+import { chosen } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { bytes, time } from '../lib/format.js';
 import { parse } from '../lib/json.js';
@@ -41,7 +42,7 @@ class Trace extends View {
    * @param {{query: Record<string, string>}} where
    */
   show({ vhosts }, { query }) {
-    const v = vhosts.find((one) => one.name === query.vhost) ?? vhosts[0];
+    const v = vhosts.find((one) => one.name === (query.vhost ?? chosen('vhost'))) ?? vhosts[0];
     if (!v) return [head('Live messages'), panel(null, {}, empty('You may use no virtual host', null))];
     this.#follow(v.tracing && this.isConnected ? v.name : undefined);
     const administrator = api.may(this.where.user, 'administrator');

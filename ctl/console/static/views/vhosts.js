@@ -2,6 +2,7 @@
 
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
+import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { count, rate } from '../lib/format.js';
@@ -17,8 +18,6 @@ import { figure, speed } from './queues.js';
  * @typedef {Record<string, number>} Limits
  * @typedef {Record<string, string>} Values what a form has
  */
-
-const history = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 
 class VHosts extends View {
   asks = () => ({ vhosts: 'vhosts', limits: 'vhost-limits' });
@@ -56,7 +55,7 @@ class VHostView extends View {
   asks({ path: [, name] }) {
     const at = api.path`vhosts/${name}`;
     return {
-      vhost: at + api.query(history), permissions: at + '/permissions', topics: at + '/topic-permissions',
+      vhost: at + api.query(sampled('lengths', 'msg_rates')), permissions: at + '/permissions', topics: at + '/topic-permissions',
       limits: api.path`vhost-limits/${name}`, users: 'users?columns=name',
     };
   }
@@ -75,14 +74,14 @@ class VHostView extends View {
         actions: [button('Change', () => change(v, changed)), button('Delete', () => remove(v), 'danger')],
       }),
       h('div', { class: 'columns charts' },
-        panel('Messages in queues', {}, inside(chart('Messages in queues', [
+        chart('Messages in queues', [
           { name: 'Ready', points: levels(v.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(v.messages_unacknowledged_details), shape: 'line' },
-        ], { format: count }))),
-        panel('Messages a second', {}, inside(chart('Messages a second', [
+        ], { format: count, partial: levels(v.warren_unknown_queues_details) }),
+        chart('Messages a second', [
           { name: 'Published', points: rates(v.message_stats?.publish_details), shape: 'area' },
           { name: 'Delivered', points: rates(v.message_stats?.deliver_get_details), shape: 'line' },
-        ], { format: rate, nothing: 'No traffic' })))),
+        ], { format: rate, nothing: 'No traffic' })),
       permissionPanels({ kind: 'vhost', name: v.name, others: users.map((u) => u.name), changed }, permissions, topics),
       panel('Settings', {
         actions: [

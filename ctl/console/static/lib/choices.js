@@ -1,0 +1,36 @@
+// What the user has chosen for all screens: a virtual host, the time range of charts, and the columns of lists.
+
+/**
+ * @param {string} name
+ * @returns {string | null} null if nothing was chosen
+ */
+export const chosen = (name) => sessionStorage.getItem(`warren.${name}`);
+
+/**
+ * Remembers a choice for as long as the tab is open.
+ * @param {string} name
+ * @param {string} value
+ */
+export const remember = (name, value) => sessionStorage.setItem(`warren.${name}`, value);
+
+/** The ranges of charts by their seconds: their names, and the seconds between two samples. @type {Record<string, [string, number]>} */
+export const ranges = { 60: ['Last minute', 5], 600: ['10 minutes', 5], 3600: ['Hour', 60], 28800: ['8 hours', 300], 86400: ['Day', 300] };
+
+/** The chosen range, in seconds. */
+export function range() {
+  const age = chosen('range') ?? '';
+  return Object.hasOwn(ranges, age) ? { age: Number(age), step: ranges[age][1] } : { age: 600, step: 5 };
+}
+
+/**
+ * The parameters that ask the API for samples over the chosen range.
+ * @param {string[]} classes such as lengths and msg_rates
+ */
+export const sampled = (...classes) =>
+  Object.fromEntries(classes.flatMap((name) => [[`${name}_age`, range().age], [`${name}_incr`, range().step]]));
+
+/** The parameter that keeps a list or a total to the chosen virtual host. */
+export const narrowed = () => ({ warren_vhost: chosen('vhost') });
+
+/** Words for the chosen virtual host, with a space in front; nothing if all are shown. */
+export const inVHost = () => (chosen('vhost') ? ` in the virtual host ${chosen('vhost')}` : '');

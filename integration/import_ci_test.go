@@ -49,3 +49,20 @@ func TestCrashInAnImport(t *testing.T) {
 		}
 	}
 }
+
+// Only one import may take effect, since the first node serves clients while the others would still be importing.
+func TestNodesThatStartTogetherImportUnchangedDefinitionsOnce(t *testing.T) {
+	t.Parallel()
+	queues := make([]string, 300)
+	for i := range queues {
+		queues[i] = fmt.Sprintf(`{"name":"q%d","vhost":"/","durable":true}`, i)
+	}
+	file := filepath.Join(t.TempDir(), "definitions.json")
+	if err := os.WriteFile(file, []byte(`{"vhosts":[{"name":"/"}],"queues":[`+strings.Join(queues, ",")+`]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.StartConfigured(t, 3, "load_definitions = "+file+"\ndefinitions.skip_if_unchanged = true")
+	if imports := strings.Count(c.Log(1)+c.Log(2)+c.Log(3), `"definitions imported"`); imports != 1 {
+		t.Errorf("the definitions were imported %d times", imports)
+	}
+}

@@ -52,13 +52,17 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 		var vhosts []*state.Vhost
 		a.n.View(func(s *state.State) { now, vhosts = s.Image(), s.Vhosts() })
 		r := check.File(all, now, o)
-		if err := ctx.Err(); err != nil {
+		err := ctx.Err()
+		if err == nil && o.Interrupted != nil {
+			err = o.Interrupted()
+		}
+		if err != nil {
 			return r, fmt.Errorf("nothing was imported: %w", err)
 		}
 		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
 			return r, nil
 		}
-		err := a.execute(ctx, append(r.Commands, more...))
+		err = a.execute(ctx, append(r.Commands, more...))
 		var refused *state.Error
 		switch {
 		case err == nil:

@@ -143,10 +143,19 @@ func (a *adapter) applyChanged(ctx context.Context, all []admin.Definition, o ch
 	if !cfg.DefinitionsOnce {
 		return a.apply(ctx, all, false, o)
 	}
-	mark, unchanged := importMark(all, cfg), false
-	a.n.View(func(s *state.State) { unchanged = hasMark(s, mark) })
-	if unchanged {
-		return check.Result{}, errUnchanged
+	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
+	mark := importMark(all, cfg)
+	var unchanged error
+	o.Interrupted = func() error {
+		a.n.View(func(s *state.State) {
+			if mark.Once = s.FeatureEnabled(state.FeatureRelease3); hasMark(s, mark) {
+				unchanged = errUnchanged
+			}
+		})
+		return unchanged
+	}
+	if err := o.Interrupted(); err != nil {
+		return check.Result{}, err
 	}
 	return a.apply(ctx, all, false, o, mark)
 }

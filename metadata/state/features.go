@@ -100,6 +100,9 @@ func FeatureOf(cmd Command) string {
 	if u, ok := cmd.(*MirrorUnsynchronised); ok && (u.Unwritten || u.Written) {
 		return FeatureUnwritten
 	}
+	if g, ok := cmd.(*SetGlobalParameter); ok && g.Once {
+		return FeatureRelease3
+	}
 	if d, ok := cmd.(*DeleteMember); ok && d.View != 0 {
 		return FeatureRelease3
 	}

@@ -112,6 +112,8 @@ type SetGlobalParameter struct {
 	Value string `msgpack:"v"`
 	// Text is the value of a cluster_name as users see it.
 	Text string `msgpack:"t"`
+	// Once refuses the command with CodeExists if the parameter has the value already, and with it the Import that it is part of.
+	Once bool `msgpack:"o,omitempty"`
 }
 
 // ClearGlobalParameter removes a global parameter; CodeNotFound if there is none.
@@ -160,6 +162,9 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 	case *ClearTopicPermission:
 		return s.clearTopicPermission(c), true
 	case *SetGlobalParameter:
+		if g, set := s.globals.get(c.Name); c.Once && set && g.Value == c.Value {
+			return refused(CodeExists, KindParameter, "", c.Name), true
+		}
 		s.globals.put(c.Name, &Global{Name: c.Name, Value: c.Value})
 		s.changes = append(s.changes, Change{Kind: GlobalsChanged})
 		if c.Name == ClusterNameParameter {

@@ -16,6 +16,8 @@ const (
 	// The past is stored every saveInterval, and so much less often that no more than saveRate bytes a second are written.
 	saveInterval = 30 * time.Second
 	saveRate     = 256 << 10
+
+	lastSavePatience = 5 * time.Second
 )
 
 // keepsPast says whether the nodes copy and store their samples and events.
@@ -42,8 +44,24 @@ func (a *adapter) fetchPast() {
 	}
 }
 
-// storePast reads the stored past, and then stores it again and again, the last time when the node ends.
+// storePast runs saveAtIntervals until the node ends. A disk that hangs must not keep the node from stopping, so the
+// last write is then left to the end of the process, as those of the message store are.
 func (a *adapter) storePast() {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		a.saveAtIntervals()
+	}()
+	<-a.web.ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(lastSavePatience):
+		a.cfg.Log.Warn("the disk has not stored the last charts and events in time; the node stops without them")
+	}
+}
+
+// saveAtIntervals reads the stored past, and then stores it again and again, the last time when the node ends.
+func (a *adapter) saveAtIntervals() {
 	for !a.keepsPast() || !a.openPast() {
 		select {
 		case <-time.After(time.Second):

@@ -1,7 +1,7 @@
 // The frame of the page: who is signed in, where one can go, and the screen of the present address.
 
 import * as api from './lib/api.js';
-import { chosen, remember } from './lib/choices.js';
+import { chosen, override, remember } from './lib/choices.js';
 import { draw, h } from './lib/dom.js';
 import { compact } from './lib/format.js';
 import { answerTo, follow } from './lib/live.js';
@@ -62,7 +62,7 @@ class App extends HTMLElement {
     document.title = `${title} · ${this.overview?.cluster_name ?? 'Warren'}`;
     // The key makes a new screen of another path; the same path with another query stays.
     if (query.range ?? query.span) remember('range', query.range ?? query.span);
-    if (query.vhost && path.length === 1 && ['queues', 'exchanges'].includes(path[0])) remember('vhost', query.vhost);
+    override(path.length === 1 && ['queues', 'exchanges'].includes(path[0]) ? { vhost: query.vhost } : {});
     const at = JSON.stringify({ path, query, vhost: chosen('vhost') });
     if (this.shown !== at) {
       this.shown = at;

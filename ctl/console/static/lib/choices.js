@@ -1,10 +1,21 @@
 // What the user has chosen for all screens: a virtual host, the time range of charts, and the columns of lists.
 
+/** @type {Record<string, string | undefined>} */
+let ofAddress = {};
+
+/**
+ * Sets what the present address chooses for its own screen.
+ * @param {Record<string, string | undefined>} choices
+ */
+export function override(choices) {
+  ofAddress = choices;
+}
+
 /**
  * @param {string} name
  * @returns {string | null} null if nothing was chosen
  */
-export const chosen = (name) => sessionStorage.getItem(`warren.${name}`);
+export const chosen = (name) => ofAddress[name] ?? sessionStorage.getItem(`warren.${name}`);
 
 /**
  * Remembers a choice for as long as the tab is open.

@@ -1,7 +1,7 @@
 // The frame of the page: who is signed in, where one can go, and the screen of the present address.
 
 import * as api from './lib/api.js';
-import { chosen, override, remember } from './lib/choices.js';
+import { chosen, forgetChoices, override, remember } from './lib/choices.js';
 import { draw, h } from './lib/dom.js';
 import { compact } from './lib/format.js';
 import { answerTo, follow } from './lib/live.js';
@@ -37,7 +37,7 @@ class App extends HTMLElement {
   };
 
   connectedCallback() {
-    api.onSignedOut(() => { remember('vhost', ''); this.user = null; this.paint(); });
+    api.onSignedOut(() => { forgetChoices(); this.user = null; this.paint(); });
     addEventListener('hashchange', () => { this.menu = false; this.paint(); });
     this.start();
   }

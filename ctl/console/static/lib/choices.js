@@ -1,5 +1,7 @@
 // What the user has chosen for all screens: a virtual host, the time range of charts, and the columns of lists.
 
+const prefix = 'warren.choice.';
+
 /** @type {Record<string, string | undefined>} */
 let ofAddress = {};
 
@@ -15,14 +17,21 @@ export function override(choices) {
  * @param {string} name
  * @returns {string | null} null if nothing was chosen
  */
-export const chosen = (name) => ofAddress[name] ?? sessionStorage.getItem(`warren.${name}`);
+export const chosen = (name) => ofAddress[name] ?? sessionStorage.getItem(prefix + name);
 
 /**
  * Remembers a choice for as long as the tab is open.
  * @param {string} name
  * @param {string} value
  */
-export const remember = (name, value) => sessionStorage.setItem(`warren.${name}`, value);
+export const remember = (name, value) => sessionStorage.setItem(prefix + name, value);
+
+/** Leaves nothing for the next user of the tab. */
+export function forgetChoices() {
+  for (const key of Object.keys(sessionStorage)) {
+    if (key.startsWith(prefix)) sessionStorage.removeItem(key);
+  }
+}
 
 /** The ranges of charts by their seconds: their names, and the seconds between two samples. @type {Record<string, [string, number]>} */
 export const ranges = { 60: ['Last minute', 5], 600: ['10 minutes', 5], 3600: ['Hour', 60], 28800: ['8 hours', 300], 86400: ['Day', 300] };

@@ -42,7 +42,7 @@ func TestConsoleFollowsMessages(t *testing.T) {
 	b.showsWell("discards", []string{"queues/%2F/orders", "exchanges/%2F/amq.direct"})
 
 	b.open("queues/%2F/orders")
-	b.sees("Left without a consumer", "Pushed out by a limit", "Dropped: no such exchange")
+	b.sees("Rejected, expired and dropped messages", "Pushed out by a limit", "Dropped: no such exchange")
 	answers(t, c, "queues/%2F?columns=name", `[{"name":"orders"}]`) // the follower's queue has gone with the page
 	b.open("exchanges/%2F/amq.direct")
 	b.sees("Routed to no queue", "Dropped")

@@ -63,8 +63,15 @@ func (n *night) told(node int, text string) {
 	})
 }
 
+// whole waits until all nodes serve clients and have their copies. A node that is still paused lists what it knew last.
 func (n *night) whole() {
 	n.t.Helper()
+	for i := 1; i <= n.c.Nodes; i++ {
+		cluster.Eventually(n.t, hang, n.c.Name(i)+" is in service", func() bool {
+			status, _ := httpAPI(n.t, n.c, i, "GET", "health/checks/is-in-service", "")
+			return status == 200
+		})
+	}
 	cluster.Eventually(n.t, hang, "all copies are back", func() bool {
 		return strings.Count(n.c.Tool("rabbitmqctl", 1, "-s", "list_queues", "synchronised_slave_pids").Stdout, "<") == 2
 	})

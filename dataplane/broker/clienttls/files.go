@@ -1,6 +1,7 @@
 package clienttls
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -134,6 +135,7 @@ func (f *Files) load() (*tls.Config, error) {
 	default:
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, pool
 	}
+	reportMisplacedLists(o.CACertFile, f.log)
 	inPool := authorityCertificates(o.CACertFile)
 	c.VerifyConnection = func(s tls.ConnectionState) error { return f.verify(s, pool, inPool) }
 	return c, nil
@@ -173,6 +175,15 @@ func authorityCertificates(file string) (all []*x509.Certificate) {
 		}
 	}
 	return all
+}
+
+// reportMisplacedLists warns of revocation lists in cacertfile, where `openssl verify` would read them.
+func reportMisplacedLists(file string, log *slog.Logger) {
+	text, _ := os.ReadFile(file) // authorities has reported what is wrong with the file
+	if lists, _ := parseLists(text); len(lists) > 0 || bytes.Contains(text, []byte("CRL"+pemDashes)) {
+		log.Warn("a revocation list in cacertfile has no effect; put it into one of warren.crl.directories, and set crl_check",
+			"file", file)
+	}
 }
 
 // authorities is nil if no file is named.

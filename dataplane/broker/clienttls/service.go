@@ -29,6 +29,7 @@ func ServiceConfig(group string, o config.ServiceTLS, log *slog.Logger) (*tls.Co
 	if err != nil {
 		return nil, err
 	}
+	reportMisplacedLists(o.CACertFile, log)
 	inPool := authorityCertificates(o.CACertFile)
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := checkDepth(group, s.VerifiedChains, o.Depth); err != nil {

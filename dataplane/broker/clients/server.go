@@ -136,6 +136,10 @@ func (s *Server) Dial(ctx context.Context, user, password string) (net.Conn, err
 	if !s.Serving() {
 		return nil, ErrNotServing
 	}
+	if password == "" {
+		return nil, amqp.Errorf(amqp.AccessRefused, "the URI names user '%s' without a password; "+
+			"add the password, or leave the user out, as in amqp://", user)
+	}
 	account := s.cfg.Accounts.LogIn(ctx, user, password)
 	if account == nil {
 		return nil, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", user)

@@ -37,7 +37,7 @@ type Node interface {
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
 	Dial(user amqp.User) (net.Conn, error)
 	// Follow lists a long-lived request among the connections until done. end is called if somebody closes it.
-	Follow(about info.Connection, end func(reason string)) (done func())
+	Follow(about info.Connection, user amqp.User, end func(reason string)) (done func())
 	// Budget is the memory that traces share with the node's shovels and links.
 	Budget() *amqp.Budget
 }

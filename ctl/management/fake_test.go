@@ -31,7 +31,7 @@ func (*fakeNode) RefreshRights(context.Context) error { return nil }
 
 func (*fakeNode) Budget() *amqp.Budget { return nil }
 
-func (*fakeNode) Follow(info.Connection, func(string)) func() { return func() {} }
+func (*fakeNode) Follow(info.Connection, amqp.User, func(string)) func() { return func() {} }
 
 func (*fakeNode) Dial(amqp.User) (net.Conn, error) { return nil, errors.New("no AMQP here") }
 

@@ -30,7 +30,7 @@ func (e watched) serve(a *API, w http.ResponseWriter, r *http.Request) {
 		a.log.Info("HTTP request ended by the server", "user", e.request.user.Name, "peer", r.RemoteAddr, "reason", reason)
 		cancel()
 	}
-	done := a.node.Follow(e.describe(r), end)
+	done := a.node.Follow(e.describe(r), e.request.principal.User(), end)
 	defer done()
 	var watching sync.WaitGroup
 	defer watching.Wait()

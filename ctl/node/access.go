@@ -110,7 +110,7 @@ func (a *adapter) checkLogin(ctx context.Context, l admin.Login) (*rights.Princi
 	if account == nil {
 		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", l.Name)
 	}
-	if !rights.MayLogInFrom(a.cfg.Config.LoopbackUsers, account.Name, l.Address) {
+	if !rights.MayLogInFrom(a.cfg.Config.LoopbackUsers, account.HasName, l.Address) {
 		return nil, admin.Errorf(admin.CodeDenied, "user '%s' can only log in via localhost", account.Name)
 	}
 	user := account.User()

@@ -228,8 +228,8 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 func (n *webNode) Budget() *amqp.Budget { return n.a.n.Dialer().Budget }
 
 // Follow implements management.Node.
-func (n *webNode) Follow(about info.Connection, end func(reason string)) (done func()) {
-	return n.a.n.Clients.Follow(about, end)
+func (n *webNode) Follow(about info.Connection, user amqp.User, end func(reason string)) (done func()) {
+	return n.a.n.Clients.Follow(about, user, end)
 }
 
 // Dial implements management.Node.

@@ -76,7 +76,11 @@ func (c *Checker) firstAccepting(ctx context.Context, name, password string) *Ac
 	mark := c.endings.mark()
 	for _, b := range c.backends {
 		if a := c.try(ctx, b, name, password); a != nil {
-			a.login = &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
+			l := &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
+			if ignoresSpelling(b) {
+				l.inDirectory = directoryName(a.Name)
+			}
+			a.login = l
 			return a
 		}
 	}

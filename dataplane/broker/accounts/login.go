@@ -2,7 +2,6 @@ package accounts
 
 import (
 	"maps"
-	"strings"
 	"sync"
 	"time"
 )
@@ -15,8 +14,14 @@ const keepEndings = time.Hour
 type endings struct {
 	mu    sync.Mutex
 	count uint64
-	last  map[string]ending // by user
-	kept  int               // of last, when the old ones were last removed
+	last  map[endedName]ending
+	kept  int // of last, when the old ones were last removed
+}
+
+// endedName is a name as it was typed, or the directoryName of one.
+type endedName struct {
+	name        string
+	inDirectory bool
 }
 
 type ending struct {
@@ -34,17 +39,30 @@ func (e *endings) mark() uint64 {
 func (c *Checker) ForgetApprovals() { c.memory.forget(func(string) bool { return true }) }
 
 // EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see amqp.Standing.
+// That includes the logins at a directory under another spelling of the name.
 func (c *Checker) EndLogins(user string) {
-	// This comes first, so that a login which is not ended has not used the cache either. Directories ignore case.
-	c.memory.forget(func(name string) bool { return strings.EqualFold(name, user) })
-	e := &c.endings
+	c.EndLoginsSpelled(user)
+	if name := directoryName(user); name != "" {
+		c.endings.add(endedName{name: name, inDirectory: true})
+	}
+}
+
+// EndLoginsSpelled is EndLogins for the logins under exactly this name.
+func (c *Checker) EndLoginsSpelled(user string) {
+	// This comes first, so that a login which is not ended has not used the cache either.
+	inDirectory := directoryName(user)
+	c.memory.forget(func(name string) bool { return directoryName(name) == inDirectory })
+	c.endings.add(endedName{name: user})
+}
+
+func (e *endings) add(user endedName) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.last == nil {
-		e.last = map[string]ending{}
+		e.last = map[endedName]ending{}
 	}
 	if len(e.last) > 2*e.kept {
-		maps.DeleteFunc(e.last, func(_ string, old ending) bool { return time.Since(old.at) > keepEndings })
+		maps.DeleteFunc(e.last, func(_ endedName, old ending) bool { return time.Since(old.at) > keepEndings })
 		e.kept = len(e.last)
 	}
 	e.count++
@@ -78,13 +96,17 @@ type login struct {
 	user    string
 	mark    uint64 // how many endings there were before the password was checked
 	tags    []tagSource
+	// inDirectory is the directoryName of user, if other spellings mean the same user; else "".
+	inDirectory string
 }
 
 // Ended implements amqp.Standing.
 func (l *login) Ended() bool {
 	l.endings.mu.Lock()
 	defer l.endings.mu.Unlock()
-	return l.endings.last[l.user].number > l.mark
+	asTyped := l.endings.last[endedName{name: l.user}]
+	inDirectory := l.endings.last[endedName{name: l.inDirectory, inDirectory: true}]
+	return max(asTyped.number, inDirectory.number) > l.mark
 }
 
 // Tags implements amqp.Standing.

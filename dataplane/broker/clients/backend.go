@@ -41,7 +41,7 @@ func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 	if tcp, ok := c.Remote.(*net.TCPAddr); ok {
 		login.Address = tcp.IP.String()
 	}
-	if !rights.MayLogInFrom(b.s.cfg.LoopbackUsers, login.Name, login.Address) {
+	if !rights.MayLogInFrom(b.s.cfg.LoopbackUsers, user.HasName, login.Address) {
 		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' can only connect via localhost", user.Name)
 	}
 	return login, nil

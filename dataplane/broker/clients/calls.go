@@ -51,6 +51,8 @@ type Selection struct {
 	Limit       uint64        `msgpack:"l"`
 	Delay       time.Duration `msgpack:"d"`
 	Reason      string        `msgpack:"r"`
+	// asSpelled leaves out the users of a directory who have spelled User in another way. It is not sent to other nodes.
+	asSpelled bool
 }
 
 // countQuestion asks how many connections and channels a user and a virtual host have on a node.

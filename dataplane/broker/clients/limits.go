@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/accounts"
 	"warren/metadata/state"
 )
 
@@ -55,7 +56,7 @@ func (s *Server) count(q countQuestion) (n counts) {
 		if info.VHost == q.Vhost {
 			n.OfVhost++
 		}
-		if info.User.Name == q.User {
+		if accounts.HasName(info.User, q.User) {
 			n.OfUser++
 			n.Channels += int64(c.Channels())
 		}
@@ -63,20 +64,35 @@ func (s *Server) count(q countQuestion) (n counts) {
 	return n
 }
 
+// limitsOwner is the name whose limits hold for a user. A user of a directory does not escape them by another spelling.
+func limitsOwner(st *state.State, user amqp.User) string {
+	if !accounts.OfDirectory(user) || st.UserLimits(user.Name) != nil {
+		return user.Name
+	}
+	for _, l := range st.AllUserLimits() {
+		if accounts.HasName(user, l.Owner) {
+			return l.Owner
+		}
+	}
+	return user.Name
+}
+
 // admit counts a new connection, and refuses it if a limit of its virtual host or user is reached.
 func (s *Server) admit(ctx context.Context, c *connection) error {
 	vhost, user := c.Info().VHost, c.Info().User.Name
 	var ofVhost, ofUser int64
 	var hasVhost, hasUser bool
+	var owner string
 	s.cfg.Node.View(func(st *state.State) {
 		ofVhost, hasVhost = st.VhostLimits(vhost).Get(state.LimitConnections)
-		ofUser, hasUser = st.UserLimits(user).Get(state.LimitConnections)
+		owner = limitsOwner(st, c.Info().User)
+		ofUser, hasUser = st.UserLimits(owner).Get(state.LimitConnections)
 	})
 	s.open.add(c)
 	if !hasVhost && !hasUser {
 		return nil
 	}
-	n := s.cfg.Cluster.count(ctx, countQuestion{User: user, Vhost: vhost})
+	n := s.cfg.Cluster.count(ctx, countQuestion{User: owner, Vhost: vhost})
 	var err error
 	switch {
 	case hasVhost && n.OfVhost > ofVhost:
@@ -98,11 +114,15 @@ func (s *Server) admitChannel(ctx context.Context, c *connection) error {
 	}
 	var limit int64
 	var limited bool
-	s.cfg.Node.View(func(st *state.State) { limit, limited = st.UserLimits(user).Get(state.LimitChannels) })
+	var owner string
+	s.cfg.Node.View(func(st *state.State) {
+		owner = limitsOwner(st, c.Info().User)
+		limit, limited = st.UserLimits(owner).Get(state.LimitChannels)
+	})
 	if !limited {
 		return nil
 	}
-	if n := s.cfg.Cluster.count(ctx, countQuestion{User: user, Vhost: vhost}); n.Channels > limit {
+	if n := s.cfg.Cluster.count(ctx, countQuestion{User: owner, Vhost: vhost}); n.Channels > limit {
 		return amqp.Errorf(amqp.NotAllowed, "number of channels opened for user '%s' has reached the maximum allowed user limit of (%d)", user, limit)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/info"
 )
@@ -87,10 +88,10 @@ func (s *Server) client(d amqp.Description, detail Detail) Client {
 // CloseSelected closes connections of this node with 320 and the reason, and returns how many. The error is ctx's.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
-		defer s.endLogins(which.User, which.Reason)
+		defer s.endLogins(which)
 	}
 	for _, d := range s.describe() {
-		if !which.selects(s.pid(d.Session.(*connection)), d.User.Name, d.VHost) || which.Limit > 0 && closed >= which.Limit {
+		if !which.selects(s.pid(d.Session.(*connection)), d.User, d.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
 		}
 		if closed > 0 && which.Delay > 0 {
@@ -111,12 +112,19 @@ func (s *Server) pid(c *connection) info.PID {
 	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
 }
 
-func (which Selection) selects(pid info.PID, user, vhost string) bool {
+func (which Selection) selects(pid info.PID, user amqp.User, vhost string) bool {
 	switch {
 	case which.Number != 0:
 		return which.Incarnation == pid.Creation && which.Number == pid.ID
 	case which.User != "":
-		return user == which.User
+		return which.selectsUser(user)
 	}
 	return !which.ByVhost || vhost == which.Vhost
+}
+
+func (which Selection) selectsUser(user amqp.User) bool {
+	if which.asSpelled {
+		return user.Name == which.User
+	}
+	return accounts.HasName(user, which.User)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -21,11 +22,12 @@ type Requests struct {
 
 type request struct {
 	about info.Connection
+	user  amqp.User
 	end   func(reason string)
 }
 
 // Follow lists a request until it is closed or done is called. end must not wait.
-func (c *Cluster) Follow(about info.Connection, end func(reason string)) (done func()) {
+func (c *Cluster) Follow(about info.Connection, user amqp.User, end func(reason string)) (done func()) {
 	about.PID.Node = c.Self
 	if s := c.Server(); s != nil {
 		about.PID.Creation = s.cfg.Self.Incarnation
@@ -38,7 +40,7 @@ func (c *Cluster) Follow(about info.Connection, end func(reason string)) (done f
 	}
 	r.begun++
 	about.PID.ID = firstRequest + r.begun
-	r.open[about.PID.ID] = request{about, end}
+	r.open[about.PID.ID] = request{about, user, end}
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -62,7 +64,7 @@ func (r *Requests) close(which Selection) (closed uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for number, one := range r.open {
-		if which.selects(one.about.PID, one.about.User, one.about.VHost) && (which.Limit == 0 || closed < which.Limit) {
+		if which.selects(one.about.PID, one.user, one.about.VHost) && (which.Limit == 0 || closed < which.Limit) {
 			one.end(which.Reason)
 			delete(r.open, number)
 			closed++

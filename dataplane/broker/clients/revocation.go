@@ -51,7 +51,7 @@ func (s *Server) Settle(ctx context.Context) error {
 
 // UserDeleted closes the connections of a user who is gone; it does not wait.
 func (s *Server) UserDeleted(user string) {
-	s.closeAside(Selection{User: user, Reason: "user '" + user + "' is deleted"})
+	s.closeAside(Selection{User: user, asSpelled: true, Reason: "user '" + user + "' is deleted"})
 }
 
 // VhostDeleted closes the connections of a virtual host that is gone; it does not wait.
@@ -69,12 +69,16 @@ func (s *Server) closeAside(which Selection) {
 }
 
 // endLogins ends what no list shows: the user's logins that are in their handshake, and the requests over HTTP.
-func (s *Server) endLogins(user, reason string) {
-	s.cfg.Accounts.EndLogins(user)
+func (s *Server) endLogins(which Selection) {
+	if which.asSpelled {
+		s.cfg.Accounts.EndLoginsSpelled(which.User)
+	} else {
+		s.cfg.Accounts.EndLogins(which.User)
+	}
 	v := s.current()
 	for _, c := range s.open.list() {
-		if info := c.Info(); v != nil && info.User.Name == user && info.User.Ended() {
-			v.amqp.CloseConnection(info.ID, reason)
+		if info := c.Info(); v != nil && which.selectsUser(info.User) && info.User.Ended() {
+			v.amqp.CloseConnection(info.ID, which.Reason)
 		}
 	}
 }

@@ -27,7 +27,8 @@ func (need Tag) In(tags []string) bool {
 	})
 }
 
-// MayLogInFrom applies loopback_users to a client's address, which has no port.
-func MayLogInFrom(loopbackUsers []string, user, address string) bool {
-	return !slices.Contains(loopbackUsers, user) || net.ParseIP(address).IsLoopback()
+// MayLogInFrom applies loopback_users to a client's address, which has no port. isUser says whether a name
+// means the user.
+func MayLogInFrom(loopbackUsers []string, isUser func(name string) bool, address string) bool {
+	return !slices.ContainsFunc(loopbackUsers, isUser) || net.ParseIP(address).IsLoopback()
 }

@@ -1,0 +1,57 @@
+package accounts
+
+import (
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/config"
+)
+
+// ignoresSpelling says whether an entry of auth_backends takes several spellings of a name for one user. If the
+// cluster's own users say what a login may do, each spelling is a user of its own.
+func ignoresSpelling(b config.AuthBackend) bool {
+	return b.Authn == config.BackendLDAP && b.Authz != config.BackendInternal
+}
+
+// directoryName is the same for all spellings of a name that LDAP takes as equal (RFC 4518, caseIgnoreMatch).
+func directoryName(name string) string {
+	name = strings.Map(significant, name)
+	// OpenLDAP maps case letter by letter, and so takes U+0130 for i. Folding alone does not.
+	name = strings.ToLower(norm.NFKC.String(name))
+	name = norm.NFKC.String(cases.Fold().String(name))
+	return strings.Join(strings.Fields(name), " ")
+}
+
+// significant is for strings.Map: it drops the characters that LDAP passes over in a comparison.
+func significant(r rune) rune {
+	const graphemeJoiner, softHyphen, objectReplacement = '\u034F', '\u1806', '\uFFFC'
+	switch {
+	case unicode.IsSpace(r):
+		return ' '
+	case unicode.In(r, unicode.Cc, unicode.Cf, unicode.Variation_Selector),
+		r == graphemeJoiner, r == softHyphen, r == objectReplacement:
+		return -1
+	}
+	return r
+}
+
+// HasName says whether a name means the user who has logged in. A user of a directory has it in any spelling.
+func HasName(user amqp.User, name string) bool {
+	if user.Name == name {
+		return true
+	}
+	return OfDirectory(user) && user.Standing.(*login).inDirectory == directoryName(name)
+}
+
+// OfDirectory says whether other spellings of the user's name mean the same user.
+func OfDirectory(user amqp.User) bool {
+	l, ok := user.Standing.(*login)
+	return ok && l.inDirectory != ""
+}
+
+// HasName is the function of that name for the account's user.
+func (a *Account) HasName(name string) bool { return HasName(a.User(), name) }

@@ -88,6 +88,10 @@ type NodeStatus struct {
 	// Plugins are those of info.ProtocolPlugins that are on. ClosedPorts says of each of their ports that cannot be opened why.
 	Plugins     []string `msgpack:"plugins,omitempty"`
 	ClosedPorts []string `msgpack:"closed_ports,omitempty"`
+	// ClosedHTTPPorts says the same of the ports for the HTTP API and the metrics.
+	ClosedHTTPPorts []string `msgpack:"closed_http_ports,omitempty"`
+	// QueueLimit is the node's cluster_queue_limit; 0: none, or unknown.
+	QueueLimit int `msgpack:"queue_limit,omitempty"`
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 

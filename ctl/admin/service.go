@@ -10,6 +10,17 @@ const DiskFault Query[None, Fault] = "disk_fault"
 // TryLinks has the node open a new connection to each member that it hears, and lists those that failed.
 const TryLinks List[None, LinkFault] = "try_links"
 
+// LoginFaults lists the services of auth_backends that the node cannot use.
+const LoginFaults List[None, LoginFault] = "login_faults"
+
+// LoginFault is why a service cannot be used.
+type LoginFault struct {
+	Service string `msgpack:"service"`
+	Text    string `msgpack:"text"`
+	// Refuses is false if its users still log in, as with the known keys of an issuer.
+	Refuses bool `msgpack:"refuses,omitempty"`
+}
+
 // LinkFault is why no new connection to a node could be made.
 type LinkFault struct {
 	Node string `msgpack:"node"`
@@ -53,6 +64,8 @@ const (
 	RefusalCertificate = "certificate"
 	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send
 	RefusalAdoption    = "adoption"
+	// RefusalLoginService: each entry of auth_backends needs a service that is down.
+	RefusalLoginService = "login_service"
 )
 
 // Trouble says whether the node is meant to serve the clients that it turns away. It goes on serving those that it has.

@@ -44,6 +44,8 @@ type Facts struct {
 	RecoverCommand string
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
 	ConnectionLimits map[string]int64
+	// QueueCount counts the queues of all virtual hosts.
+	QueueCount int
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
 	Limited bool
 	VHosts  []string
@@ -55,6 +57,7 @@ type Report struct {
 	Refusals     []admin.Refusal
 	DiskFault    string // why a test write has just failed
 	DiskUntried  bool   // its version makes no test write
+	LoginFaults  []admin.LoginFault
 	LinkFaults   []admin.LinkFault
 	Certificates []admin.Certificate
 	Lists        []admin.RevocationList
@@ -65,7 +68,7 @@ type Report struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links", "alarm",
-	"clients_refused", "adoption_refusing", "vhost_full", "majority_endangered",
+	"clients_refused", "login_service", "adoption_refusing", "vhost_full", "queue_limit", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "restore_unfinished",
@@ -84,7 +87,9 @@ func Examine(f Facts) admin.Diagnosis {
 	e.newLinks()
 	e.alarms()
 	e.refusals()
+	e.loginServices()
 	e.fullVHosts()
+	e.queueLimit()
 	e.queues()
 	if !f.Limited {
 		e.policies()

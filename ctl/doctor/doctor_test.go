@@ -120,6 +120,13 @@ func TestFindings(t *testing.T) {
 			}
 			f.Policies = []*state.Policy{{Vhost: "/", Name: "p", ApplyTo: "all", Definition: keys}}
 		}, "warning policy_unmet"},
+		{reporting(func(r *Report) { r.LoginFaults = []admin.LoginFault{{Refuses: true}} }), "critical login_service"},
+		{reporting(func(r *Report) { r.LoginFaults = []admin.LoginFault{{}} }), "warning login_service"},
+		{reporting(func(r *Report) { r.Status.ClosedHTTPPorts = []string{"open port 1"} }), "warning port_closed"},
+		{func(f *Facts) {
+			f.QueueCount = 10
+			reporting(func(r *Report) { r.Status.QueueLimit = 10 })(f)
+		}, "critical queue_limit"},
 		{listValidFor(3 * time.Hour), ""},
 		{listValidFor(time.Hour), "warning certificate"},
 		{listValidFor(-time.Second), "critical certificate"},

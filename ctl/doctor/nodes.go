@@ -324,6 +324,14 @@ func (e *examination) alarms() {
 }
 
 func (e *examination) closedPorts(node string, status admin.NodeStatus) {
+	for _, why := range status.ClosedHTTPPorts {
+		e.add(admin.Finding{
+			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: "An HTTP port of " + node + " is closed",
+			Cause:   "The node has failed to " + why + ".",
+			Cure:    "Free the port, and the node opens it within seconds. Or set another port and restart the node.",
+			Command: Command("rabbitmq-diagnostics", node, "listeners"),
+		})
+	}
 	for _, why := range status.ClosedPorts {
 		e.add(admin.Finding{
 			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: "STOMP clients cannot connect to " + node,

@@ -29,7 +29,8 @@ func (e *examination) refusals() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, r := range report.Refusals {
-			if r.Kind != admin.RefusalState && r.Kind != admin.RefusalDisk && (r.VHost == "" || e.sees(r.VHost)) {
+			ownFinding := r.Kind == admin.RefusalState || r.Kind == admin.RefusalDisk || r.Kind == admin.RefusalLoginService
+			if !ownFinding && (r.VHost == "" || e.sees(r.VHost)) {
 				e.add(e.refusal(n.Name, r))
 			}
 		}
@@ -94,4 +95,62 @@ func (e *examination) fullVHosts() {
 		}
 		e.add(f)
 	}
+}
+
+// loginServices finds the services of auth_backends that a node cannot use.
+func (e *examination) loginServices() {
+	for _, n := range e.Cluster.Nodes {
+		for _, fault := range e.Reports[n.Name].LoginFaults {
+			f := admin.Finding{
+				Kind: "login_service", Severity: admin.SeverityCritical, Node: n.Name,
+				Summary: n.Name + " cannot use its login service (" + fault.Service + ")",
+				Cause:   "The users of that service cannot log in there, and others can.",
+				Cure:    "Bring the service back, or mend the network or the settings for it. The node notices that by itself.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+			}
+			switch {
+			case !fault.Refuses:
+				f.Severity = admin.SeverityWarning
+				f.Cause = "Tokens are checked with the keys that the node knows, and those with a new key are refused."
+			case e.refuses(n.Name, admin.RefusalLoginService):
+				f.Cause = "No client can log in there."
+			}
+			if !e.Limited { // the error has addresses
+				f.Cause += " The node says: " + reasonOf(fault.Text) + "."
+			}
+			e.add(f)
+		}
+	}
+}
+
+// queueLimit finds a cluster that has as many queues as cluster_queue_limit allows, or nearly. The setting of the node
+// that leads counts, and any node may come to lead, so the lowest one is taken.
+func (e *examination) queueLimit() {
+	lowest, highest := 0, 0
+	for _, report := range e.Reports {
+		limit := report.Status.QueueLimit
+		highest = max(highest, limit)
+		if limit > 0 && (lowest == 0 || limit < lowest) {
+			lowest = limit
+		}
+	}
+	if lowest == 0 || e.QueueCount*10 < lowest*9 {
+		return
+	}
+	f := admin.Finding{
+		Kind: "queue_limit", Severity: admin.SeverityNote, Summary: "The cluster will soon refuse new queues",
+		Cause:   fmt.Sprintf("It has %d queues, and cluster_queue_limit is %d.", e.QueueCount, lowest),
+		Cure:    "Delete queues, or raise cluster_queue_limit on all nodes and restart them one by one.",
+		Command: e.ctl("list_queues", "name", "consumers", "messages"),
+	}
+	switch {
+	case e.QueueCount >= highest:
+		f.Severity, f.Summary = admin.SeverityCritical, "The cluster refuses new queues"
+	case e.QueueCount >= lowest:
+		f.Severity, f.Summary = admin.SeverityWarning, "The cluster refuses new queues while the node with the lowest limit leads"
+	}
+	if e.Limited {
+		f.Cause = "Its queues are limited by cluster_queue_limit."
+	}
+	e.add(f)
 }

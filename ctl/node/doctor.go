@@ -25,6 +25,7 @@ func (a *adapter) doctorHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles),
 		admin.DiskFault.By(a.diskFault), admin.TryLinks.From(a.tryLinks), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
+		admin.LoginFaults.From(a.loginFaults),
 	}
 }
 
@@ -69,6 +70,7 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.ConnectionLimits = connectionLimits(s)
+	f.QueueCount = s.QueueCount()
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
 	}
@@ -105,6 +107,9 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 			report, err := askReport(describing, a.member(n.Name))
 			if err == nil && report.Status.Running {
 				report.Refusals, err = a.refusalsOf(describing, n.Name)
+			}
+			if err == nil && report.Status.Running {
+				report.LoginFaults, err = a.loginFaultsOf(describing, n.Name)
 			}
 			if err == nil && report.Status.State != "paused" { // the cause of a pause says more
 				var tried bool

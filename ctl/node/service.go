@@ -52,6 +52,9 @@ func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, 
 	if fault := a.handshakeFault(ctx); fault != "" {
 		all = append(all, admin.Refusal{Kind: admin.RefusalCertificate, Text: "it listens only with TLS, and " + fault})
 	}
+	if refusal, shut := a.loginRefusal(ctx); shut {
+		all = append(all, refusal)
+	}
 	adoptions, err := a.adoptionsSeen(ctx, admin.None{})
 	for _, seen := range adoptions {
 		if seen.Refusing {

@@ -29,8 +29,9 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		Name: a.cfg.Node, Version: a.cfg.Version, RabbitMQ: a.rabbitVersion(), GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
 		PID: os.Getpid(), Uptime: a.n.Uptime(),
 		Running: now.Running, State: now.State, Waiting: now.Waiting, Maintenance: now.Maintenance, Suspended: now.Suspended, Witness: now.Witness,
-		Plugins: a.n.Plugins(), ClosedPorts: a.closedPorts(),
-		DataDir: a.cfg.DataDir, RaftDir: filepath.Join(a.cfg.DataDir, "raft"),
+		Plugins: a.n.Plugins(), ClosedPorts: a.closedPorts(), ClosedHTTPPorts: a.web.closedPorts(),
+		QueueLimit: a.cfg.Config.Replication.MaxQueues(),
+		DataDir:    a.cfg.DataDir, RaftDir: filepath.Join(a.cfg.DataDir, "raft"),
 		MemoryTotal: mem.Sys - mem.HeapReleased,
 		MemoryBreakdown: []admin.MemoryShare{
 			{Name: "heap_in_use", Bytes: mem.HeapInuse}, {Name: "heap_idle", Bytes: mem.HeapIdle - mem.HeapReleased},

@@ -19,6 +19,9 @@ type survey struct {
 	unwritable []string // those that have not proved that their disks take writes
 	untried    []string // those whose versions cannot try their disks
 	cuts       []forecast.Cut
+	// noLogins are, by node, the login services whose users it refuses. noLoginsAnywhere: no node that serves reaches one.
+	noLogins         map[string][]string
+	noLoginsAnywhere bool
 	// ownCuts lead to the nodes that this node has missed for long, and that another one hears.
 	ownCuts []forecast.Cut
 }
@@ -33,6 +36,7 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	mute, full := make([]bool, len(nodes)), make([]bool, len(nodes))
 	unwritable, untried := make([]bool, len(nodes)), make([]bool, len(nodes))
 	linkFaults := make([][]admin.LinkFault, len(nodes))
+	noLogins := make([][]string, len(nodes))
 	var answered []admin.Knowledge
 	var asking sync.WaitGroup
 	for i, n := range nodes {
@@ -40,11 +44,7 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 		if !self && !a.n.Hears(n.Name) {
 			continue
 		}
-		asking.Go(func() {
-			refusals, err := a.refusalsOf(hearing, n.Name)
-			full[i] = slices.ContainsFunc(refusals, admin.Refusal.Trouble)
-			open[i] = err == nil && (len(refusals) == 0 || full[i])
-		})
+		asking.Go(func() { open[i], full[i], noLogins[i] = a.serviceOf(hearing, n.Name) })
 		if n.Status.Up() {
 			asking.Go(func() { linkFaults[i] = a.linkFaultsOf(ctx, n.Name) })
 		}
@@ -83,7 +83,40 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 		s.addCuts(n, knows[i], linkFaults[i], nodes)
 	}
 	s.ownCuts = a.ownCuts(answered)
+	s.addLogins(nodes, noLogins)
 	return s
+}
+
+// serviceOf says whether a node has clients, whether it turns new ones away, and which login services it lacks.
+func (a *adapter) serviceOf(ctx context.Context, node string) (open, full bool, noLogins []string) {
+	refusals, err := a.refusalsOf(ctx, node)
+	if err != nil {
+		return false, false, nil
+	}
+	refusals = slices.DeleteFunc(refusals, func(r admin.Refusal) bool { return r.Kind == admin.RefusalLoginService })
+	full = slices.ContainsFunc(refusals, admin.Refusal.Trouble)
+	faults, err := a.loginFaultsOf(ctx, node)
+	for _, f := range faults {
+		if f.Refuses {
+			noLogins = append(noLogins, f.Service)
+		}
+	}
+	return err == nil && (len(refusals) == 0 || full), full, noLogins
+}
+
+func (s *survey) addLogins(nodes []*state.Node, lacking [][]string) {
+	s.noLogins = map[string][]string{}
+	serving := 0
+	for i, n := range nodes {
+		if slices.Contains(s.closed, n.Name) {
+			continue
+		}
+		serving++
+		if len(lacking[i]) > 0 {
+			s.noLogins[n.Name] = lacking[i]
+		}
+	}
+	s.noLoginsAnywhere = serving > 0 && len(s.noLogins) == serving
 }
 
 // addCuts notes whom a node cannot reach, or cannot connect to anew.
@@ -109,12 +142,15 @@ func (a *adapter) ownCuts(others []admin.Knowledge) (cuts []forecast.Cut) {
 }
 
 // unchecked says what a forecast has to assume. It forbids no stop, or no upgrade could get past an older node.
-func (s survey) unchecked() []string {
-	if len(s.untried) == 0 {
-		return nil
+func (s survey) unchecked() (all []string) {
+	if len(s.untried) > 0 {
+		all = append(all, "whether the disk of "+strings.Join(s.untried, " and of ")+
+			" takes writes, which an older version cannot say")
 	}
-	return []string{"whether the disk of " + strings.Join(s.untried, " and of ") +
-		" takes writes, which an older version cannot say"}
+	if s.noLoginsAnywhere {
+		all = append(all, "whether the clients of a node that stops can log in again: a login service is down for all nodes")
+	}
+	return all
 }
 
 // outlook is what a forecast about the nodes that are going starts from.
@@ -127,6 +163,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // them counts as failed: the one that is to go anyway, or else the one with more broken links.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed, c.Full, c.Unwritable = s.closed, s.full, s.unwritable
+	c.NoLogins = s.noLogins
 	for _, node := range s.mute {
 		if !slices.Contains(c.Silent, node) {
 			c.Silent = append(c.Silent, node)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,11 +53,12 @@ type web struct {
 	failures failures // of logins, to the API and to the metrics
 
 	mu        sync.Mutex
-	listeners []info.Listener // that are open
+	listeners []info.Listener         // that are open
+	failed    map[info.Listener]error // that cannot be opened
 }
 
 func newWeb(cfg launch.Config) *web {
-	w := &web{cfg: cfg, tally: history.NewTally(), began: time.Now()}
+	w := &web{cfg: cfg, tally: history.NewTally(), began: time.Now(), failed: map[info.Listener]error{}}
 	w.past = past.New(cfg.Node, w.began, seriesKinds())
 	w.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: w.began.UnixMilli()}, nil, clientSeriesBytes)
 	w.failures = newFailures()
@@ -148,6 +150,7 @@ func (w *web) keepServing(l config.Listener, secure *tls.Config, handler http.Ha
 		}
 		if w.ctx.Err() == nil && !failed {
 			log.Warn("HTTP listener failed; trying again", "error", err)
+			w.setFailed(about, err)
 			failed = true
 		}
 		select {
@@ -172,10 +175,31 @@ func (w *web) serveOn(ln net.Listener, secure *tls.Config, handler http.Handler)
 	return server.Serve(ln)
 }
 
+func (w *web) setFailed(l info.Listener, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.failed[l] = err
+}
+
+// closedPorts says of each listener that cannot be opened why.
+func (w *web) closedPorts() (reasons []string) {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for l, err := range w.failed {
+		reasons = append(reasons, fmt.Sprintf("open port %d (%s): %v", l.Port, l.Protocol, err))
+	}
+	slices.Sort(reasons)
+	return reasons
+}
+
 func (w *web) setOpen(l info.Listener, open bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if open {
+		delete(w.failed, l)
 		w.listeners = append(w.listeners, l)
 		return
 	}

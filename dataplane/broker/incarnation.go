@@ -99,6 +99,9 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
 	inc.tasks.Go(inc.runTap)
+	if !inc.node.cfg.Witness {
+		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
+	}
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)

@@ -19,6 +19,8 @@ func (o Outcome) ClusterCosts() []string {
 	case o.NoMajority:
 		return []string{fmt.Sprintf("the cluster would be without its majority (%d of %d voters up, %d needed), so all nodes would pause",
 			o.Votes.Up, o.Votes.Voters, o.Votes.Needed())}
+	case o.LostLogins != "":
+		return []string{"no node would serve clients who log in through " + o.LostLogins + ", since the others cannot use that service"}
 	case o.NoService:
 		return []string{"no node would serve clients"}
 	}

@@ -26,6 +26,8 @@ type Cluster struct {
 	Closed []string
 	// Full are the nodes that serve the clients they have, and turn others away, as at connection_max.
 	Full []string
+	// NoLogins are, by node, the login services that it cannot use.
+	NoLogins map[string][]string
 	// Cuts are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
 	Cuts []Cut
 }
@@ -95,6 +97,8 @@ type Outcome struct {
 	NoMajority bool
 	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
+	// LostLogins names a login service if NoService is only because no node that is left can use it.
+	LostLogins string
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
 	// Cuts are those that the steps do not end. What the cluster does with one depends on who is elected, so each is a cost.
@@ -135,12 +139,29 @@ func Of(c Cluster, steps ...Step) Outcome {
 		r.countVotes()
 	}
 	left := r.serving()
-	r.NoService = len(left) < len(served) && !slices.ContainsFunc(left, func(node string) bool { return !slices.Contains(c.Full, node) })
+	r.NoService, r.LostLogins = c.serviceLost(served, left)
 	nodes := r.Nodes()
 	for i := range r.Queues {
 		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes)
 	}
 	return r.Outcome
+}
+
+// serviceLost says whether the clients of the nodes that have gone find no other. A login service that those nodes
+// could not use either is not lost with them, or its outage would forbid every stop.
+func (c Cluster) serviceLost(before, after []string) (lost bool, logins string) {
+	gone := slices.DeleteFunc(slices.Clone(before), func(node string) bool { return slices.Contains(after, node) })
+	open := slices.DeleteFunc(slices.Clone(after), func(node string) bool { return slices.Contains(c.Full, node) })
+	if len(gone) == 0 || len(open) == 0 {
+		return len(gone) > 0, ""
+	}
+	for _, service := range c.NoLogins[open[0]] {
+		uses := func(node string) bool { return !slices.Contains(c.NoLogins[node], service) }
+		if slices.ContainsFunc(gone, uses) && !slices.ContainsFunc(open, uses) {
+			return true, service
+		}
+	}
+	return false, ""
 }
 
 // run is a forecast while it is made.

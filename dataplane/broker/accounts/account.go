@@ -39,4 +39,6 @@ func (a *Account) User() amqp.User {
 // is a refusal. An empty password means that a certificate has proved the name.
 type service interface {
 	logIn(ctx context.Context, name, password string) (*Account, error)
+	// probe tries the service without a client. One call runs at a time.
+	probe(ctx context.Context, clients history) (Reach, error)
 }

@@ -2,7 +2,11 @@ package accounts
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/tokens"
 )
 
 // asked is a service that others than this process run: it may be slow, or down, and holds up nobody who does not need it.
@@ -12,6 +16,7 @@ type asked struct {
 	service service
 	memory  *memory
 	places  chan struct{}
+	watch   *watch
 }
 
 // turn waits for a place among those who ask the service.
@@ -38,6 +43,7 @@ func (a *asked) logIn(ctx context.Context, name, password string) *Account {
 	defer done()
 	era := a.memory.presentEra()
 	who, err := a.service.logIn(ctx, name, password)
+	a.note(err)
 	if err != nil {
 		a.log.Warn("login refused by the authentication service", "service", a.name, "user", name, "error", err)
 		return nil
@@ -46,4 +52,11 @@ func (a *asked) logIn(ctx context.Context, name, password string) *Account {
 		a.memory.put(key, who, era)
 	}
 	return who
+}
+
+// note tells the watch how a question went. Tokens are checked by the node, so most say nothing about their issuer.
+func (a *asked) note(err error) {
+	if a.name != config.BackendOAuth2 || errors.Is(err, tokens.ErrKeys) {
+		a.watch.note(err)
+	}
 }

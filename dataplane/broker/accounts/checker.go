@@ -34,7 +34,7 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 			if name == config.BackendInternal || c.services[name] != nil {
 				continue
 			}
-			a := &asked{name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking)}
+			a := &asked{name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking), watch: newWatch()}
 			if a.service, err = newService(name, cfg, a); err != nil {
 				return nil, err
 			}
@@ -49,7 +49,7 @@ func newService(name string, cfg config.Auth, a *asked) (service, error) {
 	case config.BackendLDAP:
 		return newDirectory(cfg.LDAP, a)
 	case config.BackendHTTP:
-		return newWeb(cfg.HTTP, cfg.HTTPTLS, a)
+		return newWeb(cfg, a)
 	case config.BackendOAuth2:
 		return newIssuer(cfg.OAuth2, a.log)
 	}

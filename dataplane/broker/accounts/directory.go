@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -19,6 +20,11 @@ type directory struct {
 	cfg    config.LDAP
 	secure *tls.Config
 	asked  *asked
+
+	// These belong to probe.
+	tried   bool
+	refusal error // of the password of one of the node's own accounts
+	refused time.Time
 }
 
 // directoryUser is a user who has logged in. The password is kept only if the queries are evaluated in the user's name.
@@ -29,7 +35,7 @@ type directoryUser struct {
 
 func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
 	secure, err := clienttls.ServiceConfig("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
-	return &directory{cfg, secure, a}, err
+	return &directory{cfg: cfg, secure: secure, asked: a}, err
 }
 
 func (d *directory) logIn(ctx context.Context, name, password string) (*Account, error) {

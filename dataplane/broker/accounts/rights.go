@@ -47,6 +47,7 @@ func (r *serviceRights) ask(q amqp.Question) bool {
 	}
 	defer done()
 	ok, err := r.decide(ctx, q)
+	r.asked.note(err)
 	if err != nil {
 		r.asked.log.Warn("permission refused: the authorisation service is unavailable", append(about, "error", err)...)
 	}

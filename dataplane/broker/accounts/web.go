@@ -21,22 +21,29 @@ type web struct {
 	cfg    config.AuthHTTP
 	client *http.Client
 	asked  *asked
+	// authorises: it is asked about permissions, too.
+	authorises bool
+
+	// These belong to probe.
+	tried, answersStrangers bool
 }
 
 // newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
-func newWeb(cfg config.AuthHTTP, settings config.ServiceTLS, a *asked) (*web, error) {
-	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", settings, a.log)
+func newWeb(auth config.Auth, a *asked) (*web, error) {
+	cfg := auth.HTTP
+	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", auth.HTTPTLS, a.log)
 	if err != nil {
 		return nil, err
 	}
-	return &web{cfg, &http.Client{
+	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
+	return &web{cfg: cfg, asked: a, authorises: authorises, client: &http.Client{
 		Transport: &http.Transport{
 			DialContext: (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext, TLSClientConfig: secure,
 			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
 		},
 		Timeout:       cfg.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}, a}, nil
+	}}, nil
 }
 
 func (w *web) logIn(ctx context.Context, name, password string) (*Account, error) {
@@ -93,7 +100,7 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 		return nil, false, fmt.Errorf("read the answer of %s: %w", path, err)
 	}
 	if answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusCreated {
-		return nil, false, fmt.Errorf("%s answered with status %d", path, answer.StatusCode)
+		return nil, false, &oddAnswer{path, answer.StatusCode}
 	}
 	words := append(strings.Fields(strings.ToLower(string(text))), "")
 	switch words[0] {
@@ -102,7 +109,7 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 	case "deny":
 		return nil, false, nil
 	}
-	return nil, false, fmt.Errorf("%s answered neither allow nor deny", path)
+	return nil, false, &oddAnswer{path, answer.StatusCode}
 }
 
 // question is where and how the service is asked.

@@ -1,0 +1,40 @@
+package tokens
+
+import (
+	"context"
+	"time"
+)
+
+// Probe asks the issuers for their keys, and returns the first failure. usable says that tokens can be checked all the
+// same, because every resource server whose issuer has failed has keys from an earlier answer or from files. some says
+// that the tokens of at least one resource server can.
+func (v *Verifier) Probe(ctx context.Context) (usable, some bool, failure error) {
+	usable = true
+	for _, server := range append([]*Verifier{v}, v.others...) {
+		if server.cfg.ResourceServer == "" {
+			continue
+		}
+		known, err := server.keys.probe(ctx)
+		if failure == nil {
+			failure = err
+		}
+		usable = usable && (known || err == nil)
+		some = some || known || err == nil
+	}
+	return usable, some, failure
+}
+
+// probe does not count for keysPause, so that a token with a new key still has the issuer asked at once.
+func (k *keys) probe(ctx context.Context) (known bool, err error) {
+	if k.cfg.Issuer == "" && k.cfg.JWKS == "" {
+		return true, nil
+	}
+	began := time.Now()
+	issued, err := k.fetch(ctx)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err == nil && !k.got.After(began) { // otherwise a login has brought newer keys meanwhile
+		k.issued, k.got, k.failure = issued, time.Now(), nil
+	}
+	return len(k.own)+len(k.issued) > 0, err
+}

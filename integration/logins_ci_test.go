@@ -1,0 +1,86 @@
+//go:build ci
+
+package integration
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// No client logs in during this test, as behind a load balancer that has taken the nodes out.
+func TestLoginServiceThatIsDown(t *testing.T) {
+	t.Parallel()
+	var down [3]atomic.Bool
+	h := cluster.PrepareHosts(t, 2)
+	for i := 1; i <= 2; i++ {
+		service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if down[i].Load() {
+				panic(http.ErrAbortHandler)
+			}
+			fmt.Fprint(w, "deny")
+		}))
+		t.Cleanup(service.Close)
+		h.SetConfig(i, "auth_backends.1.authn = http\nauth_backends.1.authz = internal\nauth_http.user_path = "+service.URL+"\n")
+		h.Launch(i)
+		cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(i, "rabbitmqctl await_startup").Run() == nil })
+	}
+	c := h.Cluster
+	for _, command := range [][]string{{"stop_app"}, {"join_cluster", c.Name(1)}, {"start_app"}} {
+		c.Ctl(2, command...)
+	}
+	inService := func(i int, want int) {
+		t.Helper()
+		cluster.Eventually(t, hang, fmt.Sprint("is-in-service answers ", want), func() bool {
+			status, _ := httpAPI(t, c, i, "GET", "health/checks/is-in-service", "")
+			return status == want
+		})
+	}
+	gate := func(i int) cluster.Result { return c.Tool("rabbitmq-queues", i, "check_if_node_is_quorum_critical") }
+	down[2].Store(true)
+	inService(2, 503)
+	inService(1, 200)
+	if kinds, status := diagnose(t, c, 1); status == 0 || !slices.Contains(kinds, "login_service") || slices.Contains(kinds, "no_service") {
+		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
+	}
+	refusedWith(t, gate(1), 69, "no node would serve clients who log in through http")
+	down[1].Store(true)
+	inService(1, 503)
+	if r := gate(1); r.Code != 0 || !strings.Contains(r.Stderr, "can log in again") {
+		t.Errorf("the gate, while the service is down for all: %+v", r)
+	}
+	if r := c.Tool("rabbitmq-diagnostics", 1, "ping"); r.Code != 0 {
+		t.Errorf("the liveness probe: %+v", r)
+	}
+	down[2].Store(false)
+	inService(2, 200)
+}
+
+func TestTakenHTTPPortAndQueueLimitAreFindings(t *testing.T) {
+	t.Parallel()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	port := taken.Addr().(*net.TCPAddr).Port
+	c := cluster.StartConfigured(t, 1, fmt.Sprintf("cluster_queue_limit = 1\nprometheus.tcp.port = %d", port))
+	if status, text := httpAPI(t, c, 1, "PUT", "queues/%2F/q", `{"durable":true}`); status != 201 {
+		t.Fatal(status, text)
+	}
+	if kinds, _ := diagnose(t, c, 1); !slices.Contains(kinds, "port_closed") || !slices.Contains(kinds, "queue_limit") {
+		t.Errorf("the doctor finds %v", kinds)
+	}
+	taken.Close()
+	cluster.Eventually(t, hang, "the node has its port", func() bool {
+		kinds, _ := diagnose(t, c, 1)
+		return !slices.Contains(kinds, "port_closed")
+	})
+}

@@ -94,6 +94,8 @@ type BackupDefinitions struct {
 	Queue  string   `msgpack:"queue"`
 	// Origins, packed likewise, are queues that get messages, and objects that bring some. See BackupDefined.Reached.
 	Origins []byte `msgpack:"origins"`
+	// Senders are queues that get messages. See BackupDefined.Targets.
+	Senders []QueueName `msgpack:"senders"`
 }
 
 // BackupDefined is the answer to BackupDefine.
@@ -103,6 +105,10 @@ type BackupDefined struct {
 	Refused []string `msgpack:"refused"`
 	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
 	Limited []BackupQueue `msgpack:"limited"`
+	// Moving answers Survey with the queues that will have a dead letter exchange, or hold delayed messages.
+	Moving []QueueName `msgpack:"moving"`
+	// Targets answers Senders with all queues that their messages can reach without a client's doing.
+	Targets []BackupQueue `msgpack:"targets"`
 	// Reached answers Origins.
 	Reached []BackupReached `msgpack:"reached"`
 }

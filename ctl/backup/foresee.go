@@ -57,10 +57,13 @@ func (r *restoration) readAhead(ctx context.Context, q *destination) error {
 	})
 }
 
-// announceDrops names the queues whose rules drop messages of the backup. limited are those that have such rules.
-func (r *restoration) announceDrops(ctx context.Context, limited []admin.BackupQueue) error {
-	rules := make(map[archive.Name]admin.BackupQueue, len(limited))
-	for _, l := range limited {
+// announceDrops names the queues whose rules drop messages of the backup.
+func (r *restoration) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
+	rules := map[archive.Name]admin.BackupQueue{}
+	for _, q := range survey.Moving {
+		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = admin.BackupQueue{Moves: true}
+	}
+	for _, l := range survey.Limited {
 		rules[archive.Name{VHost: l.VHost, Name: l.Name}] = l
 	}
 	for _, q := range r.active() {

@@ -226,6 +226,7 @@ func (r *restoration) forward(ctx context.Context) (err error) {
 	// A queue that is left as it is may hold the letters of a restore that was given up.
 	left := filter(r.queues, func(q *destination) bool { return q.skipped && q.occupied > 0 && r.moves(q) })
 	if len(holding)+len(left) > 0 {
+		r.watchTargets(ctx)
 		if err := r.releaseLetters(ctx, slices.Concat(holding, left)); err != nil {
 			return err
 		}

@@ -63,6 +63,10 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.planPositions(); err != nil {
 		return err
 	}
+	if err := r.foreseeTargets(ctx); err != nil {
+		return err
+	}
+	r.planKeeps()
 	r.tellOfHolds()
 	r.noteOtherRestores()
 	r.foreseeOffsets()

@@ -14,12 +14,15 @@ type RehearseOptions struct {
 	Start func(context.Context, *archive.Backup) (Dial, error)
 	ID    string // empty: the newest
 	Meter
+	// Warn, if not nil, is told of the queues whose rules can drop what is passed on to them, before a message moves.
+	Warn func(text string)
 }
 
 // Rehearse restores a backup into an empty cluster, and compares that with the manifest. Shovels and federation
 // upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
 func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restored, error) {
 	r := &restoration{dir: dir, rehearsal: true, RestoreOptions: RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter}}
+	r.warnOfTarget = o.Warn
 	sh, err := r.look(dir)
 	if err != nil {
 		return nil, err

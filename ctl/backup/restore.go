@@ -56,6 +56,8 @@ type Restored struct {
 	// Definitions is how many were created.
 	Definitions int
 	Queues      []RestoredQueue
+	// Targets are the queues that have dropped messages, or may have, since restored ones were passed on.
+	Targets []TargetDrops
 	// Notes are for the operator. Losses name what the backup, or the cluster, cannot give back.
 	Notes, Losses []string
 	// Failures name the queues that are not finished: the same restore goes on with them.
@@ -112,6 +114,11 @@ type restoration struct {
 	wanted, early, late []catalog.Object
 	// present are the cluster's objects as they were last seen, and the late ones once they are created.
 	present []catalog.Object
+	// created are the objects that must still be there at the end.
+	created []catalog.Object
+	targets targetWatch
+	// warnOfTarget, if not nil, gets the warnings of targets in place of Obstacle.
+	warnOfTarget func(text string)
 	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
 	routes []catalog.Object
 	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
@@ -168,6 +175,9 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	} else {
 		err = r.carryOut(ctx)
 		r.countFailed(ctx)
+	}
+	if err == nil && !r.DryRun {
+		r.countTargets(ctx)
 	}
 	if err == nil && r.rehearsal {
 		err = r.compare(ctx)
@@ -229,6 +239,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		if err := r.defineLate(ctx); err != nil || r.unfinished() {
 			return err
 		}
+		if err := r.awaitRetention(ctx); err != nil {
+			return err
+		}
 		if err := r.conclude(ctx); err != nil {
 			return err
 		}
@@ -237,11 +250,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 			return err
 		}
 		if !r.unfinished() {
-			r.release(ctx)
-			if r.endIsDue = r.Report != nil; r.endIsDue {
-				return nil
-			}
-			return r.end(ctx)
+			return r.finish(ctx, before)
 		}
 		if err := r.checkAlone(ctx); err != nil {
 			return err
@@ -251,6 +260,23 @@ func (r *restoration) carryOut(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// finish ends a restore whose queues are counted, unless something that it has created has gone. The record then gets
+// its earlier Counted back, so that a repeat goes on as after any other failure.
+func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
+	if r.waits, err = r.findGone(ctx); err != nil {
+		return err
+	}
+	if len(r.waits) > 0 {
+		r.run.Counted = counted
+		return r.record(ctx)
+	}
+	r.release(ctx)
+	if r.endIsDue = r.Report != nil; r.endIsDue {
+		return nil
+	}
+	return r.end(ctx)
 }
 
 // settle returns when each queue has failed, or was counted and has its messages or has passed them on.
@@ -337,11 +363,14 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	if err != nil {
 		return err
 	}
+	if !mode.dryRun {
+		r.noteCreated(objects, defined.Refused)
+	}
 	if mode.announce {
 		r.announceReport(defined.Report)
 	}
 	if survey {
-		if err := r.announceDrops(ctx, defined.Limited); err != nil {
+		if err := r.announceDrops(ctx, defined); err != nil {
 			return err
 		}
 		if err := r.foreseeGaps(ctx, defined.Refused); err != nil {

@@ -21,6 +21,9 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 		r.tell("%s", grant)
 	}
 	whole := len(r.VHosts) == 0 && len(b.VHosts) == 0
+	if whole && !r.rehearsal {
+		r.out.Notes = append(r.out.Notes, catalog.Strangers(r.wanted, present)...)
+	}
 	surplus, known := catalog.SurplusPermission(all, r.wanted, present, whole)
 	surplus = surplus && r.Queue == ""
 	r.revokes = surplus && known && b.Cluster != own.ID

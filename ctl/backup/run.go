@@ -40,7 +40,7 @@ type run struct {
 	superseded []string
 	// earlier are those records and the run's own, as they were found. others are the records of other selections.
 	earlier, others []parameter.Restore
-	holds           map[string]*parameter.Hold
+	holds, keeps    map[string]*parameter.Hold
 }
 
 // storedRun is the whole record. The nodes read it as a parameter.Restore.
@@ -48,6 +48,7 @@ type storedRun struct {
 	runRecord
 	Options []string                   `json:"options,omitempty"`
 	Holds   map[string]*parameter.Hold `json:"holds,omitempty"`
+	Keeps   map[string]*parameter.Hold `json:"keeps,omitempty"`
 }
 
 func digest(text string) string {
@@ -204,7 +205,7 @@ func (r *restoration) clearGlobal(ctx context.Context, name string) error {
 }
 
 func (r *restoration) record(ctx context.Context) error {
-	return r.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.run.runRecord, r.options(), r.run.holds})
+	return r.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.run.runRecord, r.options(), r.run.holds, r.run.keeps})
 }
 
 // begin clears the records that it gives up last, so that no shovel is free in between.

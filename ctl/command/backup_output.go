@@ -249,7 +249,24 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 	if len(r.Queues) > 1 {
 		c.say("In all: %s", accountText(all, restored))
 	}
+	for _, target := range r.Targets {
+		c.say("%s", targetText(target))
+	}
 	return all
+}
+
+// targetText is the account of a queue to which messages were passed on.
+func targetText(t backup.TargetDrops) string {
+	text := "Target " + t.Name.String()
+	if t.Rules != "" {
+		text += " (" + t.Rules + ")"
+	}
+	if !t.Known {
+		return text + " may have DROPPED messages that were passed on; it could not be counted, because the restore was " +
+			"interrupted, or the queue has changed its master or does not answer"
+	}
+	return text + fmt.Sprintf(" has DROPPED %d messages since the restore began to pass messages on; "+
+		"the backup still has those that came from it", t.Dropped)
 }
 
 func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {

@@ -179,6 +179,16 @@ func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	return limited
 }
 
+// movingQueues names those of the queues that pass messages on by themselves.
+func movingQueues(queues []*state.Queue) (names []admin.QueueName) {
+	for _, q := range queues {
+		if settingsOf(q).DeadLetter {
+			names = append(names, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+		}
+	}
+	return names
+}
+
 // Predecessors are the IDs of the clusters whose backups were restored into this one as a whole.
 func Predecessors(s *state.State) (ids []string) {
 	for _, g := range s.Globals() {

@@ -57,7 +57,14 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 				return out, accessRefusal(err)
 			}
 			check.NoteShortQueues(&r, queues)
-			out.Limited = limitedQueues(queues)
+			out.Limited, out.Moving = limitedQueues(queues), movingQueues(queues)
+		}
+		if len(d.Senders) > 0 {
+			after, err := check.StateAfter(r, now, ctx.Err)
+			if err != nil {
+				return out, accessRefusal(err)
+			}
+			out.Targets = newWays(after).targets(d.Senders)
 		}
 		if d.Origins != nil {
 			origins, err := catalog.Unpack(d.Origins)

@@ -184,6 +184,24 @@ func (w *ways) from(o catalog.Object) (every, letters map[stop]bool) {
 	return nil, nil
 }
 
+// targets describes the queues that any message of the senders can reach, in the order of the metadata.
+func (w *ways) targets(senders []admin.QueueName) (targets []admin.BackupQueue) {
+	var first []stop
+	for _, name := range senders {
+		if q, exists := w.s.Queue(name.VHost, name.Name); exists {
+			first = append(first, w.shovels[stop{vhost: q.Vhost, name: q.Name}]...)
+			first = append(first, lettersOf(q, settingsOf(q))...)
+		}
+	}
+	reached := w.walk(first, stop{})
+	for _, q := range w.s.Queues() {
+		if reached[stop{vhost: q.Vhost, name: q.Name}] {
+			targets = append(targets, backupQueue(q))
+		}
+	}
+	return targets
+}
+
 // walk returns the stops that can be reached from the first ones. A message that returns to its origin has made room.
 func (w *ways) walk(first []stop, origin stop) map[stop]bool {
 	seen := map[stop]bool{}

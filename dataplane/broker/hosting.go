@@ -58,8 +58,9 @@ func (c clientSide) NoteConsumer(ctx context.Context, q *state.Queue) error {
 
 // DeleteUnused implements queuehost.Clients.
 func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
-	if q.Protected {
-		return nil
+	c.inc.node.meta.View(c.inc.kept.follow)
+	if q.Protected || c.inc.kept.has(q) {
+		return queuehost.ErrKept
 	}
 	_, err := c.inc.sessions.DeleteQueue(ctx, q, true, false)
 	return err

@@ -60,6 +60,8 @@ type incarnation struct {
 	loaded atomic.Uint64 // changes up to this index are known from the state itself
 	// reopened: an operator has resumed the listeners during the present maintenance.
 	reopened atomic.Bool
+
+	kept keptQueues
 }
 
 var errLeapt = errors.New("this node was so far behind that it was given a snapshot of the metadata")

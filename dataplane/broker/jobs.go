@@ -34,6 +34,7 @@ func (n *Node) Jobs() *bridge.Runner {
 func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
+	inc.node.meta.View(inc.kept.follow) // the records that hold jobs also keep queues
 	var all []bridge.Job
 	if inc.node.Paused() == "" {
 		inc.node.meta.View(func(s *state.State) { all = inc.assigned(s) })

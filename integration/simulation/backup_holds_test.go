@@ -95,7 +95,8 @@ var pasts = map[string]struct {
 }
 
 // backUpLagging returns a tool at a new cluster, with a backup in which a shovel has not moved the numbers 0 to 4.
-func backUpLagging(t *testing.T, past, shovel string) tool {
+// Each of the others is a further queue with messages.
+func backUpLagging(t *testing.T, past, shovel string, others ...string) tool {
 	c := New(t, Options{Nodes: 1, DiskSize: 64 << 20, Configure: func(c *config.Config) {
 		c.DiskFree, c.ClusterName = config.Limit{Absolute: 1}, "old"
 	}})
@@ -106,6 +107,9 @@ func backUpLagging(t *testing.T, past, shovel string) tool {
 	n.Start()
 	must(t, n.Connect().Close())
 	n.putPolicy("full", "^copy$", 0, `{"max-length":0,"overflow":"reject-publish"}`)
+	for _, name := range others {
+		c.fill(n, name, 3)
+	}
 	n.defineLagging(shovel)
 	must(t, n.channel().QueueBind("log", "", "amq.fanout", false, nil))
 	fanOutNumbers(t, n, 0, 5)

@@ -18,6 +18,8 @@ type Restore struct {
 	Options []string `json:"options,omitempty"`
 	// Holds say, by virtual host, which shovels and links may not run.
 	Holds map[string]*Hold `json:"holds,omitempty"`
+	// Keeps say, by virtual host, which queues do not expire. They have no Movers.
+	Keeps map[string]*Hold `json:"keeps,omitempty"`
 }
 
 // Hold is what an unfinished restore keeps still in one virtual host.
@@ -49,6 +51,12 @@ func (r Restore) HoldsMover(vhost, component, name string) bool {
 func (r Restore) HoldsQueue(vhost string, is func(queue string) bool) bool {
 	h := r.Holds[vhost]
 	return h != nil && (h.AllQueues || slices.ContainsFunc(h.Queues, is))
+}
+
+// KeepsQueue reports whether the restore keeps a queue from expiring.
+func (r Restore) KeepsQueue(vhost, name string) bool {
+	h := r.Keeps[vhost]
+	return h != nil && (h.AllQueues || slices.Contains(h.Queues, name))
 }
 
 // VHostOr is the virtual host to which an address leads. own is that of the shovel, and remote the one that an address

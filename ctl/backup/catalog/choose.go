@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"warren/ctl/definitions/check"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/declare"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -34,8 +37,8 @@ func OfVHosts(objects []Object, vhosts []string) []Object {
 }
 
 // OfQueue returns what one queue needs in a cluster that lacks it: the queue or the exchange that owns it, its
-// protection, and its bindings with their exchanges. Under a new name it gets the declaration alone. A virtual host
-// that is missing comes with its policies.
+// protection, and its bindings with their exchanges. Under a new name it gets the declaration alone, without its dead
+// letter exchange. A virtual host that is missing comes with its policies.
 func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (chosen []Object, _ error) {
 	objects = slices.DeleteFunc(slices.Clone(objects), func(o Object) bool { return o.VHost != vhost })
 	sources := map[string]bool{}
@@ -72,6 +75,9 @@ func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (cho
 		}
 		if declaration, ok := command[*state.DeclareQueue](o); ok && newName != "" {
 			declaration.Name = newName
+			if err := dropDeadLettering(declaration); err != nil {
+				return nil, err
+			}
 			data, err := state.Encode(declaration, state.Request{})
 			if err != nil {
 				return nil, err
@@ -81,6 +87,22 @@ func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (cho
 		chosen = append(chosen, o)
 	}
 	return chosen, nil
+}
+
+// dropDeadLettering keeps a copy of a queue from sending messages to the targets of the original a second time.
+func dropDeadLettering(q *state.DeclareQueue) error {
+	letters := func(key string) bool { return strings.HasPrefix(key, "x-dead-letter-") }
+	if !slices.ContainsFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) }) {
+		return nil
+	}
+	args, err := declare.Arguments(q.Arguments)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(args, func(key string, _ any) bool { return letters(key) })
+	q.Compared = slices.DeleteFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) })
+	q.Arguments, err = amqp.AppendTable(nil, args)
+	return err
 }
 
 func keyOf(o Object) [4]string { return [4]string{o.Kind, o.VHost, o.Name, o.Detail} }

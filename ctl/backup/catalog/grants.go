@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 
 	"warren/metadata/state"
 )
@@ -77,4 +78,19 @@ func permissionGrant(o Object) string {
 			p.User, p.Exchange, p.Vhost, p.Write, p.Read)
 	}
 	return ""
+}
+
+// Strangers has a sentence for each user that is present and not wanted, except guest as a new cluster has it.
+func Strangers(wanted, present []Object) (sentences []string) {
+	for _, o := range Without(slices.Clone(present), wanted) {
+		if o.Kind != User {
+			continue
+		}
+		put, ok := command[*state.PutUser](o)
+		if ok && (o.Name != defaultUser || !put.User.CheckPassword(defaultUser)) {
+			sentences = append(sentences, fmt.Sprintf("this cluster has the user %q with the tags %q, and the backup has "+
+				"no such user; it stays until rabbitmqctl delete_user removes it", o.Name, put.User.Tags))
+		}
+	}
+	return sentences
 }

@@ -18,7 +18,7 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	}
 	for _, o := range wanted {
 		now, exists := has[keyOf(o)]
-		if exists && !same(o, now) && !standsIn(now, o) || !exists && routes(o) {
+		if exists && !same(o, now) && !standsIn(now, o) || !exists && routes(o) && !succeeded(o, present) {
 			gaps = append(gaps, o)
 		}
 	}

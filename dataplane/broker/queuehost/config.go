@@ -2,6 +2,7 @@ package queuehost
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -61,7 +62,7 @@ type Clients interface {
 	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)
 	// NoteConsumer records that an auto-delete queue had a consumer.
 	NoteConsumer(context.Context, *state.Queue) error
-	// DeleteUnused deletes a queue unless it has a consumer by now.
+	// DeleteUnused deletes a queue unless it has a consumer by now. Error: ErrKept.
 	DeleteUnused(context.Context, *state.Queue) error
 }
 
@@ -103,3 +104,6 @@ type Config struct {
 	// any time. nil: never a limit.
 	SyncThroughput func() uint64
 }
+
+// ErrKept means that an unused queue stays, because it is protected or a restore keeps it.
+var ErrKept = errors.New("the queue is kept from expiring")

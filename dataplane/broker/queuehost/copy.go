@@ -328,7 +328,10 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 		q, letters := c.q, c.process.Counters().KeptLetters
 		c.background("delete an unused queue", func(ctx context.Context) error {
 			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
-			if err == nil && letters > 0 && !q.Protected {
+			if errors.Is(err, ErrKept) {
+				return nil
+			}
+			if err == nil && letters > 0 {
 				c.log.Warn("queue has expired, and its waiting dead letters are deleted with it", "messages", letters)
 			}
 			return err

@@ -1,0 +1,64 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"warren/ctl/backup/catalog"
+	"warren/metadata/parameter"
+)
+
+// What a restore has created must be there when it ends. The nodes let no queue expire that its record lists, and the
+// restore looks for everything once more before it ends.
+
+// planKeeps lists the queues of the selection that can expire.
+func (r *restoration) planKeeps() {
+	r.run.keeps = map[string]*parameter.Hold{}
+	size := 0
+	for i, q := range catalog.Expiring(r.wanted, r.present) {
+		if r.run.keeps[q.VHost] == nil {
+			r.run.keeps[q.VHost] = &parameter.Hold{}
+		}
+		h := r.run.keeps[q.VHost]
+		if size += len(q.Name); i >= heldNames || size > heldNamesSize {
+			h.Queues, h.AllQueues = nil, true
+		} else {
+			h.Queues = append(h.Queues, q.Name)
+		}
+	}
+	if r.out.Resumed { // the earlier attempt may have created any of them
+		absent := catalog.Without(slices.Clone(r.wanted), r.present)
+		r.created = catalog.Without(slices.Clone(r.wanted), absent)
+	}
+}
+
+// noteCreated adds the objects to those that must be there at the end. refused describes those that were left out.
+func (r *restoration) noteCreated(objects []catalog.Object, refused []string) {
+	isRefused := map[string]bool{}
+	for _, subject := range refused {
+		isRefused[subject] = true
+	}
+	for _, o := range objects {
+		if len(refused) == 0 || !isRefused[catalog.Describe(o)] {
+			r.created = append(r.created, o)
+		}
+	}
+}
+
+// findGone names the objects that the restore has created, and that the cluster does not have any more.
+func (r *restoration) findGone(ctx context.Context) (gone []string, _ error) {
+	if r.rehearsal || len(r.created) == 0 { // a rehearsal compares everything
+		return nil, nil
+	}
+	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range catalog.Without(slices.Clone(r.created), present) {
+		if !catalog.Retires(o) {
+			gone = append(gone, catalog.Describe(o)+" was restored and has gone again: somebody has deleted it, or it "+
+				"was auto-delete or transient, or belonged to something that was")
+		}
+	}
+	return gone, nil
+}

@@ -84,3 +84,29 @@ func TestTakenHTTPPortAndQueueLimitAreFindings(t *testing.T) {
 		return !slices.Contains(kinds, "port_closed")
 	})
 }
+
+func TestStuckDeadLettersAndLastMirrorsAreNamed(t *testing.T) {
+	t.Parallel()
+	c := cluster.StartConfigured(t, 3, "")
+	put := func(method, path, body string) {
+		t.Helper()
+		if status, text := httpAPI(t, c, 1, method, path, body); status > 299 {
+			t.Fatal(path, status, text)
+		}
+	}
+	put("PUT", "policies/%2F/two", fmt.Sprintf(`{"pattern":"^two$","definition":{"ha-mode":"nodes","ha-params":[%q,%q]}}`, c.Name(1), c.Name(3)))
+	put("PUT", "queues/%2F/two", `{"durable":true}`)
+	put("PUT", "queues/%2F/q", `{"durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,"x-overflow":"reject-publish",
+		"x-dead-letter-exchange":"missing","x-dead-letter-strategy":"at-least-once"}}`)
+	put("POST", "exchanges/%2F/amq.default/publish", `{"routing_key":"q","payload":"m","payload_encoding":"string","properties":{}}`)
+	cluster.Eventually(t, hang, "the doctor finds the dead letter", func() bool {
+		kinds, _ := diagnose(t, c, 1)
+		return slices.Contains(kinds, "dead_letters_stuck")
+	})
+	if r := c.Tool("rabbitmqctl", 1, "retire_nodes", c.Name(3)); r.Code != 0 || !strings.Contains(r.Stderr, "no synchronised mirror, such as 'two'") {
+		t.Errorf("retire_nodes: %+v", r)
+	}
+	c.Ctl(1, "stop_app")
+	c.Ctl(2, "stop_app")
+	refusedWith(t, c.Tool("rabbitmqctl", 2, "reset"), 69, "may have the last complete copies")
+}

@@ -105,8 +105,12 @@ func resetCommand(force bool) command {
 			}
 			err := admin.Reset.Do(ctx, node, admin.ResetQuery{Force: force})
 			if admin.CodeOf(err) == admin.CodeUnreachable {
-				return errorf(exitUnavailable, "cannot remove %s from its cluster: no other member can be reached: %s\n"+
-					"Use force_reset, and later run forget_cluster_node on another member", c.node, textOf(err))
+				return errorf(exitUnavailable, "cannot remove %s from its cluster: no other member can be reached, "+
+					"or the others have no majority: %s\n"+
+					"This node may have the last complete copies of queues, and a vote without which the others cannot go on. "+
+					"Run start_app here, start the other nodes, and use retire_nodes.\n"+
+					"Use force_reset only if the other nodes have a majority without this one, or are given up too: it deletes "+
+					"this node's messages unchecked. Then run forget_cluster_node on another member", c.node, textOf(err))
 			}
 			return err
 		}),

@@ -260,16 +260,22 @@ func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) erro
 			return err
 		}
 	}
-	return r.checkRemoval(ctx, there.node)
+	outcome, err := r.checkRemoval(ctx, there.node)
+	if alone := outcome.Alone; err == nil && len(alone.Queues) > 0 {
+		r.warn(fmt.Sprintf("without %s, %d of its queues have no synchronised mirror, such as '%s' in vhost '%s'. The loss of "+
+			"one disk then loses their messages; 'rabbitmqctl why' says where their policies allow copies",
+			there.node, alone.Count, alone.Queues[0].Name, alone.Queues[0].VHost))
+	}
+	return err
 }
 
 // checkRemoval asks the forecast once more, since nodes may have failed while copies were filled.
-func (r retirement) checkRemoval(ctx context.Context, node string) error {
+func (r retirement) checkRemoval(ctx context.Context, node string) (admin.StopOutcome, error) {
 	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: []string{node}})
 	if err != nil {
-		return err
+		return outcome, err
 	}
-	return r.accept(node, outcome.Unsafe)
+	return outcome, r.accept(node, outcome.Unsafe)
 }
 
 // empty resets the stopped node. It looks at the queues once more: another node's failure may have made it a master again.
@@ -288,7 +294,7 @@ func (r retirement) empty(ctx context.Context, there *call, node Client) error {
 	if len(left) > 0 {
 		return fmt.Errorf("queue '%s' in vhost '%s' has its master on %s again", left[0].Name, left[0].VHost, there.node)
 	}
-	if err := r.checkRemoval(ctx, there.node); err != nil {
+	if _, err := r.checkRemoval(ctx, there.node); err != nil {
 		return err
 	}
 	return admin.Reset.Do(ctx, node, admin.ResetQuery{})

@@ -31,7 +31,9 @@ type Facts struct {
 	// Reports are those of the nodes that have answered.
 	Reports map[string]Report
 	// Figures are those of the queues whose masters have answered, by ID.
-	Figures  map[uint64]info.Figures
+	Figures map[uint64]info.Figures
+	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
+	Earlier  map[uint64]info.Figures
 	Policies []*state.Policy
 	// Upstreams are the parameters of federation.
 	Upstreams []*state.Parameter
@@ -71,7 +73,7 @@ var Kinds = []string{
 	"clients_refused", "login_service", "adoption_refusing", "vhost_full", "queue_limit", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
-	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "restore_unfinished",
+	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "restore_unfinished",
 	"shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
@@ -91,6 +93,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.fullVHosts()
 	e.queueLimit()
 	e.queues()
+	e.deadLetters()
 	if !f.Limited {
 		e.policies()
 		e.shovels()

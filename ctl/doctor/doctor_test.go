@@ -59,6 +59,22 @@ func linkQueue(name string, figures info.Figures) func(*Facts) {
 	return func(f *Facts) { f.Outlook.Queues[0].Name, f.Figures[1] = name, figures }
 }
 
+func keptLetters(before, after, died uint64) func(*Facts) {
+	return func(f *Facts) {
+		f.Earlier = map[uint64]info.Figures{1: {Known: true, Messages: before, MessagesDLX: before}}
+		f.Figures[1] = info.Figures{Known: true, Messages: after, MessagesDLX: after, Discarded: info.Discards{DeadLettered: died}}
+	}
+}
+
+func TestEmptyNodeIsNotTakenForAnElection(t *testing.T) {
+	f := healthy()
+	f.Cluster.HasLeader, f.Empty, f.Votes.Up = false, []string{"c"}, 2
+	delete(f.Reports, "c")
+	if found := Examine(f).Findings[0]; !strings.Contains(found.Cause, "c is empty") || !strings.Contains(found.Cure, "warren recover") {
+		t.Errorf("%+v", found)
+	}
+}
+
 func validFor(d time.Duration) func(*Facts) {
 	return reporting(func(r *Report) { r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}} })
 }
@@ -127,6 +143,10 @@ func TestFindings(t *testing.T) {
 			f.QueueCount = 10
 			reporting(func(r *Report) { r.Status.QueueLimit = 10 })(f)
 		}, "critical queue_limit"},
+		{keptLetters(3, 3, 0), "warning dead_letters_stuck"},
+		{keptLetters(3, 5, 2), "warning dead_letters_stuck"},
+		{keptLetters(3, 5, 100), ""},
+		{keptLetters(3, 0, 0), ""},
 		{listValidFor(3 * time.Hour), ""},
 		{listValidFor(time.Hour), "warning certificate"},
 		{listValidFor(-time.Second), "critical certificate"},

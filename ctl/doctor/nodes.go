@@ -14,6 +14,9 @@ import (
 
 const startCommand = "systemctl start warren"
 
+// askOthers is for a node without a majority, whose list of voters may be out of date.
+const askOthers = "If this lasts, run 'warren doctor' on each other node: one that stopped later knows more, and says whether 'warren recover' is needed."
+
 func (e *examination) nodesThat(are func(info.Node) bool) (names []string) {
 	for _, n := range e.Cluster.Nodes {
 		if are(n) {
@@ -98,7 +101,11 @@ func (e *examination) lostMajority() {
 		f.Cause += strings.Join(emptied, " and ") + " run with empty disks, which have no votes. "
 		f.Cure, f.Command = "If their disks are lost for good, stop this node and see what a recovery would cost.", recover
 	case e.Cluster.Waiting != "":
-		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names.", e.ctl("cluster_status")
+		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names. "+askOthers, e.ctl("cluster_status")
+	case len(e.Empty) > 0 && (e.Votes.Majority() || len(missing) == 0):
+		f.Cause = "The disk of " + strings.Join(e.Empty, " and of ") + " is empty. If that node was the last to stop, it had the only vote. "
+		f.Cure = askOthers + " A recovery belongs on the node that stopped last of those that have their data."
+		f.Command = e.ctl("cluster_status")
 	case e.Votes.Majority() || len(missing) == 0:
 		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")

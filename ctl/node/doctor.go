@@ -19,6 +19,8 @@ const (
 	// reportTimeout is how long another node may take to describe itself, and figuresTimeout all masters for their figures.
 	reportTimeout  = 3 * time.Second
 	figuresTimeout = 20 * time.Second
+	// lettersPatience is how long a queue may pass no dead letter on.
+	lettersPatience = time.Second
 )
 
 func (a *adapter) doctorHandlers() []admin.Handler {
@@ -59,6 +61,9 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		f.Figures[q.ID] = figures
 		return nil
 	})
+	if err == nil {
+		err = a.measureLettersAgain(measuring, &f)
+	}
 	a.n.View(func(s *state.State) { // one that was deleted meanwhile has no figures, and no trouble
 		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
 			_, exists := s.QueueByID(q.ID)
@@ -66,6 +71,25 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		})
 	})
 	return doctor.Examine(f), err
+}
+
+// measureLettersAgain tells dead letters that are stuck from those that are on their way.
+func (a *adapter) measureLettersAgain(ctx context.Context, f *doctor.Facts) error {
+	keeping := slices.DeleteFunc(slices.Clone(f.Outlook.Queues), func(q *state.Queue) bool { return doctor.KeptLetters(f.Figures[q.ID]) == 0 })
+	if len(keeping) == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(lettersPatience):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	f.Earlier = map[uint64]info.Figures{}
+	_, err := a.n.Masters.Figures(ctx, keeping, func(q *state.Queue, figures info.Figures) error {
+		f.Earlier[q.ID], f.Figures[q.ID] = f.Figures[q.ID], figures
+		return nil
+	})
+	return err
 }
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {

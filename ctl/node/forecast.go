@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/masters"
@@ -17,10 +18,10 @@ func (a *adapter) forecastHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Forecast.By(a.forecast), admin.ClaimRemoval.By(a.claimRemoval), admin.TryZone.By(a.tryZone),
 		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(ctx, a.n.Masters.Critical), nil
+			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.Critical))
 		}),
 		admin.QuorumCritical.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
-			return a.critical(ctx, a.n.Masters.QuorumCritical), nil
+			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
 		}),
 		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
 			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
@@ -49,7 +50,19 @@ func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome
 	outlook := asked.outlook(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
 	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
 	out.Unchecked = asked.unchecked()
-	return out, nil
+	return unlessCutShort(ctx, out)
+}
+
+// deadlineSlack is how much sooner than its asker a question to a peer may give up.
+const deadlineSlack = 50 * time.Millisecond
+
+// unlessCutShort withholds a forecast whose survey has met the asker's deadline: it counts the nodes that had no time
+// to answer as failed.
+func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
+	if end, ok := ctx.Deadline(); ctx.Err() != nil || ok && time.Until(end) < deadlineSlack {
+		return none, admin.Errorf(admin.CodeTimeout, "the time was up before all nodes could be asked")
+	}
+	return answer, nil
 }
 
 // stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.

@@ -275,3 +275,30 @@ func TestRecoveredMessageExpires(t *testing.T) {
 		})
 	})
 }
+
+// Each running copy has lost another message, and one gives the other what it lacks. The count outlives the master.
+func TestConsumedMessagesDoNotCountAsLostAfterAMove(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("q", quorumArgs(nil)), "q", 4)
+		n = byRole(n, "q")
+		stopAll(n[2])
+		n[0].rot(1)
+		n[1].rot(2)
+		c := n[0].client()
+		until(t, "all messages are consumed", func() bool {
+			ch, err := c.conn.Channel()
+			check(t, err)
+			defer ch.Close()
+			_, _, _ = ch.Get("q", true) // it may fail while the master changes
+			f := n[0].figuresOf("q")
+			return f.Messages == 0 && f.Lost == 0
+		})
+		startAll(n[2])
+		n[0].awaitMirrors("q", 2)
+		n = byRole(n, "q")
+		stopAll(n[0])
+		if f := n[1].figuresOf("q"); f.Lost != 0 {
+			t.Errorf("%d messages count as lost", f.Lost)
+		}
+	})
+}

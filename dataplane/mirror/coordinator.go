@@ -64,11 +64,11 @@ func (r *Replica) beginAnew(m gm.Member) {
 // that the master holds below, whether it was sent or has been consumed ("the missing part shrinks until it is gone"). Their
 // disks know both, so that a mirror that the record counts as synchronised finds itself reconciled after a power failure.
 func (r *Replica) vouch() error {
-	if len(r.joiners) == 0 {
-		return nil
-	}
 	if err := r.tellLoss(); err != nil {
 		return err
+	}
+	if len(r.joiners) == 0 {
+		return nil
 	}
 	st := r.q.Stats()
 	var gone []gm.Member

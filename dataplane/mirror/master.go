@@ -26,7 +26,7 @@ type term struct {
 	outbox              []deferred
 
 	move move
-	// lossUntold: messages were given up since the mirrors last heard of the queue's losses.
+	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
 	lossUntold bool
 }
 

@@ -114,6 +114,7 @@ func (r *Replica) act() error {
 	}
 	lost, lostBefore := r.q.Lost(), r.meta.lost.messages
 	if lossy {
+		lost = r.withOwed(lost)
 		r.term.Lost, r.unknown = max(r.missing, r.meta.lost.uncounted(lost)), r.unknown || r.leftBehind()
 		if err := r.settleContent(); err != nil {
 			return err
@@ -204,6 +205,8 @@ func (r *Replica) settleContent() error {
 	stale := r.meta.lastEpoch() < r.lastLoss || r.doubtful
 	interrupted := r.meta.unreconciled && !r.meta.baselineKnown
 	switch {
+	case r.hasHistory() && !stale:
+		f = r.meta.floor // it can name what it lacks, so the others keep their content and are asked for that
 	case r.anchored:
 		unseen := []backingqueue.Range{{First: r.verified, Last: max(f.seq, 1) - 1}}
 		if n := r.count(unseen); r.meta.unreconciled && n > 0 {

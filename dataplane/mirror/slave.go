@@ -119,7 +119,7 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 		return r.lose(why)
 	}
 	r.meta.begin(p.epoch, p.seq)
-	r.meta.lost.raise(p.lost)
+	r.hearLoss(p.lost)
 	if p.flags&flagLossy != 0 {
 		r.markLoss()
 	}
@@ -143,6 +143,9 @@ func (r *Replica) applyPublish(p *op) error {
 }
 
 func (r *Replica) applyRemove(p *op) (need, error) {
+	if err := r.unwantRemoved(p); err != nil {
+		return needNothing, err
+	}
 	n, persistent, err := r.drop(p.ranges)
 	if err != nil {
 		return needNothing, err
@@ -186,7 +189,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
 	if r.anchored && len(p.members) == 0 { // see tellLoss
-		r.meta.lost.raise(p.lost)
+		r.hearLoss(p.lost)
 		return r.saveMeta()
 	}
 	return nil
@@ -195,6 +198,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 // anchor begins this copy's part of the queue: the master's tables, all that follows, and below the baseline what an earlier
 // membership left of the history that both share.
 func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
+	r.unbroken = r.hasHistory() && p.seq == r.next && p.floor == r.meta.floor
 	kept, err := r.keepShared(p)
 	if err != nil {
 		return err
@@ -210,7 +214,10 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	r.incoming, r.from, r.verified = nil, 0, 0
 	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
-	r.meta.lost.raise(p.lost)
+	r.hearLoss(p.lost)
+	if !r.unbroken {
+		r.owed = nil
+	}
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true
 	if err := r.replaceOrigins(lines); err != nil {
 		return err

@@ -169,6 +169,9 @@ func (r *Replica) endRun(done []gm.Member, flags uint64) error {
 	class := gm.Control
 	if len(done) > 0 {
 		class = gm.Barrier
+		if err := r.tellLoss(); err != nil { // a mirror that is like the master must know what both lack
+			return err
+		}
 	}
 	// It needs nothing of this disk: what a mirror may be vouched for against, earlier operations have asked for, and SyncEnd
 	// does not count as persisted before them.

@@ -45,6 +45,10 @@ type catchUp struct {
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
 	unsent   *roaring64.Bitmap
 	verified uint64 // nothing is held below that a master had not in this membership
+	// unbroken: it was synchronised when its baseline came, and has missed no operation. It lacks only what is owed.
+	unbroken bool
+	// owed are the positions that it knew as lost, and that a master has since stopped asking for.
+	owed *roaring64.Bitmap
 }
 
 // applySyncStart begins to offer.
@@ -67,6 +71,7 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 		return needNothing, nil
 	}
 	r.incoming, r.missing, r.unknown = nil, 0, false
+	r.owed = nil
 	if err := r.forgetUnsent(); err != nil {
 		return needNothing, err
 	}

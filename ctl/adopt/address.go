@@ -40,6 +40,9 @@ func (c *carrier) addresser(name string) *addresser {
 func (a *addresser) open() (*amqp.OutboundChannel, error) {
 	l := looker{conn: a.to}
 	_, err := l.look(a.queue.Name)
+	if amqp.Refused(err, amqp.NotFound) && a.queue.reserved() && !a.to.URI.Local {
+		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
+	}
 	if amqp.Refused(err, amqp.NotFound) {
 		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there: %w", err)
 	}

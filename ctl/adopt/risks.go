@@ -213,3 +213,16 @@ func (e estate) streamsFit() error {
 	}
 	return fmt.Errorf("these streams are queues of another type in the other cluster; delete them there: %s", some(unfit))
 }
+
+// cureForReserved is what helps a queue that the old cluster cannot have.
+const cureForReserved = "consume their messages in Warren, or move them to a queue with another name"
+
+// namesFit refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
+func (e estate) namesFit() error {
+	holding := names(e.queues, func(q queue) bool { return q.movesOrIsCopied() && q.mayHold() })
+	unfit := names(e.there, func(q queue) bool { return q.absent && q.reserved() && slices.Contains(holding, q.Name) })
+	if !e.back || len(unfit) == 0 {
+		return nil
+	}
+	return fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %s", cureForReserved, some(unfit))
+}

@@ -273,7 +273,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if err == nil {
 		e.there, err = foresee(ctx, home, other, e.queues, r)
 	}
-	if err = cmp.Or(err, e.streamsFit(), e.accepted(c.Accept)); err != nil {
+	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {
 		return report, err
 	}
 	if r.Phase = parameter.Preparing; !c.Back {

@@ -119,3 +119,21 @@ func TestRisks(t *testing.T) {
 		bt.Check(t, e.accepted([]string{risk}))
 	}
 }
+
+// A server-named durable queue that a client has declared in Warren cannot be declared in RabbitMQ.
+func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
+	other := listing(t, map[string]string{"/api/queues/v?totals": `[{"name":"amq.gen-both"}]`, "/api/queues/v": `[{"name":"amq.gen-both"}]`})
+	e := estate{back: true}
+	e.queues = []queue{
+		{Name: "amq.gen-both", Messages: 1}, {Name: "amq.gen-empty"}, {Name: "amq.gen-exclusive", Exclusive: true, Messages: 1},
+		{Name: "amq.gen-new", Messages: 1}, {Name: "plain", Messages: 1},
+	}
+	var err error
+	e.there, err = foresee(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
+	bt.Check(t, err)
+	if got := fmt.Sprint(e.namesFit()); !strings.HasSuffix(got, "another name: amq.gen-new") {
+		t.Errorf("the way back: %s", got)
+	}
+	e.back = false
+	bt.Check(t, e.namesFit())
+}

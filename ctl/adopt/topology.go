@@ -27,6 +27,7 @@ type queue struct {
 	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
+	absent         bool // of a queue as the other cluster will have it: it is not there yet
 }
 
 const quorum = "quorum"
@@ -42,6 +43,9 @@ func (q queue) moves() bool {
 }
 
 func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
+
+// reserved reports whether RabbitMQ refuses to declare a queue of this name, and skips it in an import.
+func (q queue) reserved() bool { return strings.HasPrefix(q.Name, "amq.") }
 
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
 

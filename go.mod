@@ -31,6 +31,8 @@ require (
 
 require github.com/go-stomp/stomp/v3 v3.1.5
 
+require golang.org/x/oauth2 v0.37.0
+
 require (
 	github.com/Azure/go-ntlmssp v0.1.1 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect

@@ -102,7 +102,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.serveIndex(w)
 		return
 	}
-	if a.serveCLI(w, r, path) {
+	if a.serveCLI(w, r, path) || a.serveArrival(w, r, path) {
 		return
 	}
 	path, ok = strings.CutPrefix(path, "/api/")

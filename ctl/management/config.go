@@ -3,6 +3,7 @@ package management
 import (
 	"time"
 
+	"warren/ctl/signon"
 	"warren/dataplane/broker/config"
 )
 
@@ -14,4 +15,6 @@ type Config struct {
 	ClusterSize     int           // nodes that the configuration names; 0: none
 	ConnectionMax   int           // of clients to this node; 0: no limit
 	ConsumerTimeout time.Duration // that deliveries must be acknowledged in
+	// Providers are where users of the console can sign in.
+	Providers []*signon.Provider
 }

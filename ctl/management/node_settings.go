@@ -12,7 +12,6 @@ func nodeEndpoints() []endpoint {
 	noETS := get(monitor, "refused: there are no Erlang tables", (*request).refuseETS)
 	reset := remove(admins, "does nothing: there is no statistics database", (*request).startVHost)
 	return []endpoint{
-		{"auth", []method{get(anybody, "says that the console has no OAuth 2 sign-in; needs no login", (*request).authSettings)}},
 		{"auth/hash_password/{password}", []method{get(admins, "a salted hash, for definitions", (*request).hashPassword)}},
 		{"config/effective", []method{get(admins, "this node's settings in force, by their keys", (*request).effectiveConfig)}},
 		{"nodes/{node}/memory/ets", []method{noETS}},
@@ -23,8 +22,6 @@ func nodeEndpoints() []endpoint {
 		{"reset/{node}", []method{reset}},
 	}
 }
-
-func (r *request) authSettings() (any, error) { return map[string]bool{"oauth_enabled": false}, nil }
 
 func (r *request) hashPassword() (any, error) {
 	var salt [4]byte

@@ -19,6 +19,7 @@ import (
 	"warren/ctl/metrics"
 	"warren/ctl/past"
 	"warren/ctl/series"
+	"warren/ctl/signon"
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
@@ -272,9 +273,13 @@ func (n *webNode) Dial(user amqp.User) (c net.Conn, err error) {
 func serveWeb(a *adapter) (stop func(), err error) {
 	cfg := a.cfg.Config
 	version := a.rabbitVersion()
+	providers, err := signon.New(cfg.SignOnProviders(), a.cfg.Log)
+	if err != nil {
+		return nil, fmt.Errorf("single sign-on: %w", err)
+	}
 	api := management.New(&webNode{a, a.node()}, management.Config{
 		Management: cfg.Management, Version: version, ProductVersion: a.cfg.Version, ClusterSize: len(cfg.Peers), ConsumerTimeout: cfg.ConsumerTimeout,
-		ConnectionMax: cfg.ConnectionMax,
+		ConnectionMax: cfg.ConnectionMax, Providers: providers,
 	}, a.cfg.Log)
 	stop = func() {
 		a.web.close()

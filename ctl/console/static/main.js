@@ -6,6 +6,7 @@ import { draw, h } from './lib/dom.js';
 import { compact } from './lib/format.js';
 import { answerTo, follow } from './lib/live.js';
 import { button, notice } from './lib/parts.js';
+import * as signOn from './lib/sign-on.js';
 import { amend, freshness, route, summary, summarySeconds, to } from './lib/view.js';
 import { screens } from './screens.js';
 
@@ -17,6 +18,11 @@ const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'curre
 const refusals = {
   'Login failed': 'The name or the password is wrong.',
   'Not management user': 'This user lacks the tag management. An administrator can add it.',
+};
+
+const tokenRefusals = {
+  'Login failed': 'The cluster does not accept the token that the provider gave. The node’s log says why.',
+  'Not management user': 'The token has no scope for the tag management. The provider’s administrator can add it.',
 };
 
 const freshnessSeconds = 2;
@@ -43,12 +49,14 @@ class App extends HTMLElement {
   }
 
   async start() {
-    if (!api.isSignedIn()) return this.paint();
+    const arrived = signOn.hasArrived();
+    const ways = signOn.ways().catch(() => undefined); // the form then says that the node does not answer
     try {
-      this.user = await api.get('whoami');
+      this.user = await signOn.finish() ?? (api.isSignedIn() ? await api.get('whoami') : undefined);
     } catch (error) {
-      this.refused = error.message;
+      this.refused = arrived && tokenRefusals[error.message] || error.message;
     }
+    this.ways = await ways;
     this.paint();
     follow(this.#summary);
   }
@@ -84,7 +92,7 @@ class App extends HTMLElement {
       this.vhostChoice(),
       h('nav', { key: 'screens', 'aria-label': 'Screens' }, [...groups].map(([group, entries]) => h('div', {}, h('h2', {}, group), entries.map(entry)))),
       h('footer', {}, this.overview && [h('strong', {}, this.overview.cluster_name), h('br'), `Warren ${this.overview.warren_version} on ${this.overview.node}`, h('br')],
-        this.user.name, ' · ', h('a', { href: '#/', onclick: () => api.signOut() }, 'Sign out'), ' · ', h('a', { href: 'api/index.html' }, 'HTTP API')));
+        this.user.name, ' · ', h('a', { href: '#/', onclick: () => this.signOut() }, 'Sign out'), ' · ', h('a', { href: 'api/index.html' }, 'HTTP API')));
   }
 
   // vhostChoice keeps all screens to one virtual host. One that was deleted stays in it while it is chosen, so that it can be left.
@@ -96,7 +104,25 @@ class App extends HTMLElement {
       h('option', { value: '' }, 'All virtual hosts'), names.map((name) => h('option', { value: name }, name)));
   }
 
+  async signOut() {
+    this.refused = '';
+    await this.attempt(signOn.signOut, 'You are signed out of the console, but not of the provider: ');
+  }
+
+  // attempt shows below the form why a step at the provider has failed.
+  async attempt(step, failure) {
+    try {
+      await step();
+    } catch (error) {
+      this.refused = failure + error.message;
+      this.paint();
+    }
+  }
+
   signIn() {
+    const { providers = [], password = true } = this.ways ?? {};
+    const choice = (p) => button(providers.length > 1 ? `Sign in to ${p.label}` : 'Sign in with single sign-on',
+      () => this.attempt(() => signOn.begin(p), 'Single sign-on failed: '), password ? '' : 'primary');
     const submit = async (event) => {
       event.preventDefault();
       const { name, password } = Object.fromEntries(new FormData(event.target));
@@ -111,10 +137,12 @@ class App extends HTMLElement {
     };
     return h('main', { key: 'sign-in', class: 'sign-in' }, h('form', { onsubmit: submit },
       h('div', {}, h('p', { class: 'brand' }, logo(), 'Warren'), h('p', { class: 'second small' }, `Cluster at ${location.host}`)),
-      h('label', { class: 'field' }, 'User', h('input', { name: 'name', autocomplete: 'username', required: true, autofocus: true })),
-      h('label', { class: 'field' }, 'Password', h('input', { name: 'password', type: 'password', autocomplete: 'current-password' })),
+      password && [
+        h('label', { class: 'field' }, 'User', h('input', { name: 'name', autocomplete: 'username', required: true, autofocus: true })),
+        h('label', { class: 'field' }, 'Password', h('input', { name: 'password', type: 'password', autocomplete: 'current-password' }))],
       h('p', { class: 'error small', role: 'alert' }, this.refused),
-      h('button', { class: 'button primary' }, 'Sign in')));
+      password && h('button', { class: 'button primary' }, 'Sign in'),
+      providers.map(choice)));
   }
 }
 customElements.define('warren-app', App);

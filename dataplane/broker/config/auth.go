@@ -77,6 +77,7 @@ func (p *parser) finishAuth() {
 	p.c.Auth.LDAP.CAFile, p.c.Auth.OAuth2.CAFile = p.c.Auth.LDAP.TLS.CACertFile, p.c.Auth.OAuth2.TLS.CACertFile
 	p.c.QuorumAsMirrored = p.c.QueueTypes.QuorumAsMirrored == "true"
 	p.checkAuth()
+	p.finishSignOn()
 }
 
 // checkAuth checks that the services in use are described.

@@ -310,6 +310,7 @@ type OAuth2 struct {
 	JWKS      string
 	TLS       ServiceTLS
 	CAFile    string // stands for TLS.CACertFile where that is empty
+	Endpoints OAuth2Endpoints
 
 	SigningKeys map[string]string // files with public keys, by the keys' names
 	DefaultKey  string            // of tokens that name none
@@ -356,6 +357,7 @@ type Management struct {
 	TokensOnly bool
 	// SessionTimeout is how long a user stays signed in to the console.
 	SessionTimeout time.Duration
+	SignOn         SignOn
 	// Headers are added to every answer, by their names.
 	Headers map[string]string
 }
@@ -370,7 +372,7 @@ type Prometheus struct {
 func defaultManagement() Management {
 	return Management{
 		HTTP: HTTP{TCP: Listener{Port: DefaultManagementPort}, TLS: defaultTLS()}, MaxBody: 20_000_000, OriginMaxAge: 30 * time.Minute,
-		SessionTimeout: 8 * time.Hour,
+		SessionTimeout: 8 * time.Hour, SignOn: SignOn{HidesPassword: true},
 		Headers: map[string]string{
 			"Content-Security-Policy": "default-src 'self'", "X-Content-Type-Options": "nosniff", "X-Frame-Options": "DENY",
 		},

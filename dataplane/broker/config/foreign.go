@@ -19,7 +19,6 @@ type foreignKey struct {
 const (
 	noPlugins   = "Warren has no plugins"
 	ownRights   = "Warren's authentication backends have no such setting"
-	noSignIn    = "the console logs users in with a name and a password"
 	noSuchAPI   = "Warren's HTTP API has no such setting"
 	noErlang    = "Warren does not run on Erlang"
 	logForm     = "lines of the log have one form as text, and one as JSON"
@@ -103,13 +102,7 @@ func foreign() []foreignKey {
 		{"auth_oauth2.resource_servers.**", "a resource server has id, scope_prefix, additional_scopes_key and oauth_provider_id", never},
 		{"auth_oauth2.oauth_providers.*.https.verify", "the issuer's certificate is always checked", []string{"verify_peer"}},
 		{"auth_oauth2.oauth_providers.*.https.hostname_verification", "the issuer's certificate is always checked", []string{"wildcard"}},
-		{"auth_oauth2.oauth_providers.*.token_endpoint", noSignIn, nil},
-		{"auth_oauth2.oauth_providers.*.authorization_endpoint", noSignIn, nil},
-		{"auth_oauth2.oauth_providers.*.end_session_endpoint", noSignIn, nil},
-		{"auth_oauth2.oauth_providers.**", "a provider has issuer, jwks_uri and https.cacertfile", never},
-		{"auth_oauth2.token_endpoint", noSignIn, nil},
-		{"auth_oauth2.authorization_endpoint", noSignIn, nil},
-		{"auth_oauth2.end_session_endpoint", noSignIn, nil},
+		{"auth_oauth2.oauth_providers.**", "a provider has issuer, jwks_uri, https.cacertfile and the endpoints of a sign-in", never},
 		{"auth_cache.**", ownRights, nil},
 		{"trust_store.**", "trusted certificates come from trust_store.directory", nil},
 		{"event_exchange.**", "events are published as AMQP 0-9-1 messages", nil},

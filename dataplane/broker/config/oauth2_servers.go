@@ -11,6 +11,7 @@ type oauth2Servers struct {
 	servers         []entry[resourceServer]
 	providers       []entry[oauthProvider]
 	defaultProvider string
+	signOn          []entry[SignOnServer]
 }
 
 type resourceServer struct {
@@ -18,7 +19,10 @@ type resourceServer struct {
 	scopePrefix                    *string
 }
 
-type oauthProvider struct{ issuer, jwks, caFile string }
+type oauthProvider struct {
+	issuer, jwks, caFile string
+	endpoints            OAuth2Endpoints
+}
 
 func oauth2ServerKeys() []key {
 	server := func(name string, set func(*resourceServer, string)) key {
@@ -86,6 +90,7 @@ func (p *parser) useProvider(o *OAuth2, setting, name string) {
 	}
 	from := p.oauth2.providers[i].value
 	o.Issuer, o.JWKS, o.TLS.CACertFile, o.SigningKeys = from.issuer, from.jwks, from.caFile, nil
+	o.Endpoints = from.endpoints
 }
 
 // ResourceServers are all that tokens may be for.
@@ -103,9 +108,12 @@ func showResourceServers(s *settings, c *Config) {
 		s.add(server+"id", o.ResourceServer)
 		s.add(server+"scope_prefix", o.ScopePrefix)
 		optional := []Setting{{server + "additional_scopes_key", o.AdditionalScopes}}
-		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.TLS.CACertFile != root.TLS.CACertFile || len(o.SigningKeys) != len(root.SigningKeys) {
+		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.TLS.CACertFile != root.TLS.CACertFile || len(o.SigningKeys) != len(root.SigningKeys) ||
+			o.Endpoints != root.Endpoints {
 			optional = append(optional, Setting{server + "oauth_provider_id", fmt.Sprint(i + 1)},
-				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.TLS.CACertFile})
+				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.TLS.CACertFile},
+				Setting{provider + "authorization_endpoint", o.Endpoints.Authorization}, Setting{provider + "token_endpoint", o.Endpoints.Token},
+				Setting{provider + "end_session_endpoint", o.Endpoints.EndSession})
 		}
 		*s = append(*s, slices.DeleteFunc(optional, func(one Setting) bool { return one.Value == "" })...)
 	}

@@ -41,7 +41,7 @@ func samples(t *testing.T) (all [][]Setting) {
 		"https://a/${username}", "a=b", "a@b", "json", "post", "debug", "random", "verify_peer", "common_name", "email", "internal", "oauth2", "PLAIN",
 		"tlsv1.2", "tlsv1.3", "ECDHE-RSA-AES128-GCM-SHA256", "ES256", "pause_minority", "quorum", "always", "infinity", "undefined",
 		"rabbit_password_hashing_md5", ValidatorNone, "anon", `{exists, "cn=${vhost}"}`, "[{a, {constant, true}}]",
-		"9000", "$D0", "tcp", "rfc5424", "local0", "binary", "https://*.a",
+		"9000", "$D0", "tcp", "rfc5424", "local0", "binary", "https://*.a", "idp_initiated",
 	}
 	for _, k := range keys() {
 		if k.show == nil {

@@ -31,7 +31,8 @@ func TestTyposInTermsShowNoPassword(t *testing.T) {
 }
 
 func TestOtherSyntaxShowsNoPassword(t *testing.T) {
-	for _, key := range []string{"default_pass", "ssl_options.password", "default_users.ops.password", "auth_ldap.other_bind.password"} {
+	for _, key := range []string{"default_pass", "ssl_options.password", "default_users.ops.password", "auth_ldap.other_bind.password",
+		"management.oauth_client_secret", "management.oauth_resource_servers.1.oauth_client_secret"} {
 		for _, form := range []string{"%s:%s", "%s: %s", "%s %s", `"%s":"%s",`, `{%s,<<"%s">>},`, "[server]\n%s = %s"} {
 			for _, password := range []string{"hunter2", "hunter2==", "hunt..ter2=x", `hunt"ter2`} {
 				keepsSecret(t, fmt.Sprintf(form, key, password))
@@ -41,7 +42,7 @@ func TestOtherSyntaxShowsNoPassword(t *testing.T) {
 }
 
 func TestURLsShowNoPassword(t *testing.T) {
-	for _, key := range []string{"auth_http.user_path", "auth_oauth2.issuer", "auth_oauth2.jwks_uri"} {
+	for _, key := range []string{"auth_http.user_path", "auth_oauth2.issuer", "auth_oauth2.jwks_uri", "management.oauth_provider_url"} {
 		for _, url := range []string{"https://ops:hunter2@a/", "http://ops:hunter2@a/", "ops:hunter2@a", "https://ops:hunt%ter2@a", "htps://o:hunt@ter2@a"} {
 			keepsSecret(t, key+" = "+url)
 		}

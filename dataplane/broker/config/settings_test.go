@@ -17,6 +17,8 @@ func checkSettings(t *testing.T, c *Config) {
 	}
 	text := strings.Join(lines, "\n")
 	again, warnings, err := Parse("settings", []byte(text))
+	// The keys of single sign-on warn until they make a whole; see TestSignOnThatCannotWork.
+	warnings = slices.DeleteFunc(warnings, func(w Warning) bool { return w.Line == 0 && strings.Contains(w.Text, "management.oauth_") })
 	if err != nil || len(warnings) > 0 {
 		t.Fatalf("error %v, warnings %v, of\n%s", err, warnings, text)
 	}
@@ -24,6 +26,11 @@ func checkSettings(t *testing.T, c *Config) {
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
 		x.STOMP.DefaultPassword, x.STOMP.Web.TLS.Password = "", ""
+		on := &x.Management.SignOn
+		on.Secret, on.Servers = "", slices.Clone(on.Servers)
+		for i := range on.Servers {
+			on.Servers[i].Secret = ""
+		}
 		l := &x.Auth.LDAP
 		l.LookupBind.Password, l.OtherBind.Password, l.TLS.Password, x.Auth.HTTPTLS.Password = "", "", "", ""
 	}

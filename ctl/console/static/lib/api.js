@@ -7,7 +7,8 @@ const ENDS = 'warren.login.ends';
 const base = new URL('api/', document.baseURI.split('#')[0]);
 const signedOut = new EventTarget();
 
-let login = sessionStorage.getItem(STORE);
+let login = sessionStorage.getItem(STORE); // a name and a password in base64, or "Bearer TOKEN"
+let prepare = () => {};
 
 // Refusal is an answer other than success, or none at all (status 0).
 class Refusal extends Error {
@@ -36,10 +37,24 @@ export const query = (values) => {
 
 export const isSignedIn = () => login !== null;
 export const onSignedOut = (f) => signedOut.addEventListener('out', f);
+export const onNewToken = (f) => signedOut.addEventListener('token', f);
+export const usesToken = () => !!login?.startsWith('Bearer ');
 
-// signIn tries a name and password, and returns who that is.
-export async function signIn(name, password) {
-  login = btoa(headerText(`${name}:${password}`));
+// beforeRequests names what each request waits for.
+export const beforeRequests = (f) => { prepare = f; };
+
+// signIn and signInWithToken try a login, and return who that is.
+export const signIn = (name, password) => enter(btoa(headerText(`${name}:${password}`)));
+export const signInWithToken = (token) => enter(`Bearer ${token}`);
+
+export function replaceToken(token) {
+  login = `Bearer ${token}`;
+  sessionStorage.setItem(STORE, login);
+  signedOut.dispatchEvent(new Event('token'));
+}
+
+async function enter(given) {
+  login = given;
   const user = await get('whoami');
   sessionStorage.setItem(STORE, login);
   sessionStorage.setItem(ENDS, Date.now() + user.login_session_timeout * 60_000);
@@ -65,12 +80,14 @@ async function ask(method, where, options) {
   return text === '' ? null : parse(text);
 }
 
-async function send(method, where, { body, signal, headers } = {}) {
+async function send(method, where, { body, signal, headers, anonymous } = {}) {
+  if (!anonymous) await prepare();
+  const proof = anonymous ? {} : { Authorization: usesToken() ? login : `Basic ${login}` };
   let answer;
   try {
     answer = await fetch(new URL(where, base), {
       method, signal, credentials: 'omit', cache: 'no-store',
-      headers: { Authorization: `Basic ${login}`, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
+      headers: { ...proof, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
       body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch (error) {

@@ -1,0 +1,73 @@
+package signon
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const (
+	descriptionLasts = time.Minute // before the provider is asked again
+	maxDescription   = 1 << 20     // bytes
+)
+
+// description is what a provider says of itself (OpenID Connect Discovery).
+type description struct {
+	Authorization string `json:"authorization_endpoint"`
+	Token         string `json:"token_endpoint"`
+	Revocation    string `json:"revocation_endpoint"`
+	EndSession    string `json:"end_session_endpoint"`
+
+	read time.Time
+}
+
+// describe returns the provider's addresses. Those of the configuration come first, and are enough if it has both of a sign-in.
+func (p *Provider) describe(ctx context.Context) (*description, error) {
+	if d := p.described.Load(); d != nil && time.Since(d.read) < descriptionLasts {
+		return d, nil
+	}
+	own := p.cfg.Endpoints
+	d := &description{read: time.Now()}
+	if own.Authorization == "" || own.Token == "" {
+		if err := p.fetchDescription(ctx, d); err != nil {
+			return nil, fmt.Errorf("read the provider's description: %w", err)
+		}
+	}
+	d.Authorization = cmp.Or(own.Authorization, d.Authorization)
+	d.Token = cmp.Or(own.Token, d.Token)
+	d.EndSession = cmp.Or(own.EndSession, d.EndSession)
+	// The page goes to these addresses, and would run one that begins with javascript:.
+	if !isWebAddress(d.Authorization) || !isWebAddress(d.Token) || d.EndSession != "" && !isWebAddress(d.EndSession) {
+		return nil, errors.New("the provider's description lacks an endpoint, or has one that is no web address; " +
+			"check management.oauth_metadata_url")
+	}
+	p.described.Store(d)
+	return d, nil
+}
+
+func (p *Provider) fetchDescription(ctx context.Context, to *description) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.cfg.MetadataURL, nil)
+	if err != nil {
+		return err
+	}
+	answer, err := p.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answered with status %d", request.URL.Redacted(), answer.StatusCode)
+	}
+	return json.NewDecoder(io.LimitReader(answer.Body, maxDescription)).Decode(to)
+}
+
+func isWebAddress(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != ""
+}

@@ -174,6 +174,7 @@ func TestGetWithoutAcknowledgementRepeatsNothingAfterDamage(t *testing.T) {
 			if d, _, err := c.Get("ha", true); err != nil || string(d.Body) != traceable(i) {
 				t.Fatalf("get %d: %q, %v", i, d.Body, err)
 			}
+			time.Sleep(time.Second) // a removal that has not passed the mirrors can be lost with its master, as an acknowledgement can
 		}
 	})
 }

@@ -79,6 +79,15 @@ func (n *night) whole() {
 
 var nightScreens = []string{"", "history", "synchronisations", "nodes", "nodes/rabbit3%40localhost", "queues", "queues/%2F/orders", "queues/%2F/alone", "shovels"}
 
+// orAll returns all screens if pictures of them are asked for, and otherwise those that a scene changes most.
+func orAll(screens ...string) []string {
+	if os.Getenv("SCREENS") == "" {
+		return screens
+	}
+	return append(slices.Clone(nightScreens), "copies", "connections", "channels", "exchanges", "exchanges/%2F/amq.topic", "federation",
+		"policies", "vhosts", "vhosts/%2F", "users", "users/guest", "feature-flags", "adoption", "definitions")
+}
+
 // A night has a crash, a failing shovel, a lost majority and a rolling restart. In the morning a node tells all of it,
 // although it was dead for part of the night, and every node has restarted since.
 func TestConsoleAfterANight(t *testing.T) {
@@ -100,13 +109,13 @@ func TestConsoleAfterANight(t *testing.T) {
 	b.sees("No mirror can be synchronised now")
 	b.open("nodes/rabbit3%40localhost")
 	b.sees("While it is away", "Since ", "alone", "forget_cluster_node rabbit3@localhost")
-	b.showsWell("night-node-down", nightScreens)
+	b.showsWell("night-node-down", orAll(nightScreens...))
 	n.grow(1, 2)
 	n.told(1, "Shovel 'export' failed")
 
 	c.Kill(2)
 	n.told(1, "rabbit1@localhost paused")
-	b.showsWell("night-no-majority", nightScreens[:2])
+	b.showsWell("night-no-majority", orAll("", "history"))
 	paused := time.Now().UnixMilli()
 	cluster.Eventually(t, hang, "a round of samples has passed", func() bool {
 		_, text := httpAPI(t, c, 1, "GET", "nodes/rabbit1@localhost?node_stats_age=0&node_stats_incr=5&columns=mem_used_details.samples", "")
@@ -159,5 +168,5 @@ func (n *night) morning(b *browser) {
 		const night = lengths.slice(lengths.indexOf(200), lengths.indexOf(300));
 		return night.includes(null) && !night.includes(0);
 	})()`)
-	b.showsWell("night-morning", []string{"", "history", "queues/%2F/orders", "history?range=86400"})
+	b.showsWell("night-morning", orAll("", "history", "queues/%2F/orders", "history?range=86400"))
 }

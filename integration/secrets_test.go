@@ -32,7 +32,7 @@ func TestSecretsStayHome(t *testing.T) {
 	url := strings.Replace(service.URL, "://", "://warren:hunter2-service@", 1) + "/user?api_key=hunter2-key"
 	c := cluster.StartConfigured(t, 1, "log.level = debug\ndefault_pass = hunter2-default\n"+
 		"auth_backends.1 = internal\nauth_backends.2.authn = http\nauth_backends.2.authz = internal\nauth_http.user_path = "+url+"\n"+
-		"auth_ldap.other_bind.user_dn = cn=warren\nauth_ldap.other_bind.password = hunter2-ldap\n")
+		"auth_ldap.other_bind.user_dn = cn=warren\nauth_ldap.other_bind.password = hunter2-ldap\nmanagement.oauth_client_secret = hunter2-client\n")
 	cookie, err := os.ReadFile(c.CookieFile())
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ const base = new URL('api/', document.baseURI.split('#')[0]);
 const signedOut = new EventTarget();
 
 let login = sessionStorage.getItem(STORE); // a name and a password in base64, or "Bearer TOKEN"
-let prepare = () => {};
+let prepare = () => undefined;
 
 // Refusal is an answer other than success, or none at all (status 0).
 class Refusal extends Error {

@@ -7,16 +7,24 @@ const BEGUN = 'warren.sign-on.begun';
 const SESSION = 'warren.sign-on';
 const home = new URL('../', import.meta.url).href;
 const retryPause = 5000; // ms after a renewal that got no answer
+const sleep = 15_000; // ms without a timer after which the page counts as having slept
 const shortLife = 60; // seconds of a token whose provider does not say how long it lasts
 
+/** @typedef {{id: string, label: string, oauth_provider_url: string, oauth_initiated_logon_type: string}} Provider */
+
+/** @param {string} key */
 const read = (key) => JSON.parse(sessionStorage.getItem(key));
+/** @type {(key: string, value: object) => void} */
 const write = (key, value) => sessionStorage.setItem(key, JSON.stringify(value));
+
+/** @param {string} key */
 function take(key) {
   const value = read(key);
   sessionStorage.removeItem(key);
   return value;
 }
 
+/** @type {(name: string, body: object) => Promise<any>} */
 const step = (name, body) => api.post(`auth/sign-on/${name}`, { ...body, home }, { anonymous: true });
 
 // ways returns the providers that the node offers, and whether it also takes a password.
@@ -26,6 +34,7 @@ export async function ways() {
 }
 
 // begin leaves the page for the provider.
+/** @param {Provider} provider */
 export async function begin(provider) {
   if (provider.oauth_initiated_logon_type === 'idp_initiated') return location.assign(provider.oauth_provider_url);
   const { url, state, verifier } = await step('begin', { resource: provider.id });
@@ -52,12 +61,18 @@ export async function finish() {
   return user;
 }
 
+/**
+ * @param {{resource: string, id_token?: string}} session
+ * @param {{refresh_token?: string, id_token?: string, expires_in?: number}} tokens
+ */
 function keep(session, { refresh_token, id_token = session.id_token, expires_in = shortLife }) {
   write(SESSION, { resource: session.resource, refresh_token, id_token, due: Date.now() + expires_in * 1000 / 2 });
 }
 
-// renew gets a new token when half of the present one's life is over. Requests wait for it only if the page has slept through that time.
+/** @type {Promise<unknown> | undefined} */
 let renewing;
+
+// renew gets a new token when half of the present one's life is over.
 function renew() {
   const session = read(SESSION);
   if (renewing || !session?.refresh_token || Date.now() < session.due) return renewing;
@@ -69,9 +84,10 @@ function renew() {
   return renewing;
 }
 
-let looked = 0;
-setInterval(() => { renew(); if (!renewing) looked = Date.now(); }, 500);
-api.beforeRequests(() => Date.now() - looked > 2 * retryPause + 5000 && renew());
+// Requests wait for a renewal only after the page has slept, since its token may have expired meanwhile.
+let awake = 0;
+setInterval(() => { if (!renew()) awake = Date.now(); }, 500);
+api.beforeRequests(() => Date.now() - awake > sleep && renew());
 api.onSignedOut(() => sessionStorage.removeItem(SESSION));
 
 // signOut also ends the session at the provider, so that the next person at this browser is asked who they are.

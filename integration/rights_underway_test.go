@@ -5,7 +5,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -82,5 +84,56 @@ func TestRightsEndForLoginsUnderWay(t *testing.T) {
 		if (answer.StatusCode != http.StatusUnauthorized) != tc.requests {
 			t.Errorf("%s: the request gets %d", name, answer.StatusCode)
 		}
+	}
+}
+
+// A service's approval that arrives after its user was deleted allows nothing, and a peek that has waited for it shows nothing.
+func TestApprovalUnderWayEndsWithItsUser(t *testing.T) {
+	t.Parallel()
+	asked, deleted := make(chan struct{}, 16), make(chan struct{})
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/resource" && r.FormValue("username") == "ada" {
+			asked <- struct{}{}
+			<-deleted
+		}
+		_, _ = io.WriteString(w, "allow administrator")
+	}))
+	defer service.Close()
+	release := sync.OnceFunc(func() { close(deleted) })
+	defer release()
+	configuration := "auth_backends.1.authn = internal\nauth_backends.1.authz = http\n"
+	for _, path := range []string{"user", "vhost", "resource", "topic"} {
+		configuration += "auth_http." + path + "_path = " + service.URL + "/" + path + "\n"
+	}
+	c := cluster.StartConfigured(t, 1, configuration)
+	httpAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
+	declareQueue(t, c, 1, "q")
+	var requests sync.WaitGroup
+	for _, r := range [][3]string{
+		{"POST", "exchanges/%2F/amq.default/publish", `{"properties":{},"routing_key":"q","payload":"m","payload_encoding":"string"}`},
+		{"POST", "queues/%2F/q/peek", "{}"},
+	} {
+		request, err := http.NewRequestWithContext(t.Context(), r[0], c.HTTPAddress(1)+"/api/"+r[1], strings.NewReader(r[2]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.SetBasicAuth("ada", "secret")
+		requests.Go(func() {
+			answer, err := http.DefaultClient.Do(request)
+			if err != nil || answer.Body.Close() != nil || answer.StatusCode < http.StatusBadRequest {
+				t.Errorf("%s: %v, %v", r[1], answer, err)
+			}
+		})
+		<-asked
+	}
+	requests.Go(func() { c.Tool("rabbitmqctl", 1, "delete_user", "ada") }) // it may wait for the user's connections
+	cluster.Eventually(t, hang, "the user is deleted", func() bool {
+		status, _ := httpAPI(t, c, 1, "GET", "users/ada", "")
+		return status == http.StatusNotFound
+	})
+	release()
+	requests.Wait()
+	if _, got := httpAPI(t, c, 1, "POST", "queues/%2F/q/peek", "{}"); got != "[]" {
+		t.Errorf("the queue has %s", got)
 	}
 }

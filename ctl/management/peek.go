@@ -63,6 +63,9 @@ func (r *request) peek() (any, error) {
 	messages, err := admin.Peek.All(r.Context(), r.node(), admin.PeekQuery{
 		VHost: r.path["vhost"], Name: r.path["name"], Offset: int(offset), Count: int(count), Truncate: int(truncate),
 	})
+	if err := r.mayStillPeek(); err != nil {
+		return nil, err
+	}
 	out := make([]peekedMessage, len(messages))
 	size := 0
 	for i, m := range messages {
@@ -85,6 +88,14 @@ func (r *request) peek() (any, error) {
 		}
 	}
 	return list[peekedMessage]{all: out}, err
+}
+
+// mayStillPeek is asked after the read, which may have waited for a new master and found what was published meanwhile.
+func (r *request) mayStillPeek() error {
+	if err := r.reauthorise(); err != nil {
+		return err
+	}
+	return r.may(rights.Read, r.path["name"])
 }
 
 // mayPeek refuses whom basic.get would refuse.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"testing/synctest"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -160,6 +161,44 @@ func TestRevocationWaitsForASilentNode(t *testing.T) {
 		n[0].do(&state.DeleteUser{Name: "app"})
 		if status := n[0].sees(n[2]).Status; status.Up() {
 			t.Errorf("the deletion was answered while the silent node is %v", status)
+		}
+	})
+}
+
+// Requests that wait for a silent master must not reach its successor with a permission that has ended meanwhile.
+func TestWaitingRequestsEndWithTheirPermission(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].permit(".*")
+		n[0].policy("^ha", `{"ha-mode":"all"}`)
+		requests := map[string]func(c *client, queue string) error{
+			"ha.get": func(c *client, q string) error { _, _, err := c.Get(q, true); return err },
+			"ha.consume": func(c *client, q string) error {
+				_, err := c.Consume(q, "", true, false, false, false, nil)
+				return err
+			},
+			"ha.purge":  func(c *client, q string) error { _, err := c.QueuePurge(q, false); return err },
+			"ha.delete": func(c *client, q string) error { _, err := c.QueueDelete(q, false, false, false); return err },
+		}
+		clients := map[string]*client{}
+		for queue := range requests {
+			n[2].client().declare(queue, nil)
+			n[2].awaitMirrors(queue, 2)
+			n[0].client().publish(queue, "kept")
+			clients[queue] = n[0].app()
+		}
+		heal := n[2].cutOff()
+		defer heal()
+		answers := make(chan error, len(requests))
+		for queue, request := range requests {
+			go func() { answers <- request(clients[queue], queue) }()
+		}
+		synctest.Wait()
+		n[0].permit("^$")
+		for range requests {
+			fails(t, next(t, answers), "ACCESS_REFUSED")
+		}
+		for queue := range requests {
+			n[0].client().empties(queue, "kept")
 		}
 	})
 }

@@ -78,7 +78,7 @@ func (p *Principal) MayEnter(vhost string) bool {
 
 func (p *Principal) allows(q amqp.Question) bool {
 	if !p.Internal() {
-		return p.user.System || p.user.Rights.Allows(q)
+		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while a service thinks
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -111,8 +111,8 @@ func (a *access) routingKey(act, name, key string) error {
 	return a.principal.Check(amqp.Question{Kind: amqp.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
 }
 
-// CheckConsumers closes the channels that consume from a queue which the user may no longer read. Other operations ask
-// for their permission each time.
+// CheckConsumers closes the channels that consume from a queue which the user may no longer read, and gives up the
+// operations that wait for such a queue. Other operations ask for their permission each time.
 func (s *Session) CheckConsumers() {
 	s.checkConsumers(func(string) bool { return true })
 	if err := s.access.enter(); err != nil {
@@ -136,6 +136,7 @@ func (s *Session) CheckConsumersOf(queue string) {
 }
 
 func (s *Session) checkConsumers(of func(queue string) bool) {
+	s.checkWaiting(of)
 	for _, c := range s.openChannels() {
 		c.mu.Lock()
 		consumers := slices.Collect(maps.Values(c.consumers))

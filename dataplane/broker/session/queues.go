@@ -22,6 +22,12 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 		}
 		return c.replies.consume(r)
 	}
+	ctx, done := c.sess.whileAllowed(ctx, r.Queue, c.access.read)
+	defer done()
+	return refusalOr(ctx, c.consume(ctx, r))
+}
+
+func (c *channel) consume(ctx context.Context, r amqp.Consume) error {
 	q, from, err := c.readable(r.Queue)
 	if err != nil {
 		return err
@@ -96,6 +102,8 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 
 // Get implements amqp.ChannelBackend.
 func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, bool, error) {
+	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
+	defer done()
 	q, from, err := c.readable(name)
 	if err == nil {
 		err = declare.NotForStreams("basic.get", q)
@@ -108,7 +116,7 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, b
 		if err == nil {
 			c.meters.consumed(from, info.GotNothing, 1)
 		}
-		return amqp.Got{}, false, callError(q, err)
+		return amqp.Got{}, false, refusalOr(ctx, callError(q, err))
 	}
 	c.meters.got(from, noAck, d.Redelivered)
 	if c.traced() {
@@ -124,12 +132,14 @@ func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // a node that was stalled may not know that the right is gone
 		return 0, err
 	}
+	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
+	defer done()
 	q, from, err := c.readable(name)
 	if err != nil {
 		return 0, err
 	}
 	n, err := purge(ctx, c.queues, q, from)
-	return uint32(n), err
+	return uint32(n), refusalOr(ctx, err)
 }
 
 func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queueproxy.Proxy) (uint64, error) {

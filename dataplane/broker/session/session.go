@@ -22,6 +22,7 @@ type Session struct {
 	exclusive []*state.Queue // declared by this connection
 	kept      int            // of exclusive, when they were last looked through
 	channels  map[uint64]*channel
+	waiting   map[*waitingCall]bool
 }
 
 var _ amqp.Session = (*Session)(nil)

@@ -254,11 +254,13 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 
 // QueueDelete implements amqp.ChannelBackend.
 func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32, error) {
+	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.configure)
+	defer done()
 	if err := c.access.configure(d.Name); err != nil {
 		return 0, err
 	}
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // the queue may have been declared through another node
-		return 0, err
+		return 0, refusalOr(ctx, err)
 	}
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
@@ -272,5 +274,5 @@ func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32,
 	if errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed) {
 		return 0, nil // another client was faster
 	}
-	return uint32(n), callError(q, err)
+	return uint32(n), refusalOr(ctx, callError(q, err))
 }

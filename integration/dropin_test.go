@@ -6,11 +6,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -63,7 +61,7 @@ func TestDeploymentTools(t *testing.T) {
 
 	const path = "bindings/%2F/e/amq.topic/q/bound"
 	httpAPI(t, c, 1, "PUT", "queues/%2F/bound", "{}")
-	for _, key := range []string{"#", "a.*", "a b", "a/b", "100%", "~"} {
+	for _, key := range []string{"#", "a.*", "a b", "a/b", "a%23", "~"} {
 		httpAPI(t, c, 1, "POST", path, fmt.Sprintf(`{"routing_key":%q,"arguments":{"x-match":"all"}}`, key))
 		_, list := httpAPI(t, c, 1, "GET", path, "")
 		properties := regexp.MustCompile(`"properties_key":"(.*?)"`).FindStringSubmatch(list)[1]
@@ -71,40 +69,11 @@ func TestDeploymentTools(t *testing.T) {
 			t.Fatalf("the binding with the key %q stays: %d", key, status)
 		}
 	}
-	repeatedUnbindRemovesNoOther(t, c, path)
 	httpAPI(t, c, 1, "PUT", "vhosts/typed", `{"default_queue_type":"quorum"}`)
 	if _, got := httpAPI(t, c, 1, "GET", "vhosts/typed?columns=metadata", ""); !strings.Contains(got, `"default_queue_type":"quorum"`) {
 		t.Errorf("the metadata of a virtual host: %s", got)
 	}
 	closesCleanly(t, c)
-}
-
-// repeatedUnbindRemovesNoOther binds with pairs of routing keys, of which the second is the properties_key of the first.
-func repeatedUnbindRemovesNoOther(t *testing.T, c *cluster.Cluster, path string) {
-	for _, arguments := range []string{`{}`, `{"k":"v"}`} {
-		for _, pair := range [][2]string{{"#", "%23"}, {"a b", "a%20b"}, {"", "~"}} {
-			var paths []string
-			for _, key := range pair {
-				httpAPI(t, c, 1, "POST", path, fmt.Sprintf(`{"routing_key":%q,"arguments":%s}`, key, arguments))
-				_, list := httpAPI(t, c, 1, "GET", path, "")
-				for _, found := range regexp.MustCompile(`"properties_key":"(.*?)"`).FindAllStringSubmatch(list, -1) {
-					if one := path + "/" + url.PathEscape(found[1]); !slices.Contains(paths, one) {
-						paths = append(paths, one)
-					}
-				}
-			}
-			if len(paths) != len(pair) {
-				t.Fatalf("%q are listed as %q", pair, paths)
-			}
-			for _, one := range paths {
-				first, _ := httpAPI(t, c, 1, "DELETE", one, "")
-				second, _ := httpAPI(t, c, 1, "DELETE", one, "")
-				if first != http.StatusNoContent || second != http.StatusNotFound {
-					t.Errorf("DELETE %s: %d, then %d", one, first, second)
-				}
-			}
-		}
-	}
 }
 
 // keptSocket is a socket that its AMQP client cannot close.

@@ -3,7 +3,6 @@ package management
 import (
 	"hash/fnv"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -286,25 +285,7 @@ func (r *request) bind() (any, error) {
 	return created{url.PathEscape(destination) + "/" + url.PathEscape(id)}, nil
 }
 
-// hashAtEnd matches the hash in a propertiesKey. The last digit has only two of the hash's 32 bits.
-var hashAtEnd = regexp.MustCompile(`~[0-9A-Za-z_-]{5}[0-3]$`)
-
-// listedKey is the propertiesKey that the last part of a path means. Clients escape that key for the path, or send it
-// as it is, and then the router has taken its escapes out. The meaning does not depend on which bindings exist, so a
-// repeated DELETE finds no other one.
-func listedKey(given string) string {
-	if given == "~" {
-		return given
-	}
-	hash := hashAtEnd.FindString(given)
-	key := strings.TrimSuffix(given, hash)
-	if plain, err := url.PathUnescape(key); err == nil && escapeKey(plain) == key {
-		return given
-	}
-	return escapeKey(key) + hash
-}
-
-// findBinding finds the binding of the path.
+// findBinding finds the binding of the path, whose key clients send escaped once, twice or not at all.
 func (r *request) findBinding() (info.Binding, error) {
 	if err := r.checkKind(); err != nil {
 		return info.Binding{}, err
@@ -313,9 +294,14 @@ func (r *request) findBinding() (info.Binding, error) {
 	if err != nil {
 		return info.Binding{}, err
 	}
-	key := listedKey(r.path["properties"])
+	given := r.path["properties"]
 	for _, b := range all {
-		if r.between(b) && propertiesKey(b) == key {
+		if r.between(b) && propertiesKey(b) == given {
+			return b, nil
+		}
+	}
+	for _, b := range all { // the router has taken the escapes out of a key that was sent as the API gave it
+		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.between(b) && plain == given {
 			return b, nil
 		}
 	}

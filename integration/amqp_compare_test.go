@@ -149,6 +149,15 @@ func playBoth(t *testing.T, client string, rabbit, warren, scenarios []string) (
 	if wantErr != nil || gotErr != nil {
 		t.Fatalf("RabbitMQ: %v\nWarren: %v", wantErr, gotErr)
 	}
+	for i, w := range want { // on a busy machine RabbitMQ's own processes crash now and then, which is no answer to compare with
+		if !strings.Contains(w.text, "INTERNAL_ERROR") || i < len(got) && w.text == got[i].text {
+			continue
+		}
+		t.Logf("%s: %s: RabbitMQ has failed, and is asked once more", client, w.name)
+		if again, err := play(client, rabbit, []string{w.name}); err == nil && len(again) == 1 {
+			want[i] = again[0]
+		}
+	}
 	return want, got
 }
 

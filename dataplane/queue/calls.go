@@ -49,7 +49,7 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c):
+		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters():
 			p.calls = append(p.calls, c)
 		default:
 			p.serve(c.node, c.call)

@@ -344,7 +344,7 @@ func (p *Process) originIndex(n *node, d *protocol.Deliver, ref uint64) uint32 {
 // endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It reports whether the
 // queue ends.
 func (p *Process) endIfUnused() bool {
-	if p.opt.AutoDelete && p.had && p.consumers.count == 0 && p.delivers() {
+	if p.opt.AutoDelete && p.had && p.consumers.count == 0 && p.delivers() && !p.awaitsLetters() {
 		p.ending = true
 		p.tellEnd()
 	}

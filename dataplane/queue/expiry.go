@@ -81,6 +81,9 @@ func (p *Process) Wake() int64 {
 	if e := p.set.Expires; e.Set && p.consumers.count == 0 && (at == 0 || p.lastUse+e.Value < at) {
 		at = p.lastUse + e.Value
 	}
+	if p.lettersUntil > p.now && (at == 0 || p.lettersUntil < at) {
+		at = p.lettersUntil
+	}
 	return at
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
 )
 
@@ -96,6 +97,7 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) {
 		room <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-room }()
+			s.awaitLetters(ctx, q)
 			_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: q.Owner})
 			if err != nil && !errors.Is(err, state.ErrNotFound) {
 				mu.Lock()
@@ -109,4 +111,15 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) {
 	if failed > 0 && ctx.Err() == nil {
 		s.cfg.Log.Warn("could not delete exclusive queues whose connection has ended; trying again", "queues", failed, "error", last)
 	}
+}
+
+// awaitLetters lets a queue that is about to be deleted pass on the dead letters that are under way.
+func (s *Service) awaitLetters(ctx context.Context, q *state.Queue) {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	if q.Status == state.QueueDown || !declare.SettingsOf(q, args).DeadLetters.On {
+		return
+	}
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	_, _ = c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue goes also if its master does not answer
 }

@@ -1,0 +1,28 @@
+package queue
+
+import "warren/dataplane/queue/protocol"
+
+// A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
+// leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters that are on their way, but
+// not for those that are parked, whose targets are down.
+
+// lettersPatience is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
+const lettersPatience = 5000
+
+func (p *Process) lettersUnderWay() bool { return p.unsentLetters.Len() > 0 || p.lettersOut > 0 }
+
+// awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the patience.
+func (p *Process) awaitsLetters() bool {
+	if !p.lettersUnderWay() {
+		return false
+	}
+	if p.lettersUntil == 0 {
+		p.lettersUntil = p.now + lettersPatience
+	}
+	return p.now < p.lettersUntil
+}
+
+// deletes says whether a call would end the queue, or freeze it for its deletion.
+func (p *Process) deletes(m *protocol.Call) bool {
+	return m.Op == protocol.OpPrepareDelete || m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1
+}

@@ -83,3 +83,37 @@ func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 	check(os.Rename(filepath.Join(p.root, "digests"), digests))
 	p.says(p.shell(c, create, 69), "is partial", "when its node died")
 }
+
+// A snapshot of a running node looks like the disk of one that has crashed, unless the other directories know better.
+func TestBackupFromDataDoubtsAnEarlySnapshot(t *testing.T) {
+	t.Parallel()
+	for sign, later := range map[string]func(t *testing.T, c *cluster.Cluster){
+		"a stop in order": func(_ *testing.T, c *cluster.Cluster) { c.StopNode(1) },
+		"a new queue": func(t *testing.T, c *cluster.Cluster) {
+			declareQueue(t, c, 1, "later")
+			c.Kill(1)
+		},
+	} {
+		t.Run(sign, func(t *testing.T) {
+			p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
+			keep := func(node int, name string) {
+				if err := os.CopyFS(filepath.Join(p.root, name), os.DirFS(c.DataDir(node))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			declareQueue(t, c, 1, "orders")
+			publishOrders(t, c, 1, 0, 10)
+			cluster.Eventually(t, hang, "no file goes away during the snapshot", func() bool {
+				at := filepath.Join(p.root, "snapshot")
+				return os.RemoveAll(at) == nil && os.CopyFS(at, os.DirFS(c.DataDir(1))) == nil
+			})
+			publishOrders(t, c, 1, 10, 30)
+			later(t, c)
+			c.Kill(2)
+			c.Kill(3)
+			keep(2, "second")
+			keep(3, "third")
+			p.says(p.shell(c, "warren backup create /backup/rescue --from-data /mnt/snapshot /mnt/second /mnt/third", 69), "orders")
+		})
+	}
+}

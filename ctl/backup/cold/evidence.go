@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/backup/archive"
 	"warren/dataplane/broker/offline"
+	"warren/dataplane/snapshot"
 	"warren/metadata/state"
 )
 
@@ -23,6 +24,8 @@ type evidence struct {
 	lastDeclared uint64
 	// unheard are the voters whose metadata are lacking, if they are a majority: they may have gone on alone.
 	unheard []string
+	// early are the directories that were copied while their nodes still ran.
+	early map[*dataDir]bool
 }
 
 func newEvidence(dirs []*dataDir) *evidence {
@@ -31,7 +34,35 @@ func newEvidence(dirs []*dataDir) *evidence {
 		e.queues[q.ID] = q
 		e.lastDeclared = max(e.lastDeclared, q.ID)
 	}
+	e.early = map[*dataDir]bool{}
+	for _, d := range dirs {
+		e.early[d] = copiedEarly(d, dirs[0].metadata)
+	}
 	return e
+}
+
+// copiedEarly reports whether the newest metadata show that a node went on after its directory was copied. Such a copy
+// looks like the disk of a node that has crashed.
+func copiedEarly(d *dataDir, newest *state.State) bool {
+	record, known := newest.Node(d.identity.Node)
+	if d.identity.Closed || !known || record.Incarnation != d.identity.Incarnation {
+		return false
+	}
+	if record.Status == state.NodeStopped {
+		return true
+	}
+	return d.metadata != nil && slices.ContainsFunc(newest.Queues(), func(q *state.Queue) bool {
+		m, member := q.Member(d.identity.Node)
+		return member && m.Incarnation == d.identity.Incarnation && !d.metadata.HadQueue(q.ID)
+	})
+}
+
+// overtaken reports whether another copy has messages that came after the last of c, whose node was not stopped in
+// order. Then c may be an early snapshot, and says nothing about the queue's end.
+func overtaken(c *queueCopy, copies []*queueCopy) bool {
+	return !c.dir.identity.Closed && slices.ContainsFunc(copies, func(other *queueCopy) bool {
+		return other.Epochs.Newest() == c.Epochs.Newest() && len(other.Held.Without(snapshot.Between(0, c.Next))) > 0
+	})
 }
 
 func unheardMajority(dirs []*dataDir) (unheard []string) {
@@ -86,7 +117,9 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 		case !slices.Contains(vouching, node) && !e.stoppedLast(q, c, copies):
 		case c.openEnded:
 			reason = endUnknown
-		case e.outdated(q, c):
+		case overtaken(c, copies):
+			reason = fmt.Sprintf("%s may be older than the last disk of %s: a copy that was out of sync has later messages", c.dir.path, node)
+		case e.early[c.dir] || e.outdated(q, c):
 			reason = fmt.Sprintf("%s is not the directory that %s had last, according to the newest metadata", c.dir.path, node)
 		case len(e.unheard) > 0 && !everyMemberHas(q, copies):
 			reason = "it is not known whether its copies here stayed in sync: " + e.wentOn()

@@ -53,3 +53,22 @@ func TestTheHigherTermIsNewer(t *testing.T) {
 		t.Error("the log of a deposed leader comes first")
 	}
 }
+
+func TestACopyThatIsOvertakenProvesNothing(t *testing.T) {
+	q := &state.Queue{Status: state.QueueRunning, Epoch: 1, Master: "a", Members: []state.Member{
+		{Node: "a", Incarnation: 5, Synchronised: true, State: state.MemberUp}, {Node: "b", Incarnation: 5, State: state.MemberAway},
+	}}
+	copyOf := func(node string, messages uint64) *queueCopy {
+		return &queueCopy{
+			dir:    &dataDir{identity: datadir.Identity{Node: node, Incarnation: 5, Up: 5}},
+			Survey: snapshot.Survey{Next: messages + 1, Held: snapshot.Between(1, messages+1)},
+		}
+	}
+	for dropped, want := range map[uint64]bool{10: false, 11: true} {
+		a, b := copyOf("a", 10), copyOf("b", dropped)
+		e := &evidence{dirs: []*dataDir{a.dir, b.dir}}
+		if got := e.doubt(q, []*queueCopy{b, a}); strings.Contains(got, "has later messages") != want {
+			t.Errorf("the master has 10 messages, and the mirror that dropped out %d: %q", dropped, got)
+		}
+	}
+}

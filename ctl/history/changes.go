@@ -22,6 +22,8 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 			w.ofNode(NodeDown, Removed, c.OldNode.Name, "was removed from the cluster")
 		case state.PoliciesChanged:
 			w.policies(c.Vhost, changes)
+		case state.VhostDeleted:
+			w.add(VHostDeleted, c.Vhost, "", "", "virtual host '%s' was deleted", c.Vhost)
 		}
 	}
 	nodeWent := slices.ContainsFunc(w.events, func(e Event) bool { return e.Kind == NodeDown || e.Kind == NodeUp })
@@ -29,7 +31,7 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 		switch q := c.OldQueue; {
 		case c.Kind == state.QueueChanged && q != nil:
 			w.queue(q, c.Queue)
-		case c.Kind == state.QueueDeleted && nodeWent && !q.Exclusive: // an exclusive queue ends with its connection anyway
+		case c.Kind == state.QueueDeleted && nodeWent:
 			w.add(QueueDeleted, q.Vhost, q.Name, q.Master, "queue '%s' was deleted with its messages: its only copy was on %s", q.Name, q.Master)
 		}
 	}

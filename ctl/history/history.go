@@ -73,13 +73,14 @@ const (
 	QueueDeleted       Kind = "queue_deleted" // with its node
 	Pause              Kind = "pause"         // a node has lost its majority, or has one again
 	Bridge             Kind = "bridge"        // a shovel or a federation link fails, or runs again
+	VHostDeleted       Kind = "vhost_deleted"
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge,
+		QueueDeleted, Pause, Bridge, VHostDeleted,
 	}
 }
 

@@ -59,14 +59,39 @@ const (
 type draft struct {
 	Incident
 	causes []Event // of nodes, conditions or policies; none if only queues have events
+	// late: the node's end could be recorded only when a majority was back, so its time is not known.
+	late bool
 }
+
+// nodes are those that the incident is about; several if their ends were recorded at once.
+func (d *draft) nodes() (names []string) {
+	for _, e := range d.causes {
+		names = append(names, e.Node)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// away are the nodes whose last event does not end the incident.
+func (d *draft) away() []string {
+	return slices.DeleteFunc(d.nodes(), func(name string) bool {
+		for _, e := range slices.Backward(d.causes) {
+			if e.Node == name {
+				return e.endsAbsence()
+			}
+		}
+		return false
+	})
+}
+
+func (e Event) endsAbsence() bool { return e.Reason == Ends || e.Kind == NodeUp || e.Reason == Removed }
 
 func (d *draft) ofNode() bool { return d.Kind == NodeDown || d.Kind == NodeUp || d.Kind == Maintenance }
 
 // lasts says whether the incident may have caused an event, by its time. A node hands its masters over before it stops.
 func (d *draft) lasts(e Event) bool {
 	at, begin := e.Time, d.Time
-	if len(d.causes) > 0 && d.causes[0].Reason == Stopped && (e.Kind == Promotion || e.Kind == Loss) {
+	if len(d.causes) > 0 && d.causes[0].Reason == Stopped && (e.Kind == Promotion || e.Kind == Loss && e.Index > 0) {
 		begin -= nearby
 	}
 	return at >= begin && (d.Ended == 0 || at <= d.Ended+settling)
@@ -77,7 +102,7 @@ func (d *draft) lasts(e Event) bool {
 func Incidents(events []Event) []Incident {
 	events = slices.Clone(events)
 	slices.Reverse(events)
-	var g grouping
+	g := grouping{newest: map[cause]*draft{}, byIndex: map[uint64]*draft{}, byQueue: map[[2]string]queueEvent{}}
 	var effects []Event
 	for _, e := range events {
 		if !g.addCause(e) {
@@ -90,6 +115,7 @@ func Incidents(events []Event) []Incident {
 	losses := slices.DeleteFunc(effects, func(e Event) bool { return e.Kind != Loss })
 	all := make([]Incident, len(g.drafts))
 	for i, d := range g.drafts {
+		d.late = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
 		d.describe(slices.ContainsFunc(losses, func(e Event) bool { return d.lasts(e) }))
 		d.Events = append(slices.Clone(d.causes), d.Events...)
 		slices.SortStableFunc(d.Events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
@@ -111,6 +137,26 @@ type grouping struct {
 	newest  map[cause]*draft
 	byIndex map[uint64]*draft
 	loose   *draft // the newest one without a cause
+	pauses  []*draft
+	byQueue map[[2]string]queueEvent // the last one of each queue that was no routine
+}
+
+type queueEvent struct {
+	time int64
+	in   *draft
+}
+
+// recordLag is how long after a majority's return the ends of nodes are recorded, at most.
+const recordLag = int64(5 * time.Second / time.Millisecond)
+
+// waitedForMajority says whether the end of a node was recorded as a pause ended, or when the whole cluster came back.
+func (g *grouping) waitedForMajority(d *draft) bool {
+	if len(d.nodes()) > 1 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
+		return true
+	}
+	return slices.ContainsFunc(g.pauses, func(p *draft) bool {
+		return p.Time < d.Time-recordLag/5 && p.Ended != 0 && d.Time <= p.Ended+recordLag && p.Node != d.Node
+	})
 }
 
 func (g *grouping) begin(e Event) *draft {
@@ -121,18 +167,15 @@ func (g *grouping) begin(e Event) *draft {
 
 // addCause takes an event that is not about queues.
 func (g *grouping) addCause(e Event) (taken bool) {
-	if g.newest == nil {
-		g.newest, g.byIndex = map[cause]*draft{}, map[uint64]*draft{}
-	}
 	key, ends, patience := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
 	switch e.Kind {
 	case NodeUp, NodeDown, Maintenance:
 		key, patience = cause{kind: NodeDown, node: e.Node}, 0
-		ends = ends || e.Kind == NodeUp || e.Reason == Removed
+		ends = e.endsAbsence()
 		g.endConditions(e)
 	case Bridge:
 		key.node = "" // it may run again on another node
-	case PolicyChange:
+	case PolicyChange, VHostDeleted:
 		ends, patience = true, nearby
 	case Alarm, Pause:
 	default:
@@ -140,20 +183,32 @@ func (g *grouping) addCause(e Event) (taken bool) {
 	}
 	d := g.newest[key]
 	if d == nil || d.Ended != 0 && e.Time > d.Ended+patience {
-		d = g.begin(e)
+		d = g.draftFor(e)
 		g.newest[key] = d
-		if d.ofNode() || e.Kind == PolicyChange {
-			g.caused = append(g.caused, d)
-		}
 	}
 	d.causes, d.Ended = append(d.causes, e), 0
-	if ends {
+	if ends && (!d.ofNode() || len(d.away()) == 0) {
 		d.Ended = e.Time
 	}
 	if e.Index > 0 {
 		g.byIndex[e.Index] = d
 	}
 	return true
+}
+
+// draftFor begins an incident, unless the event is one more end of a node that one command has recorded.
+func (g *grouping) draftFor(e Event) *draft {
+	if d := g.byIndex[e.Index]; d != nil && e.Kind == NodeDown && d.Kind == NodeDown && d.causes[0].Index == e.Index {
+		return d
+	}
+	d := g.begin(e)
+	switch {
+	case d.ofNode(), e.Kind == PolicyChange:
+		g.caused = append(g.caused, d)
+	case e.Kind == Pause:
+		g.pauses = append(g.pauses, d)
+	}
+	return d
 }
 
 // endConditions ends the alarms and the pause of a node that is up anew: it could not record their ends itself.
@@ -169,7 +224,11 @@ func (g *grouping) endConditions(e Event) {
 }
 
 func (g *grouping) addEffect(e Event) {
+	queue := [2]string{e.VHost, e.Queue}
 	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
+	if last := g.byQueue[queue]; e.counted() && last.in != nil && e.Time <= last.time+nearby {
+		d = last.in
+	}
 	if d == nil && (e.Kind == MirrorJoined || e.Kind == MirrorSynchronised) {
 		return
 	}
@@ -181,7 +240,14 @@ func (g *grouping) addEffect(e Event) {
 		d = g.loose
 	}
 	d.Events = append(d.Events, e)
+	if e.Queue != "" && !e.routine() {
+		g.byQueue[queue] = queueEvent{e.Time, d}
+	}
 }
+
+// counted says whether the event is a loss that a queue's master has counted. Its node is then not its cause, unless
+// that has just started and read its disk.
+func (e Event) counted() bool { return e.Kind == Loss && e.Index == 0 }
 
 // mostConsidered is how many of the incidents before an event may be its cause.
 const mostConsidered = 100
@@ -191,7 +257,8 @@ func (g *grouping) causeOf(e Event) (found *draft) {
 	end, _ := slices.BinarySearchFunc(g.caused, e.Time+nearby+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
 	for _, d := range slices.Backward(g.caused[max(0, end-mostConsidered):end]) {
 		back := d.Ended != 0 && e.Time > d.Ended // a master that leaves the node then does so for another reason
-		if d.ofNode() && d.Node == cmp.Or(e.From, e.Node) && d.lasts(e) && !(back && (e.Kind == Promotion || e.Kind == QueueDown)) {
+		unrelated := back && (e.Kind == Promotion || e.Kind == QueueDown || e.counted() && e.Time > d.Ended+nearby)
+		if d.ofNode() && !unrelated && d.lasts(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
 			return d
 		}
 		follows := e.routine() || e.Kind == Promotion && d.Kind == PolicyChange

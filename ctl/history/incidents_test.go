@@ -93,7 +93,7 @@ func TestNothingWasLostIsSaidOnlyIfItHolds(t *testing.T) {
 	deleted.at(1, died, []state.Change{
 		{Kind: state.QueueDeleted, OldQueue: queueOf("transient", "a")}, {Kind: state.QueueDeleted, OldQueue: &state.Queue{Exclusive: true}},
 	})
-	deleted.tells(t, "1 critical: a died. 1 queue was deleted with its messages. It is not back in service.")
+	deleted.tells(t, "1 critical: a died. 2 queues were deleted with their messages. It is not back in service.")
 	elsewhere.at(1, died)
 	elsewhere.events = append(elsewhere.events, Event{Time: 5000, Kind: Loss, Node: "b", VHost: "/", Queue: "q", Text: "queue 'q' lost 3 messages"})
 	elsewhere.tells(t, "1 critical: a died. It is not back in service.", "5 critical: Queue 'q' lost 3 messages.")
@@ -112,4 +112,32 @@ func TestConditions(t *testing.T) {
 	n.at(8, becomes("b", state.NodeStopped, state.NodeRunning))
 	n.tells(t, "1 critical: a is short of memory. This happened 2 times. It ended after 5 seconds.",
 		"2 warning: Shovel 's' fails. It ended after 7 seconds.", "5 critical: b has no majority. It ended after 3 seconds.", "8 note: b started.")
+}
+
+func TestACrashOfAllNodesIsOneIncident(t *testing.T) {
+	var n night
+	n.at(100, becomes("a", state.NodeRunning, state.NodeDown), becomes("b", state.NodeRunning, state.NodeDown), each("q", 3, goesDown))
+	n.at(101, becomes("b", state.NodeDown, state.NodeRunning))
+	n.tells(t, "100 critical: a and b died. 3 queues went down, no loss is known. a is not back in service.")
+	n.at(102, becomes("a", state.NodeDown, state.NodeRunning), each("q", 3, comesBack))
+	n.tells(t, "100 critical: a and b died. 3 queues went down, 3 came back, no loss is known. "+
+		"This was recorded only when a majority was back, and the gap in the charts shows when it began.")
+}
+
+func TestTheLengthOfAnAbsenceIsNotMadeUp(t *testing.T) {
+	n := night{events: []Event{
+		{Time: 10_000, Kind: Pause, Node: "b", Reason: Begins, Text: "b paused"}, {Time: 61_000, Kind: Pause, Node: "b", Reason: Ends},
+	}}
+	n.at(60, becomes("a", state.NodeRunning, state.NodeDown))
+	n.at(61, becomes("a", state.NodeDown, state.NodeRunning))
+	n.tells(t, "10 critical: b paused. It ended after 51 seconds.",
+		"60 critical: a died. Nothing was lost. This was recorded only when a majority was back, and the gap in the charts shows when it began.")
+}
+
+func TestACountedLossGoesWithItsCause(t *testing.T) {
+	var n night
+	n.at(1, becomes("b", state.NodeStopped, state.NodeRunning))
+	n.at(300, becomes("a", state.NodeRunning, state.NodeDown), each("q", 1, moves))
+	n.events = append(n.events, Event{Time: 301_000, Kind: Loss, Node: "b", VHost: "/", Queue: "q0", Text: "queue 'q0' lost 3 messages"})
+	n.tells(t, "1 note: b started.", "300 critical: a died. 1 queue moved, 1 lost messages or may have. It is not back in service.")
 }

@@ -20,6 +20,9 @@ func (d *draft) describe(lossNearby bool) {
 		sentences = []string{strings.Join(d.effects(), ", ")}
 	case d.ofNode():
 		sentences = d.storyOfNode(lossNearby)
+	case d.Kind == VHostDeleted:
+		d.Ended = 0
+		sentences = []string{d.causes[0].Text}
 	case d.Kind == PolicyChange:
 		d.Ended = 0
 		sentences = []string{d.causes[len(d.causes)-1].Text, d.repeats(""), strings.Join(d.effects(), ", ")}
@@ -30,7 +33,7 @@ func (d *draft) describe(lossNearby bool) {
 		if s == "" {
 			continue
 		}
-		if d.Node == "" || !strings.HasPrefix(s, d.Node) {
+		if !slices.ContainsFunc(d.nodes(), func(node string) bool { return node != "" && strings.HasPrefix(s, node) }) {
 			s = strings.ToUpper(s[:1]) + s[1:]
 		}
 		d.Text = strings.TrimSpace(d.Text + " " + strings.TrimSuffix(s, ".") + ".")
@@ -61,22 +64,42 @@ func (d *draft) storyOfNode(lossNearby bool) []string {
 		}
 		deeds = append(deeds, deed)
 	}
-	effects, last := d.effects(), d.causes[len(d.causes)-1]
+	effects := d.effects()
 	switch {
 	case lossNearby, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
-	case d.queues(QueueDown) > 0: // the node's disk and its transient messages decide that
+	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // the node's disk and its transient messages decide that
 		effects = append(effects, "no loss is known")
 	default:
 		effects = append(effects, "nothing was lost")
 	}
-	story := []string{d.Node + " " + strings.Join(slices.Compact(deeds), ", then "), strings.Join(effects, ", ")}
+	return []string{listed(d.nodes()) + " " + strings.Join(slices.Compact(deeds), ", then "), strings.Join(effects, ", "), d.absence()}
+}
+
+// absence says how long the nodes were away, where that is known.
+func (d *draft) absence() string {
+	away, several := d.away(), len(d.nodes()) > 1
 	switch {
-	case d.Ended == 0:
-		story = append(story, "it is not back in service")
-	case len(d.causes) > 1 && last.Reason != Removed:
-		story = append(story, "it was back after "+d.length())
+	case len(away) > 1:
+		return listed(away) + " are not back in service"
+	case len(away) == 1 && several:
+		return away[0] + " is not back in service"
+	case len(away) == 1:
+		return "it is not back in service"
+	case len(d.causes) == 1 || d.causes[len(d.causes)-1].Reason == Removed:
+		return ""
+	case d.late:
+		return "this was recorded only when a majority was back, and the gap in the charts shows when it began"
+	case several:
+		return "all were back after " + d.length()
 	}
-	return story
+	return "it was back after " + d.length()
+}
+
+func listed(names []string) string {
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
 }
 
 func (d *draft) storyOfCondition() []string {

@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
+	"warren/ctl/past"
 	"warren/dataplane/info"
 )
 
@@ -61,6 +62,10 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	if err != nil {
 		return nil, err
 	}
+	deleted, err := r.vhostDeletions()
+	if err != nil {
+		return nil, err
+	}
 	own, err := admin.History.All(r.Context(), r.node(), q) // also of a node that is paused
 	all := [][]history.Event{own}
 	others := slices.DeleteFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == cluster.Node })
@@ -69,7 +74,28 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	}) {
 		all = append(all, some)
 	}
-	return history.Merge(q.Limit, all...), err
+	earlier := func(e history.Event) bool { return e.VHost != "" && e.Time <= deleted[e.VHost] }
+	return slices.DeleteFunc(history.Merge(q.Limit, all...), earlier), err
+}
+
+// vhostDeletions returns when virtual hosts were last deleted. What was before belongs to another one of the same name,
+// which only users who may watch the whole cluster see.
+func (r *request) vhostDeletions() (map[string]int64, error) {
+	if has(r.user.Tags, monitoring) {
+		return nil, nil
+	}
+	if err := r.readPermissions(); err != nil {
+		return nil, err
+	}
+	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: past.MostEvents}
+	all, err := admin.History.All(r.Context(), r.node(), q)
+	times := map[string]int64{}
+	for _, e := range all {
+		if e.Kind == history.VHostDeleted {
+			times[e.VHost] = max(times[e.VHost], e.Time)
+		}
+	}
+	return times, err
 }
 
 func (r *request) eventQuery() (q history.Query, err error) {

@@ -142,10 +142,15 @@ func (r *request) readSeries(span sampleRange, classes []string, of [][]subject,
 			owners = append(owners, i)
 		}
 	}
+	deleted, err := r.vhostDeletions()
+	if err != nil {
+		return 0, err
+	}
 	nodes, err := r.askSeries(questions)
 	for _, answers := range nodes {
 		for i, answer := range answers {
 			to := columns[owners[i]]
+			answer.Samples = sinceDeletion(answer.Samples, questions[i], deleted)
 			for figure, name := range answer.Columns {
 				if slices.Contains(classes, classOf(name)) && ofKind(questions[i].Kind, name) {
 					to[name] = addColumn(to[name], answer.Samples, figure)
@@ -155,6 +160,21 @@ func (r *request) readSeries(span sampleRange, classes []string, of [][]subject,
 		}
 	}
 	return until, err
+}
+
+// sinceDeletion leaves out the samples of virtual hosts that have only their names in common with today's.
+func sinceDeletion(samples []series.Sample, q admin.SeriesQuery, deleted map[string]int64) []series.Sample {
+	since := deleted[q.VHost]
+	if q.Kind == admin.SeriesVHost {
+		for _, name := range q.Names {
+			since = max(since, deleted[name])
+		}
+	}
+	if since == 0 {
+		return samples
+	}
+	margin := 2 * series.Tiers()[0].Step.Milliseconds() // a sample may have been taken a little before its time
+	return slices.DeleteFunc(samples, func(s series.Sample) bool { return s.Time <= since+margin })
 }
 
 // ofKind keeps the zeros that one kind of object has in a column from filling the gaps of the kind that counts it.

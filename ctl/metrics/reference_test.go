@@ -102,7 +102,7 @@ func TestGeneratedMetrics(t *testing.T) {
 		name, _, _ := strings.Cut(rule, "\n")
 		link := "[" + name + "](" + strings.TrimPrefix(field("runbook_url"), "docs/") + ")"
 		table += recorded.Row(link, field("severity"), cmp.Or(field("for"), "0s"), placeholders.Replace(strings.Trim(field("summary"), `"`)),
-			strings.ReplaceAll(field("todo"), `"`, "`"))
+			placeholders.Replace(strings.ReplaceAll(field("todo"), `"`, "`")))
 	}
 	recorded.Section(t, page, "alerts", table)
 }

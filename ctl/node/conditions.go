@@ -8,6 +8,8 @@ import (
 	"warren/ctl/doctor"
 	"warren/ctl/history"
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 const (
@@ -54,13 +56,15 @@ type bridgeName struct{ vhost, subject string }
 type bridgeState struct {
 	failing int64 // since when, in Unix milliseconds; 0: it runs
 	noted   bool  // the history has the failure
+	// component and parameter name what defines it: the shovel, or the link's upstream.
+	component, parameter string
 }
 
 // noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
 // another node than the one where it began.
 func (a *adapter) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
 	now, states := history.Now(), map[bridgeName]bridgeState{}
-	note := func(vhost, subject, state, failure string) {
+	note := func(vhost, subject, state, failure, component, parameter string) {
 		name := bridgeName{vhost, subject}
 		s, known := before[name]
 		e := history.Event{Time: now, Kind: history.Bridge, Node: a.cfg.Node, VHost: vhost, Subject: subject}
@@ -81,14 +85,38 @@ func (a *adapter) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]
 				a.web.past.Events.Add(e)
 			}
 		}
+		s.component, s.parameter = component, parameter
 		states[name] = s
 	}
 	for _, s := range a.shovels() {
-		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s))
+		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s), parameter.ComponentShovel, s.Name)
 	}
 	for _, l := range a.federationLinks() {
 		subject := fmt.Sprintf("the federation link from '%s' to %s '%s'", l.Upstream, l.Type, l.Queue+l.Exchange)
-		note(l.VHost, subject, l.Status, doctor.LinkFailure(l))
+		note(l.VHost, subject, l.Status, doctor.LinkFailure(l), parameter.ComponentUpstream, l.Upstream)
+	}
+	for name, s := range before {
+		if _, present := states[name]; !present && s.noted {
+			a.noteDeletion(name, s, states)
+		}
 	}
 	return states
+}
+
+// noteDeletion ends the failure of a shovel or link that is not defined any more. One that is stays among the states
+// while its failure lasts, since it may be deleted before it has run anywhere.
+func (a *adapter) noteDeletion(name bridgeName, s bridgeState, states map[bridgeName]bridgeState) {
+	e := history.Event{
+		Time: history.Now(), Kind: history.Bridge, Node: a.cfg.Node, VHost: name.vhost, Subject: name.subject,
+		Reason: history.Ends, Text: name.subject + " was deleted",
+	}
+	defined := false
+	a.n.View(func(st *state.State) { _, defined = st.Parameter(name.vhost, s.component, s.parameter) })
+	switch {
+	case !a.web.past.Events.Lasts(e):
+	case defined:
+		states[name] = s
+	default:
+		a.web.past.Events.Add(e)
+	}
 }

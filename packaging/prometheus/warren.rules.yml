@@ -80,7 +80,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus gets no metrics of cluster {{ $labels.rabbitmq_cluster }}
+          summary: "Prometheus gets no metrics of cluster {{ $labels.rabbitmq_cluster }}"
           todo: Start the nodes, or mend the targets. For a cluster that was replaced, the alert ends after six hours.
           runbook_url: docs/troubleshooting.md#node_unavailable
       - alert: WarrenNoMetrics

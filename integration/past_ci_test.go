@@ -1,0 +1,55 @@
+//go:build ci
+
+package integration
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// The next user of a virtual host's name does not see the past of the one before, and the failure of a shovel ends with it.
+func TestThePastOfADeletedVirtualHost(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	asTenant := func(path string) string {
+		request, err := http.NewRequestWithContext(t.Context(), "GET", c.HTTPAddress(1)+"/api/"+path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.SetBasicAuth("tenant", "secret")
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		text, _ := io.ReadAll(answer.Body) // a cut answer fails the checks
+		return string(text)
+	}
+	create := func() {
+		httpAPI(t, c, 1, "PUT", "vhosts/let", "{}")
+		httpAPI(t, c, 1, "PUT", "permissions/let/tenant", `{"configure":".*","write":".*","read":".*"}`)
+		httpAPI(t, c, 1, "PUT", "queues/let/q", "{}")
+	}
+	httpAPI(t, c, 1, "PUT", "users/tenant", `{"password":"secret","tags":"management"}`)
+	create()
+	httpAPI(t, c, 1, "PUT", "policies/let/p", `{"pattern":"q","definition":{"max-length":5}}`)
+	httpAPI(t, c, 1, "POST", "exchanges/let/amq.default/publish", `{"properties":{},"routing_key":"q","payload":"m","payload_encoding":"string"}`)
+	c.Ctl(1, "set_parameter", "shovel", "s", `{"src-uri":"amqp://","src-queue":"a","dest-uri":"amqp:///none","dest-queue":"b"}`)
+	const chart, one = "queues/let/q?lengths_age=600&lengths_incr=5&columns=messages_details", `"sample":1,`
+	cluster.Eventually(t, hang, "the tenant sees the sample and the event", func() bool {
+		return strings.Contains(asTenant(chart), one) && strings.Contains(asTenant("incidents"), "policies")
+	})
+	httpAPI(t, c, 1, "DELETE", "vhosts/let", "")
+	create()
+	if seen := asTenant(chart) + asTenant("incidents") + asTenant("events"); strings.Contains(seen, one) || strings.Contains(seen, "policies") {
+		t.Errorf("the next tenant sees %s", seen)
+	}
+	for _, told := range []string{"shovel 's' failed", "shovel 's' was deleted"} {
+		cluster.Eventually(t, hang, told, func() bool { _, all := httpAPI(t, c, 1, "GET", "events", ""); return strings.Contains(all, told) })
+		httpAPI(t, c, 1, "DELETE", "parameters/shovel/%2F/s", "")
+	}
+}

@@ -53,3 +53,13 @@ func TestThePastOfADeletedVirtualHost(t *testing.T) {
 		httpAPI(t, c, 1, "DELETE", "parameters/shovel/%2F/s", "")
 	}
 }
+
+// Clients read the first sample without asking whether there is one.
+func TestAYoungNodeHasASample(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	declareQueue(t, c, 1, "q")
+	if _, got := httpAPI(t, c, 1, "GET", "queues?lengths_age=86400&lengths_incr=3600&columns=messages_details", ""); !strings.Contains(got, `"sample":0,`) {
+		t.Errorf("the queues are %s", got)
+	}
+}

@@ -297,6 +297,9 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 			addSamples(one, columns, until)
 			continue
 		}
+		if len(samples) == 0 {
+			samples = presentSample(object, strings.TrimSuffix(name, "_details"))
+		}
 		type sample struct {
 			Sample    int64 `json:"sample"`
 			Timestamp int64 `json:"timestamp"`
@@ -314,6 +317,16 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 			details["warren_until"] = newest
 		}
 	}
+}
+
+// presentSample is a figure as it is now, if it is known. Clients count on one sample, also before the first is recorded.
+func presentSample(object map[string]any, figure string) []series.Sample {
+	number, _ := object[figure].(json.Number)
+	n, err := number.Int64()
+	if unknown, counted := object[admin.UnknownQueues].(json.Number); err != nil || counted && unknown != "0" {
+		return nil
+	}
+	return []series.Sample{{Time: time.Now().UnixMilli(), Figures: []int64{n}}}
 }
 
 // averageRate is how much a figure grew a second between the last of its samples and the first, which is the newest.

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/health"
 	"warren/ctl/why"
 	"warren/dataplane/info"
+	"warren/dataplane/vfs"
 	"warren/metadata/forecast"
 )
 
@@ -295,10 +296,16 @@ func (e *examination) newLinks() {
 func (e *examination) disks() {
 	for _, n := range e.Cluster.Nodes {
 		if fault := e.Reports[n.Name].DiskFault; fault != "" {
+			cure := "Check the space, inodes (df -i), quota and mount of its data directory. The node then goes on by itself."
+			if cause, displaced := strings.CutSuffix(fault, "; "+vfs.DisplacedCure); displaced {
+				fault = cause
+				cure = "Mount or move the original back; the node then goes on by itself. A copy of it needs a restart. " +
+					"If it is lost for good, stop the node and start it with an empty data directory, or restore a backup."
+			}
 			e.add(admin.Finding{
 				Kind: "disk_unwritable", Severity: admin.SeverityCritical, Node: n.Name, Summary: "The disk of " + n.Name + " takes no writes",
 				Cause:   "The node says: " + fault + ". It can store no messages and no metadata, so stop no other node.",
-				Cure:    "Check the space, inodes (df -i), quota and mount of its data directory. The node then goes on by itself.",
+				Cure:    cure,
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			})
 		}

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
+	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
 
@@ -54,8 +55,14 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		}
 	}
 	lists := plugins{cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange}}
+	// The data directory has to stay the same one over stop_app, start_app and the node's own restarts.
+	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
+	defer anchor.Release()
 	var last *broker.Node
 	for next := broker.NextNode; ; {
+		if err := anchor.Check(); err != nil && next != broker.NextNothing {
+			return fmt.Errorf("the node ends, because its data directory is not in place: %w", err)
+		}
 		switch next {
 		case broker.NextNode:
 			if last != nil {
@@ -70,9 +77,9 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
 				return admin.AnswerCall(admin.WithActor(ctx, "another node"), adapt(n).node(), request)
 			}
-			next, err = runNode(ctx, &settings, func(n *broker.Node) *adapter { last = n; return adapt(n) }, definitions)
+			next, err = runNode(ctx, &settings, anchor, func(n *broker.Node) *adapter { last = n; return adapt(n) }, definitions)
 		case broker.NextStopped:
-			next, err = runStopped(ctx, settings, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg}, s}).node()) })
+			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg}, s}).node()) })
 		default:
 			return nil
 		}
@@ -82,11 +89,18 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
-func runNode(ctx context.Context, settings *broker.Config, adapt func(*broker.Node) *adapter, definitions []admin.Definition) (broker.Next, error) {
+func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *adapter,
+	definitions []admin.Definition,
+) (broker.Next, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness
 	n, err := broker.Start(*settings)
 	if err != nil {
 		return broker.NextNothing, err
+	}
+	anchor.Release()
+	if err := anchor.Hold("."); err != nil {
+		n.Stop()
+		return broker.NextNothing, errors.Join(err, n.Run(ctx))
 	}
 	a := adapt(n)
 	stopWeb, err := serveWeb(a)
@@ -121,11 +135,12 @@ func runNode(ctx context.Context, settings *broker.Config, adapt func(*broker.No
 	return n.Next(), nil
 }
 
-func runStopped(ctx context.Context, settings broker.Config, serve func(*offline.Stopped, net.Conn)) (broker.Next, error) {
+func runStopped(ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn)) (broker.Next, error) {
 	cfg, err := settings.Offline()
 	if err != nil {
 		return broker.NextNothing, err
 	}
+	cfg.Files = files
 	s, err := offline.Start(cfg, serve)
 	if err != nil {
 		return broker.NextNothing, err

@@ -69,7 +69,8 @@ type Node struct {
 	cfg     Config
 	machine machine.Machine
 	log     *slog.Logger
-	files   *vfs.Watched // of the machine
+	files   *vfs.Watched  // of the machine
+	anchor  *vfs.Anchored // beneath files; it holds the data directory that was opened
 	data    *datadir.Dir
 	began   time.Time
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
@@ -208,6 +209,9 @@ func (n *Node) incarnate(ctx context.Context) error {
 
 // renew takes a new incarnation.
 func (n *Node) renew() error {
+	if err := n.anchor.Check(); err != nil {
+		return err
+	}
 	incarnation, err := n.data.NextIncarnation()
 	if err != nil {
 		return err
@@ -246,6 +250,7 @@ func (n *Node) closeAll() error {
 	if n.data != nil {
 		n.data.Close()
 	}
+	n.anchor.Release()
 	return errors.Join(errs...)
 }
 

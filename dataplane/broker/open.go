@@ -42,6 +42,9 @@ func (n *Node) open() (err error) {
 	if n.data, err = datadir.Open(n.files, n.machine.Now, n.cfg.DataDir, n.cfg.Node); err != nil {
 		return err
 	}
+	if err := n.anchor.Hold("."); err != nil {
+		return err
+	}
 	if _, err := n.data.NextIncarnation(); err != nil {
 		return err
 	}
@@ -56,12 +59,9 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
-	opening := storage.New(storage.Config{Dir: messages, OtherDirs: others, Files: n.files, Log: n.log, Low: func() {
-		select {
-		case flood <- struct{}{}: // the alarms look at once
-		default:
-		}
-	}})
+	opening := storage.New(storage.Config{
+		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
+	})
 	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
 		return err
 	}
@@ -85,6 +85,9 @@ func (n *Node) open() (err error) {
 	if err := n.openMetadata(); err != nil {
 		return err
 	}
+	if err := n.anchor.Hold(datadir.Parts()...); err != nil {
+		return err
+	}
 	n.openParts()
 	register(n)
 	n.links.Start()
@@ -96,6 +99,16 @@ func (n *Node) open() (err error) {
 	n.meta.Release()
 	n.members.Connect()
 	return nil
+}
+
+// wake makes a function that has the alarms look at once, and does not wait.
+func wake(alarms chan<- struct{}) func() {
+	return func() {
+		select {
+		case alarms <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // openMetadata opens the metadata, and the failure detector, which need each other.
@@ -131,6 +144,7 @@ func (n *Node) openMetadata() (err error) {
 			if err != nil {
 				return nil, err
 			}
+			disk = raftstore.Guarded(disk, n.anchor.Check)
 			return raftstore.Retrying(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
 		},
 		Stalled: n.storage.Stalled,
@@ -180,9 +194,10 @@ func (n *Node) openParts() {
 // Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what
 // could not be had; nothing is left running then.
 func Start(cfg Config) (*Node, error) {
+	anchor := vfs.Anchor(cfg.machine().Files(), cfg.DataDir)
 	n := &Node{
 		cfg: cfg, machine: cfg.machine(), log: cfg.Log.With("node", cfg.Node), began: time.Now(),
-		stopAsked: make(chan struct{}), files: vfs.Watch(cfg.machine().Files()), Traffic: traffic.NewRegister(),
+		stopAsked: make(chan struct{}), anchor: anchor, files: vfs.Watch(anchor), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
 	n.transfers = &amqp.Budget{Limit: n.transferBytes, Short: n.shortOfMemory, Spool: &spool{node: n}}

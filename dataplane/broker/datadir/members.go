@@ -70,6 +70,13 @@ func (d *Dir) Wipe() error {
 // History is the subdirectory with the cluster's charts and events, which go with the cluster's other data.
 const History = "history"
 
+// Parts are the entries of a data directory that a running node never replaces and cannot do without, parents first.
+func Parts() []string {
+	return []string{
+		"raft", "raft/raft.db", "raft/snapshots", "queues", "queues/journal", "queues/digests", "queues/queues", "queues/aside",
+	}
+}
+
 func (d *Dir) removeData() error {
 	for _, name := range []string{"raft", "members", "queues", History} {
 		if err := d.files.RemoveAll(filepath.Join(d.path, name)); err != nil {

@@ -142,8 +142,11 @@ func (s *Storage) tryDisk() (worst error) {
 		})
 	}
 	trying.Wait()
+	if err := s.inPlace(); err != nil { // after the writes, which are watched in case the disk hangs
+		return err
+	}
 	for i, err := range errs {
-		// Not every machine keeps its metadata in these files.
+		// Not every machine keeps its metadata in these files. On one that does, inPlace reports their absence.
 		absent := errors.Is(err, fs.ErrNotExist) && i >= len(dirs)-len(s.cfg.OtherDirs)
 		if err != nil && !absent && (worst == nil || noRoom(worst)) {
 			worst = err

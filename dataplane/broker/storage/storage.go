@@ -32,6 +32,8 @@ type Config struct {
 	Log   *slog.Logger
 	// OtherDirs are the other directories in which the node has to be able to write.
 	OtherDirs []string
+	// InPlace fails while the directories are not those that the node opened; see vfs.Anchored.Check. It may be nil.
+	InPlace func() error
 	// Low is called when bodies come faster than they are paged out, or the room on the disk changes fast. It must not wait.
 	Low func()
 }
@@ -156,6 +158,9 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 		case <-ctx.Done():
 			return false
 		}
+		if !s.awaitDirectory(ctx) {
+			return false
+		}
 		err := s.Open(budget())
 		if err == nil {
 			if err = renew(); err == nil {
@@ -169,6 +174,34 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 	s.cfg.Log.Info("the disk works again")
 	s.failure.Store(nil)
 	return true
+}
+
+// awaitDirectory waits while the data directory is not the one that was opened: a store in another would be empty or old.
+// The result is false if ctx has ended.
+func (s *Storage) awaitDirectory(ctx context.Context) bool {
+	for told := ""; ; {
+		var displaced *vfs.DisplacedError
+		if !errors.As(s.inPlace(), &displaced) {
+			return true
+		}
+		if told != displaced.Error() {
+			told = displaced.Error()
+			s.failure.Store(&failure{displaced, s.failure.Load().since})
+			s.cfg.Log.Error("the node waits for its data directory", "error", displaced)
+		}
+		select {
+		case <-time.After(pauseMin):
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func (s *Storage) inPlace() error {
+	if s.cfg.InPlace == nil {
+		return nil
+	}
+	return s.cfg.InPlace()
 }
 
 // Close closes the store. clean: everything is on disk.

@@ -174,7 +174,7 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 		"queues/%2F/orders?columns=state,messages,message_bytes_ready": `{"state":"unknown"}`,
 		"overview?columns=warren_unknown_queues":                       `{"warren_unknown_queues":2}`,
 		"freshness?columns=stale,unreachable_nodes":                    `{"stale":true,"unreachable_nodes":["` + c.Name(2) + `"]}`,
-		"vhosts/%2F?columns=cluster_state":                             `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown"}}`,
+		"vhosts/%2F?columns=cluster_state":                             `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown","` + c.Name(3) + `":"nodedown"}}`,
 		"findings?columns=healthy":                                     `{"healthy":false}`,
 	} {
 		if _, got := httpAPI(t, c, 1, "GET", path, ""); got != want {

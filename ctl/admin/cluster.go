@@ -117,6 +117,7 @@ type NodeStatus struct {
 	SocketsUsed        uint64 `msgpack:"sockets_used"`
 	SocketsLimit       uint64 `msgpack:"sockets_limit"`
 	DiskFree           uint64 `msgpack:"disk_free"`
+	DiskUnmeasured     string `msgpack:"disk_unmeasured"` // why DiskFree is unknown; "" if it is known
 	DiskFreeLimit      uint64 `msgpack:"disk_free_limit"`
 	Goroutines         uint64 `msgpack:"goroutines"`
 	Connections        uint64 `msgpack:"connections"`
@@ -133,4 +134,12 @@ type NodeStatus struct {
 type MemoryShare struct {
 	Name  string `msgpack:"name"`
 	Bytes uint64 `msgpack:"bytes"`
+}
+
+// KnownDiskFree is DiskFree for documents: nil if it is unknown.
+func (s NodeStatus) KnownDiskFree() any {
+	if s.DiskUnmeasured != "" {
+		return nil
+	}
+	return s.DiskFree
 }

@@ -127,8 +127,11 @@ func listUnresponsiveQueuesCommand() command {
 				ctx, cancel = context.WithTimeout(ctx, time.Duration(ms)*time.Millisecond)
 				defer cancel()
 			}
-			rows := c.rows(headers(chosen), false)
+			rows, down := c.rows(headers(chosen), false), 0
 			err = admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: c.vhost, Local: c.set["local"], Figures: true}, func(q info.Queue) error {
+				if q.State == "down" {
+					down++
+				}
 				if q.Known || q.State == "down" {
 					return nil
 				}
@@ -136,6 +139,9 @@ func listUnresponsiveQueuesCommand() command {
 			})
 			if err != nil && admin.CodeOf(err) != admin.CodeTimeout {
 				return err
+			}
+			if down > 0 { // no rows, as in RabbitMQ: scripts delete what this command lists
+				c.warn(fmt.Sprintf("queues that are down are not listed, and there are %d; 'list_queues name state' shows them", down))
 			}
 			return rows.Close()
 		}),

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -117,6 +118,12 @@ func (c *call) clusterText(cluster admin.Cluster) string {
 	alarms := alarmTexts(cluster.Alarms)
 	for _, silent := range cluster.Knowledge.Unreachable {
 		alarms = append(alarms, "Unknown on node "+silent.Node)
+	}
+	for _, n := range cluster.Nodes {
+		unknown := "Unknown on node " + n.Name
+		if (n.Status == "unknown" || n.Status == stoppedState) && !slices.Contains(alarms, unknown) {
+			alarms = append(alarms, unknown)
+		}
 	}
 	s.lines(alarms)
 	s.title("Network Partitions")

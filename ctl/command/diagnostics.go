@@ -68,6 +68,9 @@ func (c *call) result(text string) error {
 func alarmsCommand(name, summary, which string, check, local bool) command {
 	return diagnostic(name, summary, timeoutUsage, "Asking node %s to report "+which+" resource alarms ...",
 		func(ctx context.Context, c *call, node Client) error {
+			if err := requireApp(ctx, node); err != nil {
+				return err
+			}
 			var all []string
 			of := ""
 			if local {
@@ -219,6 +222,12 @@ func checkPortConnectivityCommand() command {
 			s, err := admin.Status.Ask(ctx, node, admin.None{})
 			if err != nil {
 				return err
+			}
+			if s.State == stoppedState {
+				return errAppStopped()
+			}
+			if !s.Running {
+				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
 			}
 			// The system completes a connection that the node has no descriptor for.
 			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})

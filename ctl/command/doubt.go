@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -19,6 +20,22 @@ func (c *call) readsOnly() bool {
 		"check_if_node_is_mirror_sync_critical", "check_if_node_is_quorum_critical", "check_if_any_deprecated_features_are_used",
 		"check_if_cluster_has_classic_queue_mirroring_policy", "check_if_new_quorum_queue_replicas_have_finished_initial_sync",
 	}, cmd.name)
+}
+
+// stoppedState is the state of a node after stop_app.
+
+func errAppStopped() error {
+	return &usageError{status: exitUsage, state: true, text: "this command requires the 'rabbit' app to be running on the " +
+		"target node. Start it with 'rabbitmqctl start_app'."}
+}
+
+// requireApp is for commands that a paused or starting node answers. After stop_app a node measures nothing and hears nobody.
+func requireApp(ctx context.Context, node Client) error {
+	s, err := admin.Status.Ask(ctx, node, admin.None{})
+	if err == nil && s.State == stoppedState {
+		return errAppStopped()
+	}
+	return err
 }
 
 // warn tells the operator something beside the command's answer.

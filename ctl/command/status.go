@@ -140,7 +140,11 @@ func (c *call) statusText(n admin.NodeStatus, unit string) string {
 	s.title("Log file(s)")
 	s.bullets(n.LogFiles)
 	s.title("Alarms")
-	s.lines(n.Alarms)
+	if n.State == stoppedState {
+		s.line("Unknown: the application is stopped")
+	} else {
+		s.lines(n.Alarms)
+	}
 	statusResources(s, n, unit)
 	s.title("Totals")
 	s.line("Connection count: %d", n.Connections)
@@ -174,7 +178,11 @@ func statusResources(s *sections, n admin.NodeStatus, unit string) {
 	s.line("Sockets: %d, limit: %d", n.SocketsUsed, n.SocketsLimit)
 	s.title("Free Disk Space")
 	s.line("Low free disk space watermark: %s", inUnit(n.DiskFreeLimit, unit))
-	s.line("Free disk space: %s", inUnit(n.DiskFree, unit))
+	if n.DiskUnmeasured != "" {
+		s.line("Free disk space: unknown (%s)", n.DiskUnmeasured)
+	} else {
+		s.line("Free disk space: %s", inUnit(n.DiskFree, unit))
+	}
 }
 
 // statusDocument has RabbitMQ's keys where there is something to say, and ours.
@@ -187,7 +195,7 @@ func statusDocument(n admin.NodeStatus) map[string]any {
 		"alarms":                           textList(n.Alarms),
 		"config_files":                     textList(n.ConfigFiles),
 		"data_directory":                   n.DataDir,
-		"disk_free":                        n.DiskFree,
+		"disk_free":                        n.KnownDiskFree(),
 		"disk_free_limit":                  n.DiskFreeLimit,
 		"file_descriptors":                 fileDescriptors(n),
 		"go_version":                       n.GoVersion,

@@ -344,8 +344,7 @@ func (c *call) requireRunning(ctx context.Context) error {
 			"takes long, its log says what the node waits for, such as a majority of its cluster", status.Name)
 	}
 	if !status.Running {
-		return &usageError{status: exitUsage, state: true, text: "this command requires the 'rabbit' app to be running on the " +
-			"target node. Start it with 'rabbitmqctl start_app'."}
+		return errAppStopped()
 	}
 	return nil
 }

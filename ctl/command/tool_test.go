@@ -230,3 +230,16 @@ func TestHelpIsAligned(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuesThatAreDownAreNotPassedOver(t *testing.T) {
+	s := newSession(t)
+	s.node.queues = s.node.queues[1:2]
+	s.node.queues[0].State = "down"
+	s.run("rabbitmqctl", "-s", "list_unresponsive_queues").want(t, exitOK, "", "Warning: queues that are down are not listed")
+}
+
+func TestPausedNodeFailsPortConnectivity(t *testing.T) {
+	s := newSession(t)
+	s.node.status.Running, s.node.status.State, s.node.status.Listeners = false, "paused", nil
+	s.run("rabbitmq-diagnostics", "-q", "check_port_connectivity").want(t, exitUnavailable, "", "Error:\nNode rmq1@localhost accepts no clients")
+}

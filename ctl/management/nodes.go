@@ -50,7 +50,7 @@ type nodeFigures struct {
 	MemUsed       uint64 `json:"mem_used"`
 	MemAlarm      bool   `json:"mem_alarm"`
 	DiskFreeLimit uint64 `json:"disk_free_limit"`
-	DiskFree      uint64 `json:"disk_free"`
+	DiskFree      any    `json:"disk_free"` // null if it cannot be measured
 	DiskFreeAlarm bool   `json:"disk_free_alarm"`
 	ProcTotal     uint64 `json:"proc_total"` // goroutines, in the place of Erlang's processes
 	ProcUsed      uint64 `json:"proc_used"`
@@ -197,7 +197,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out.OSPID, out.Uptime, out.Processors, out.NetTickTime = strconv.Itoa(s.PID), s.Uptime.Milliseconds(), s.Processors, int(s.UnreachableAfter.Seconds())
 	out.BeingDrained = out.BeingDrained || s.Maintenance
 	out.FDTotal, out.FDUsed, out.SocketsTotal, out.SocketsUsed = s.FilesLimit, s.FilesUsed, s.SocketsLimit, s.SocketsUsed
-	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.DiskFree
+	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.KnownDiskFree()
 	out.MemAlarm, out.DiskFreeAlarm = slices.Contains(s.AlarmResources, "memory"), slices.Contains(s.AlarmResources, "disk")
 	out.ProcUsed, out.ProcTotal = s.Goroutines, 1<<20
 	out.Applications = append(out.Applications, application{"rabbit", "Warren", s.Version})

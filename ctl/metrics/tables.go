@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"math"
 	"slices"
 
 	"warren/ctl/admin"
@@ -62,7 +63,12 @@ var ofNode = []metric[figures]{
 	{"node_coarse_metrics", "process_open_fds", "Open file descriptors", func(f *figures) float64 { return float64(f.FilesUsed) }},
 	{"node_coarse_metrics", "process_open_tcp_sockets", "Open TCP sockets", func(f *figures) float64 { return float64(f.SocketsUsed) }},
 	{"node_coarse_metrics", "process_resident_memory_bytes", "Memory in use", func(f *figures) float64 { return float64(f.MemoryTotal) }},
-	{"node_coarse_metrics", "disk_space_available_bytes", "Free disk space", func(f *figures) float64 { return float64(f.DiskFree) }},
+	{"node_coarse_metrics", "disk_space_available_bytes", "Free disk space", func(f *figures) float64 {
+		if f.DiskUnmeasured != "" {
+			return math.NaN()
+		}
+		return float64(f.DiskFree)
+	}},
 	{"node_metrics", "process_max_fds", "Limit of open file descriptors", func(f *figures) float64 { return float64(f.FilesLimit) }},
 	{"node_metrics", "process_max_tcp_sockets", "Limit of open TCP sockets", func(f *figures) float64 { return float64(f.SocketsLimit) }},
 	{"node_metrics", "resident_memory_limit_bytes", "Memory above which publishers are blocked", func(f *figures) float64 { return float64(f.MemoryLimit) }},

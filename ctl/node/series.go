@@ -190,7 +190,7 @@ func (a *adapter) recordNow(now int64, sampler *queueSampler) {
 			}
 		}
 	}
-	if s, err := a.status(a.web.ctx, admin.None{}); err == nil { // an error: the machine does not say, and there is no sample
+	if s, err := a.status(a.web.ctx, admin.None{}); err == nil && s.DiskUnmeasured == "" { // what is unknown gives no sample
 		add(admin.SeriesNode, "", a.cfg.Node, a.n.Traffic.Messages(a.n.Traffic.Node),
 			int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree))
 	}

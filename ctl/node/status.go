@@ -59,6 +59,10 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	memory, _ := a.n.Alarms.Limits()
 	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, setting(memory)
 	s.DiskFree, s.DiskFreeLimit = r.DiskFree, r.DiskFreeLimit
+	if r.DiskUnmeasured != nil {
+		s.DiskFree = 0
+		s.DiskUnmeasured, _, _ = strings.Cut(r.DiskUnmeasured.Error(), "\n")
+	}
 	for _, alarm := range a.n.Alarms.List() {
 		if alarm.Node == a.cfg.Node {
 			s.Alarms = append(s.Alarms, alarmText(alarm))

@@ -54,9 +54,7 @@ func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ e
 		for _, n := range s.Nodes() {
 			text := "running"
 			switch {
-			case !n.Status.Up():
-				continue // as in RabbitMQ
-			case unreachable(knowledge, n.Name):
+			case !n.Status.Up(), unreachable(knowledge, n.Name):
 				text = "nodedown"
 			case knowledge.Stale:
 				text = "stopped"

@@ -271,6 +271,7 @@ type Resources struct {
 	Memory, MemoryLimit     uint64
 	DiskFree, DiskFreeLimit uint64
 	Bodies, Index           int64 // of the store
+	DiskUnmeasured          error // why DiskFree is unknown
 }
 
 // Resources measures now.
@@ -279,12 +280,10 @@ func (a *Alarms) Resources() (Resources, error) {
 	if err != nil {
 		return Resources{}, fmt.Errorf("measure the memory in use: %w", err)
 	}
-	u, err := a.cfg.Store.Usage()
-	if err != nil {
-		return Resources{}, fmt.Errorf("measure the store: %w", err)
-	}
+	u, unmeasured := a.cfg.Store.Usage()
 	_, diskFree := a.Limits()
 	return Resources{
 		Memory: memory, MemoryLimit: a.MemoryLimit(), DiskFree: u.Free, DiskFreeLimit: Bytes(diskFree), Bodies: u.Bodies, Index: u.Index,
+		DiskUnmeasured: unmeasured,
 	}, nil
 }

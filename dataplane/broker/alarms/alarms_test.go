@@ -192,8 +192,8 @@ func TestResources(t *testing.T) {
 		t.Errorf("resources %+v, want %+v", r, want)
 	}
 	a.failure = errors.New("disk is gone")
-	if _, err := a.Resources(); !errors.Is(err, a.failure) {
-		t.Errorf("a disk that cannot be measured: %v", err)
+	if r, err := a.Resources(); err != nil || !errors.Is(r.DiskUnmeasured, a.failure) {
+		t.Errorf("a disk that cannot be measured: %+v, %v", r, err)
 	}
 	if a.SetDiskFreeLimit(config.Limit{Absolute: 1 << 60}); a.All() != 0 {
 		t.Error("an alarm about what cannot be measured")

@@ -25,7 +25,7 @@ export function nodeColumns() {
     { head: 'Node', cell: (n) => [link(to(['nodes', n.name]), n.name), n.witness && h('small', {}, 'witness: it votes and keeps no queues')], class: 'name' },
     { head: 'State', cell: nodeStatus, tight: true },
     { head: 'Memory', from: 's', cell: up((n) => share(n.mem_used, n.mem_limit, n.mem_alarm)) },
-    { head: 'Disk free', from: 'm', cell: up((n) => (n.disk_free_alarm ? badge('bad', bytes(n.disk_free)) : bytes(n.disk_free))), number: true },
+    { head: 'Disk free', from: 'm', cell: up((n) => (n.disk_free_alarm ? badge('bad', bytes(n.disk_free)) : n.disk_free === null ? 'unknown' : bytes(n.disk_free))), number: true },
     { head: 'Descriptors', from: 'l', cell: up((n) => `${count(n.fd_used)} of ${count(n.fd_total)}`), number: true, title: 'Open files and sockets' },
     { head: 'Connections', from: 'm', cell: up((n) => count(Math.max(0, n.connection_created - n.connection_closed))), number: true, title: 'Of clients, without those to the HTTP API' },
     { head: 'Masters', from: 's', cell: up((n) => count(n.warren_masters)), number: true, title: 'Queues whose master is there' },

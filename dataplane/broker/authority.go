@@ -34,6 +34,9 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 	}
 	if inc := n.current.Load(); inc == nil || !(sessionNode{inc}).Up(inc.self) { // nobody has told it whose logins ended
 		n.Accounts.ForgetApprovals()
+		if n.wasUp.Load() && !n.absenceNoted.Swap(true) { // only once, or no request would outlast its own login
+			n.Accounts.EndAllLogins()
+		}
 	}
 	return nil
 }

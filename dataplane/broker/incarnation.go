@@ -160,6 +160,9 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	}
 	amqp, amqps := n.listeners.Addresses()
 	n.Accounts.ForgetApprovals() // a node that is down is not told whose logins were ended
+	if n.wasUp.Load() {
+		n.Accounts.EndAllLogins()
+	}
 	r, err := n.meta.Propose(starting, &state.NodeUp{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Before: n.data.Before(), Witness: n.cfg.Witness,
 		Addresses: state.Addresses{
@@ -180,6 +183,8 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("NodeUp of incarnation %d was refused: %w", inc.self.Incarnation, err)
 	}
+	n.wasUp.Store(true)
+	n.absenceNoted.Store(false)
 	return n.data.SetMember(n.identified.Load())
 }
 

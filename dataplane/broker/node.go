@@ -69,10 +69,13 @@ type Node struct {
 	cfg     Config
 	machine machine.Machine
 	log     *slog.Logger
-	files   *vfs.Watched  // of the machine
-	anchor  *vfs.Anchored // beneath files; it holds the data directory that was opened
-	data    *datadir.Dir
-	began   time.Time
+	// wasUp: an incarnation of this process has been up. absenceNoted: the logins of the last one have been ended.
+	wasUp, absenceNoted atomic.Bool
+
+	files  *vfs.Watched  // of the machine
+	anchor *vfs.Anchored // beneath files; it holds the data directory that was opened
+	data   *datadir.Dir
+	began  time.Time
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
 	transfers *amqp.Budget
 

@@ -6,6 +6,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
 	"warren/metadata/state"
@@ -199,6 +200,22 @@ func TestWaitingRequestsEndWithTheirPermission(t *testing.T) {
 		}
 		for queue := range requests {
 			n[0].client().empties(queue, "kept")
+		}
+	})
+}
+
+// A node that is down is not told whose connections an operator closes, so none of its logins may outlast its absence.
+func TestLoginsEndWithTheAbsenceOfTheirNode(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].permit(".*")
+		logIn := func(m *member) amqp.User { return m.Accounts.LogIn(t.Context(), "app", "app").User() }
+		healthy, absent := logIn(n[1]), logIn(n[2])
+		heal := n[2].cutOff()
+		until(t, "the node is declared down", func() bool { return !n[0].sees(n[2]).Status.Up() })
+		heal()
+		until(t, "the node is back", func() bool { return n[0].sees(n[2]).Status.Up() })
+		if healthy.Ended() || !absent.Ended() || logIn(n[2]).Ended() {
+			t.Errorf("ended: on the healthy node %t, on the absent one %t, after its return %t", healthy.Ended(), absent.Ended(), logIn(n[2]).Ended())
 		}
 	})
 }

@@ -15,7 +15,8 @@ type endings struct {
 	mu    sync.Mutex
 	count uint64
 	last  map[endedName]ending
-	kept  int // of last, when the old ones were last removed
+	kept  int    // of last, when the old ones were last removed
+	all   uint64 // the number of the last ending that was for all users
 }
 
 // endedName is a name as it was typed, or the directoryName of one.
@@ -45,6 +46,16 @@ func (c *Checker) EndLogins(user string) {
 	if name := directoryName(user); name != "" {
 		c.endings.add(endedName{name: name, inDirectory: true})
 	}
+}
+
+// EndAllLogins is for a node that was declared down, and so was not told whose logins were ended meanwhile.
+func (c *Checker) EndAllLogins() {
+	c.ForgetApprovals()
+	e := &c.endings
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.count++
+	e.all = e.count
 }
 
 // EndLoginsSpelled is EndLogins for the logins under exactly this name.
@@ -106,7 +117,7 @@ func (l *login) Ended() bool {
 	defer l.endings.mu.Unlock()
 	asTyped := l.endings.last[endedName{name: l.user}]
 	inDirectory := l.endings.last[endedName{name: l.inDirectory, inDirectory: true}]
-	return max(asTyped.number, inDirectory.number) > l.mark
+	return max(asTyped.number, inDirectory.number, l.endings.all) > l.mark
 }
 
 // Tags implements amqp.Standing.

@@ -20,7 +20,7 @@ func (p *Principal) Now() (*Principal, error) {
 	case !exists:
 		return nil, fmt.Errorf("user '%s' is deleted", p.user.Name)
 	case p.user.Ended():
-		return nil, fmt.Errorf("the login of user '%s' was ended by an operator", p.user.Name)
+		return nil, fmt.Errorf("the login of user '%s' was ended by an operator, or because the node was declared down; log in again", p.user.Name)
 	case p.user.Standing == nil:
 		return p, nil
 	}

@@ -24,25 +24,63 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 	content, _ := os.ReadFile(file) // most have none; checkEnvFile reports one that cannot be read
 	set = map[string]string{}
 	for _, text := range shellLines(string(content)) {
-		name, value, found := strings.Cut(strings.TrimPrefix(strings.TrimSpace(text), "export "), "=")
-		if !found || strings.ContainsAny(name, " \t#$") {
-			continue
-		}
-		if quote := strings.IndexAny(value, `"'`); quote == 0 {
-			value, _, _ = strings.Cut(value[1:], value[:1])
-		} else {
-			value, _, _ = strings.Cut(value, " ")
-		}
-		if name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_"); strings.ContainsAny(value, "$`") {
-			unread = append(unread, name)
-		} else {
-			set[name] = value
+		for _, word := range assignments(text) {
+			name, value, _ := strings.Cut(word.text, "=")
+			if name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_"); word.expands {
+				unread = append(unread, name)
+			} else {
+				set[name] = value
+			}
 		}
 	}
 	return set, unread
 }
 
-// shellLines joins the lines that a shell joins: after a backslash, and within quotes.
+// shellWord is a word without its quotes. expands says that a shell would replace a part of it.
+type shellWord struct {
+	text    string
+	expands bool
+}
+
+// assignments returns the words NAME=VALUE with which a command begins, or which it exports.
+func assignments(command string) (all []shellWord) {
+	for i, word := range shellWords(command) {
+		name, _, assigns := strings.Cut(word.text, "=")
+		if assigns && !strings.ContainsAny(name, " \t#$") {
+			all = append(all, word)
+		} else if i > 0 || word.text != "export" {
+			break
+		}
+	}
+	return all
+}
+
+func shellWords(command string) (words []shellWord) {
+	var word shellWord
+	var quote rune // that is open
+	for _, c := range command + " " {
+		switch {
+		case c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote == 0 && (c == ' ' || c == '\t'):
+			if word.text != "" {
+				words = append(words, word)
+			}
+			word = shellWord{}
+		default:
+			word.text += string(c)
+			word.expands = word.expands || quote != '\'' && (c == '$' || c == '`')
+		}
+	}
+	if word.text != "" { // its quote is never closed
+		words = append(words, word)
+	}
+	return words
+}
+
+// shellLines joins the lines that a shell joins: after a backslash, and within quotes. A semicolon ends one.
 func shellLines(script string) (lines []string) {
 	var line []byte
 	var quote byte // that is open
@@ -55,7 +93,7 @@ func shellLines(script string) (lines []string) {
 		case quote == 0 && c == '#' && (len(line) == 0 || line[len(line)-1] == ' ' || line[len(line)-1] == '\t'):
 			comment, _, _ := strings.Cut(script[i:], "\n")
 			i += len(comment) - 1
-		case quote == 0 && c == '\n':
+		case quote == 0 && (c == '\n' || c == ';'):
 			lines = append(lines, string(line))
 			line = nil
 		default:

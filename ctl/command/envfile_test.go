@@ -20,3 +20,14 @@ func TestContinuedLinesOfTheEnvFile(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestSeveralAssignmentsInALineOfTheEnvFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "rabbitmq-env.conf")
+	if err := os.WriteFile(file, []byte("export A=1 B='a$b'\nC=x\\y; D=\"e;f\" E=$HOME\necho F=1\nG=-a -b"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{"RABBITMQ_A": "1", "RABBITMQ_B": "a$b", "RABBITMQ_C": `x\y`, "RABBITMQ_D": "e;f", "RABBITMQ_G": "-a"}
+	if got, unread := readEnvFile(file); !maps.Equal(got, want) || len(unread) != 1 {
+		t.Errorf("got %q without %q, want %q", got, unread, want)
+	}
+}

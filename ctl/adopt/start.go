@@ -267,6 +267,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	if !r.Here {
 		s.View(func(st *state.State) {
 			report.Notes = append(report.Notes, surplus(r, settings, st.Permissions(vhost), st.Policies(vhost, false), st.Policies(vhost, true))...)
+			report.Notes = append(report.Notes, surplusUsers(settings, st.Users(), report.Notes)...)
 		})
 	}
 	return r, err

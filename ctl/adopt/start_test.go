@@ -137,3 +137,14 @@ func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 	e.back = false
 	bt.Check(t, e.namesFit())
 }
+
+func TestAnAdministratorWhomOnlyWarrenHasIsNoted(t *testing.T) {
+	settings, err := listing(t, map[string]string{"/api/definitions": `{"users":[{"name":"stays","tags":["administrator"]}]}`}).settings(t.Context())
+	tags := []string{"administrator"}
+	users := []*state.User{{Name: "stays", Tags: tags}, {Name: "left", Tags: tags}}
+	got := surplusUsers(settings, users, nil)
+	if err != nil || len(got) != 1 || len(surplusUsers(settings, users, got)) > 0 {
+		t.Fatalf("%q, %v", got, err)
+	}
+	bt.Says(t, got[0], "user 'left', with the tags administrator")
+}

@@ -201,3 +201,19 @@ func surplus(r record, settings []entry, permissions []*state.Permission, polici
 	}
 	return out
 }
+
+// surplusUsers notes the users who can manage Warren and are not in the old cluster, such as one who was deleted there
+// and is still in a file of definitions. They need no permission in a virtual host to be dangerous.
+func surplusUsers(settings []entry, users []*state.User, noted []string) (out []string) {
+	theirs := map[string]bool{}
+	for _, e := range settings {
+		theirs[e.key()] = true
+	}
+	for _, u := range users {
+		note := fmt.Sprintf("only Warren has the user '%s', with the tags %s; delete the user unless that is meant", u.Name, strings.Join(u.Tags, ", "))
+		if len(u.Tags) > 0 && !theirs[keyOf(admin.SectionUsers, u.Name)] && !slices.Contains(noted, note) {
+			out = append(out, note)
+		}
+	}
+	return out
+}

@@ -126,7 +126,7 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 	return nil
 }
 
-// endFound asks for the rest, or has the other mirrors synchronised again.
+// endFound asks for the rest, if there is any.
 func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 	v.asked = false
 	for len(v.rest) > 0 && v.rest[0].Last <= to {
@@ -135,16 +135,21 @@ func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 	if len(v.rest) > 0 {
 		v.rest[0].First = max(v.rest[0].First, to+1)
 		r.askBack(from)
-		return nil
-	}
-	if len(v.later) > 0 {
+	} else if len(v.later) > 0 {
 		v.rest, v.later = v.later, nil
 		slices.SortFunc(v.rest, func(a, b backingqueue.Range) int { return cmp.Compare(a.First, b.First) })
 		r.askBack(from)
+	}
+	if v.asked && r.retrievals[from] == v {
 		return nil
 	}
+	return r.endRetrieval(from, v)
+}
+
+// endRetrieval tells the other mirrors and the queue of what has come, also if the rest cannot come now.
+func (r *Replica) endRetrieval(from gm.Member, v *retrieval) error {
 	delete(r.retrievals, from)
-	if len(v.got) == 0 {
+	if len(v.got) == 0 || r.role != Master {
 		return nil
 	}
 	if err := r.saveMeta(); err != nil {

@@ -125,3 +125,26 @@ func TestAcknowledgedMessageIsNotLost(t *testing.T) {
 		t.Errorf("it has lost %d messages, at %q", lost, g.rep.LostPositions())
 	}
 }
+
+// The copy that gives lost messages back fails after the first of them. Nobody would ask for that one again.
+func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	first, _, err := g.rep.Store().Get(1)
+	g.must(err)
+	g.meetDamage(1)
+	g.meetDamage(2)
+	g.assign(3, 2, mB, 1, mB)
+	g.closed(mA)
+	g.role(Master)
+	giver := member3("c", 1, 4)
+	g.rep.retrieve(giver, 1)
+	g.rep.retrieve(giver, 2)
+	g.must(g.rep.takeFound(g.rep.retrievals[giver], &first))
+	g.events = nil
+	g.must(g.rep.LinkDown(giver.Node, giver.Incarnation))
+	g.wants("the link has ended", "restored 1")
+	if g.rep.Retrieving() || g.rep.Wants(1, 2) || !g.rep.Wants(2, 3) {
+		t.Errorf("it wants %q, and is retrieving: %t", g.rep.LostPositions(), g.rep.Retrieving())
+	}
+}

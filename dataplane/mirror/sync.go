@@ -275,9 +275,12 @@ func (r *Replica) SyncTick() error {
 
 // LinkDown says that the link to an incarnation of a node has ended, and what was under way to it is lost.
 func (r *Replica) LinkDown(node string, incarnation uint64) error {
-	for m := range r.retrievals {
-		if m.Node == node && m.Incarnation == incarnation {
-			delete(r.retrievals, m)
+	for m, v := range r.retrievals {
+		if m.Node != node || m.Incarnation != incarnation {
+			continue
+		}
+		if err := r.endRetrieval(m, v); err != nil {
+			return err
 		}
 	}
 	if r.run == nil {

@@ -49,16 +49,21 @@ func (p *Process) scanWaiting() (more bool) {
 			return false
 		}
 		r.cursor = seq + 1
-		e, ok, err := p.b.Get(seq)
-		if err != nil {
-			p.fail("read a message", err)
+		p.schedule(seq)
+		if !p.active() {
 			return false
-		}
-		if ok {
-			heap.Push(&p.later, later{e.Message.Expiry, seq})
 		}
 	}
 	return true
+}
+
+// schedule notes when a stored message is due.
+func (p *Process) schedule(seq uint64) {
+	e, ok, err := p.b.Get(seq)
+	p.fail("read a message", err)
+	if ok {
+		heap.Push(&p.later, later{e.Message.Expiry, seq})
+	}
 }
 
 // release lets go of what is due, and notes when the next message will be.

@@ -98,7 +98,13 @@ func (p *Process) headBehind(next uint64) (seq uint64, ok bool) {
 
 // Restored implements Events.
 func (p *Process) Restored(seq uint64) {
-	if p.active() {
+	switch {
+	case !p.active(), p.opt.Log != nil: // the readers of a stream find it in the store
+	case p.holding():
+		if p.ready.scanned || seq < p.ready.cursor { // else scanWaiting finds it
+			p.schedule(seq)
+		}
+	default:
 		p.giveBack(seq)
 		p.expiring = true // it may have a time to live; expireHeads finds out
 	}

@@ -1,13 +1,16 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/info"
 	"warren/metadata/raftstore"
+	"warren/metadata/state"
 )
 
 // openStore opens the metadata. Damaged ones are set aside if the data directory knows other members, which send them again.
@@ -37,4 +40,24 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 		}
 	}
 	return raftstore.Open(cfg)
+}
+
+// awaitsCopy is session.Config.AwaitsCopy. A copy that is not synchronised has not been searched for lost messages.
+// If there is one, a master that does not answer counts as having lost some.
+func (inc *incarnation) awaitsCopy(ctx context.Context, q *state.Queue) (awaits bool, err error) {
+	node := sessionNode{inc}
+	if err := node.CatchUp(ctx); err != nil {
+		return false, err
+	}
+	node.View(func(s *state.State) {
+		if now, ok := s.QueueByID(q.ID); ok {
+			q = now
+		}
+	})
+	unsearched := slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised })
+	_, err = inc.node.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
+		awaits = f.LostPositions != "" && (unsearched || f.Syncing) || !f.Known && unsearched
+		return nil
+	})
+	return awaits, err
 }

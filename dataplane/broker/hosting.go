@@ -117,7 +117,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
-		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream,
+		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(),
 	}

@@ -11,6 +11,10 @@ const (
 	AdoptMark = 1 << 63
 )
 
+// IfWhole is an argument of a passive queue.declare. If it is true, the declaration is refused while the queue has lost
+// messages that another copy may still bring back. Other brokers ignore it.
+const IfWhole = "x-if-whole"
+
 func (o *originState) marked(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
 
 // carries reports whether a consumer, or the caller of a get, is a shovel, a link or a mover.

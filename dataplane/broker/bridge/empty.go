@@ -31,7 +31,7 @@ type Backlog struct {
 }
 
 // Retire empties a queue that gets no more messages, and deletes it. move is called until there is none. If it wants no
-// more, the queue stays.
+// more, the queue stays. So it does, with ErrAwaitsCopy, while lost messages may still come back to it.
 func (c *Connection) Retire(name string, move func(Backlog) (more bool, err error)) error {
 	for more := true; more; {
 		q, err := c.Inspect(name)
@@ -55,11 +55,29 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		if err != nil {
 			return err
 		}
-		if left.Ready == 0 {
+		if left.Ready > 0 {
+			continue
+		}
+		if q, err = c.InspectWhole(name); err != nil {
+			return err
+		}
+		if q.Messages == 0 {
 			return c.DeleteQueue(name)
 		}
 	}
 	return nil
+}
+
+// RetireWhole is a Retire that waits for the copies that may bring lost messages back.
+func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, move func(Backlog) (bool, error)) error {
+	for {
+		if err := c.Retire(name, move); !errors.Is(err, ErrAwaitsCopy) {
+			return err
+		}
+		if _, err := c.AwaitCopies(ctx, name, p); err != nil {
+			return err
+		}
+	}
 }
 
 // straggler takes a message from a queue that was counted as empty, if it has one. Messages may still have been on their

@@ -1,14 +1,21 @@
 package bridge
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/queue"
 )
+
+// copiesEvery is how often a job that waits for a copy of its queue asks again.
+const copiesEvery = 2 * time.Second
 
 // Do runs f on a channel of its own, which a refusal may close.
 func (c *Connection) Do(f func(*amqp.OutboundChannel) error) error {
@@ -33,6 +40,44 @@ func (c *Connection) Inspect(name string) (amqp.QueueInfo, error) {
 		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
 	}
 	return q, nil
+}
+
+// ErrAwaitsCopy means that a queue is not known to be empty, whatever its length is.
+var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that is away or not synchronised: " +
+	"start that copy's node, or give the copy up")
+
+// InspectWhole is Inspect for those who take a queue's length for all that it will deliver. It may return ErrAwaitsCopy.
+func (c *Connection) InspectWhole(name string) (amqp.QueueInfo, error) {
+	q, err := c.Inspect(name) // this waits for a master
+	if err != nil || !amqp.TakesResends(c.Server) {
+		return q, err
+	}
+	q, err = c.Declare(amqp.QueueDeclare{Name: name, Passive: true, Arguments: amqp.Table{queue.IfWhole: true}})
+	if amqp.Refused(err, amqp.PreconditionFailed) {
+		err = ErrAwaitsCopy
+	}
+	if err != nil {
+		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
+	}
+	return q, nil
+}
+
+// AwaitCopies waits until a queue expects no lost messages from another copy, and reports whether it had to.
+func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Progress) (waited bool, err error) {
+	for {
+		_, err := c.InspectWhole(name)
+		if !errors.Is(err, ErrAwaitsCopy) {
+			if waited {
+				progress.Refused(nil)
+			}
+			return waited, err
+		}
+		waited = true
+		progress.Refused(err)
+		if !pause(ctx, copiesEvery, nil) {
+			return true, ctx.Err()
+		}
+	}
 }
 
 // EnsureQueue finds a queue, or declares a durable one unless it has to be there already.

@@ -213,12 +213,17 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 
 // retire moves the messages of a queue that is unbound, and deletes it.
 func (l *link) retire(ctx context.Context, name string) error {
-	return l.up.Retire(name, func(left bridge.Backlog) (more bool, err error) {
+	return l.up.RetireWhole(ctx, name, l.progress, l.emptier(ctx, name))
+}
+
+// emptier moves the backlog of a queue that is retired.
+func (l *link) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+	return func(left bridge.Backlog) (more bool, err error) {
 		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
 		flow := l.flow(left.Source, name, l.forward)
 		flow.Started = l.connected
 		return true, flow.Empty(ctx, left)
-	})
+	}
 }
 
 // outdated reports whether the link would choose another buffer now: the cluster has another name, or the rival is gone.

@@ -119,7 +119,8 @@ func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
 			l.rebinder().KeepRenewing(ctx, queues[i+1:])
 			return nil
 		}
-		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
+		retire := func(ctx context.Context) error { return l.up.Retire(name, l.emptier(ctx, name)) }
+		if err := bridge.Beside(ctx, keep, retire); err != nil {
 			return err
 		}
 	}

@@ -128,6 +128,7 @@ func (c *queueCopy) figures() info.Figures {
 		}
 	}
 	c.syncing.figures(&f)
+	f.Syncing = f.Syncing || c.replica.Retrieving()
 	return f
 }
 

@@ -51,6 +51,8 @@ type Config struct {
 	Queues *queueproxy.Table
 	// Peek reads the first messages of a queue, which stay in it.
 	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
+	// AwaitsCopy reports whether a queue has lost messages that another copy may still bring back.
+	AwaitsCopy func(ctx context.Context, q *state.Queue) (bool, error)
 	// ReadStream returns a reader that stands where a consumer of a stream starts.
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Declare is what declarations need to know of the node.

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/logcategory"
 	"warren/dataplane/origin"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -195,11 +196,28 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 	if q.Status == state.QueueDown {
 		return amqp.QueueInfo{}, down(q)
 	}
+	// This comes before the count, which then includes what a copy has brought back.
+	if err := c.checkWhole(ctx, q, d); err != nil {
+		return amqp.QueueInfo{}, err
+	}
 	messages, consumers, err := c.queues.Depth(ctx, c.service.proxy(q))
 	if err != nil {
 		return amqp.QueueInfo{}, callError(q, err)
 	}
 	return amqp.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, nil
+}
+
+// checkWhole refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.
+func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d amqp.QueueDeclare) error {
+	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
+		return nil
+	}
+	awaits, err := c.service.cfg.AwaitsCopy(ctx, q)
+	if err != nil || !awaits {
+		return refusal(err)
+	}
+	return amqp.Errorf(amqp.PreconditionFailed,
+		"queue '%s' in vhost '%s' may get lost messages back from another copy", q.Name, q.Vhost)
 }
 
 // mayDeclare says what is wrong with a declaration, as far as this node knows the queue.

@@ -70,8 +70,11 @@ func (s *shovel) followExchange(ctx context.Context) error {
 		}
 		var next *buffer
 		next, err = s.moveBuffer(ctx, b, &chosen)
-		if err != nil || next == nil || s.count.reached() {
+		if err != nil {
 			return err
+		}
+		if next == nil || s.count.reached() {
+			return s.awaitLacking(ctx, b.name)
 		}
 		b = *next
 	}
@@ -80,6 +83,9 @@ func (s *shovel) followExchange(ctx context.Context) error {
 
 // moveBuffer moves the messages of a buffer until the shovel ends, or other terms have brought it a successor.
 func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next *buffer, err error) {
+	if err := s.noteLacking(b.name); err != nil {
+		return nil, s.atSource(err)
+	}
 	q, err := s.from.Inspect(b.name)
 	if err != nil {
 		return nil, s.atSource(err)
@@ -327,7 +333,12 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer) error {
 
 // retire moves the messages of an earlier buffer, and deletes it.
 func (s *shovel) retire(ctx context.Context, name string) error {
-	return s.from.Retire(name, func(left bridge.Backlog) (more bool, err error) {
+	return s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
+}
+
+// emptier moves the backlog of an earlier buffer.
+func (s *shovel) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+	return func(left bridge.Backlog) (more bool, err error) {
 		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
 		flow := s.flow(ctx, left.Source, name)
 		if !s.count.known {
@@ -335,5 +346,5 @@ func (s *shovel) retire(ctx context.Context, name string) error {
 		}
 		err = flow.Empty(ctx, left)
 		return !s.count.reached(), err
-	})
+	}
 }

@@ -2,6 +2,7 @@ package shovel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -94,7 +95,11 @@ func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Con
 // empty moves what a buffer holds to the destination that it was meant for, and then deletes the buffer.
 func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
 	if !s.emptying {
-		return c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })
+		err := c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })
+		if errors.Is(err, bridge.ErrAwaitsCopy) {
+			return fmt.Errorf("%w: %w", bridge.ErrEmptying, err)
+		}
+		return err
 	}
 	last := s.shovel
 	last.from, last.progress = c, bridge.Unwatched()
@@ -103,7 +108,7 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 		return err
 	}
 	defer last.closeDestination()
-	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return last.retire(ctx, name) })
+	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return c.Retire(name, last.emptier(ctx, name)) })
 }
 
 func (s *cleaner) edited() bool {

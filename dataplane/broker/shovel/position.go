@@ -189,11 +189,17 @@ func (s *shovel) streamName(queue string) string {
 	return fmt.Sprintf("%q %q %q\n%q\n%q", s.from.VHost, queue, start, s.from.Cluster(), hosts)
 }
 
-// sameStream compares two results of streamName. A cluster may get another name or other addresses; with both, it is
-// another cluster.
+// sameStream compares two results of streamName. A cluster may get another name or other addresses; with both, only
+// the messages can tell (claimPosition).
 func sameStream(a, b string) bool {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
-	return len(x) == 3 && len(y) == 3 && explicit(x[0]) == explicit(y[0]) && (x[1] == y[1] || x[2] == y[2])
+	return sameStart(a, b) && (x[1] == y[1] || x[2] == y[2])
+}
+
+// sameStart is sameStream without regard to the cluster.
+func sameStart(a, b string) bool {
+	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
+	return len(x) == 3 && len(y) == 3 && explicit(x[0]) == explicit(y[0])
 }
 
 // explicit spells out the default start in the first line of a streamName.
@@ -251,6 +257,36 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
+// claimPosition decides on a position that was noted under another cluster name and other addresses. That may have been
+// this cluster. A start that moves on with the stream or the time would then skip messages, so the position is given up
+// only if the stream contradicts it. Any other start repeats messages at worst.
+func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
+	if sameStream(at.Source, s.cursor.name) || !sameStart(at.Source, s.cursor.name) {
+		return at, nil
+	}
+	doubt := fmt.Errorf("the source has another cluster name and other addresses than at offset %d", at.Next)
+	start := s.ConsumerArgs[stream.OffsetHeader]
+	if _, named := start.(string); start == "first" || start != nil && !named {
+		s.progress.Warn("shovel may copy messages of its stream again, so that it skips none", doubt)
+		return at, nil
+	}
+	contradicted := at.Next > end
+	if !contradicted && at.Last != 0 {
+		d, err := s.from.StreamMessage(ctx, queue, at.Next-1)
+		if err != nil {
+			return at, fmt.Errorf("read offset %d of stream '%s': %w", at.Next-1, queue, err)
+		}
+		contradicted = d != nil && fingerprint(d) != at.Last
+	}
+	if contradicted {
+		s.progress.Warn("shovel starts anew at another cluster", fmt.Errorf("%w, and other messages", doubt))
+		return at, nil
+	}
+	s.progress.Warn("shovel keeps its offset, so that it skips no message", doubt)
+	at.Source = s.cursor.name
+	return at, nil
+}
+
 // enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position whose
 // start moves on with the stream or the time replicates its offset first, or its next attempt would skip messages.
 func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, error) {
@@ -267,7 +303,11 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	if err != nil {
 		return nil, fmt.Errorf("find the end of stream '%s': %w", queue, err)
 	}
-	at, start := s.position.read(), args[stream.OffsetHeader]
+	at, err := s.claimPosition(ctx, queue, s.position.read(), end)
+	if err != nil {
+		return nil, err
+	}
+	start := args[stream.OffsetHeader]
 	unknown := at.Source == state.UnknownPosition(queue).Source
 	if unknown {
 		s.progress.Warn("shovel copies messages of its stream again, so that it skips none",

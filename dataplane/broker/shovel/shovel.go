@@ -108,8 +108,12 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 		}
 		attempts++
 		err := s.run(ctx)
-		if err == nil && settings.WholeQueue && counted.short {
+		if err == nil && settings.WholeQueue && counted.short && !counted.lacking {
 			*counted = count{most: int64(attempts * settings.Prefetch)}
+			err = s.run(ctx)
+		}
+		for err == nil && counted.lacking {
+			*counted = count{most: math.MaxInt64}
 			err = s.run(ctx)
 		}
 		counted.short = counted.short || err != nil && counted.known
@@ -126,6 +130,8 @@ type count struct {
 	// short: the queue is counted once more at the end. Its length leaves out what the node before still held, and after a failure
 	// messages whose acknowledgements were lost count twice.
 	short bool
+	// lacking: the queue has waited for lost messages since it was counted, so it is counted again when they are back.
+	lacking bool
 }
 
 // learn takes the count from the length of the source queue, if that is still to be done.
@@ -194,6 +200,9 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	}
 	defer in.Close()
 	name := cmp.Or(*s.Source.Queue, last)
+	if err := s.noteLacking(name); err != nil {
+		return s.atSource(err)
+	}
 	q, err := s.from.EnsureQueue(name, !s.declaresSource(name), s.Source.QueueArgs)
 	if err != nil {
 		return s.atSource(err)
@@ -215,7 +224,10 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	if start := s.ConsumerArgs[stream.OffsetHeader]; isStream && s.WholeQueue && start != nil && start != "next" {
 		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
 	}
-	return flow.Run(ctx)
+	if err := flow.Run(ctx); err != nil {
+		return err
+	}
+	return s.awaitLacking(ctx, q.Name)
 }
 
 // flow leads from a queue at the source to the destination.
@@ -240,6 +252,9 @@ func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue strin
 			flow.Idle = drainedAfterFailure
 		}
 		flow.Drained = func() (bool, error) {
+			if err := s.noteLacking(queue); err != nil {
+				return false, err
+			}
 			q, err := s.from.Inspect(queue)
 			return err == nil && q.Messages == 0, err
 		}

@@ -31,6 +31,8 @@ type TargetDrops struct {
 	// Known: Dropped could be counted.
 	Known   bool
 	Dropped uint64
+	// Refused is how often it was full. Some senders try again, and others lose the message.
+	Refused uint64
 }
 
 // targetWatch has the queues that restored messages can reach.
@@ -55,6 +57,8 @@ func rulesOf(q admin.BackupQueue) string {
 	}
 	add("max-length", q.MaxLength)
 	add("max-length-bytes", q.MaxBytes)
+	add("reject-publish at max-length", q.FullLength)
+	add("reject-publish at max-length-bytes", q.FullBytes)
 	add("message-ttl", q.TTL)
 	if q.MaxAge != nil {
 		rules = append(rules, fmt.Sprintf("max-age %ds", *q.MaxAge/1000))
@@ -159,7 +163,10 @@ func (r *restoration) countTargets(ctx context.Context) {
 	for _, q := range r.targets.queues {
 		line := TargetDrops{Name: nameOf(q), Rules: rulesOf(q)}
 		line.Dropped, line.Known = droppedBetween(q, r.targets.before[line.Name], after[line.Name])
-		if line.Dropped > 0 || !line.Known && line.Rules != "" {
+		if line.Known {
+			line.Refused = after[line.Name].Discarded.Refused - r.targets.before[line.Name].Discarded.Refused
+		}
+		if line.Dropped > 0 || line.Refused > 0 || !line.Known && line.Rules != "" {
 			r.out.Targets = append(r.out.Targets, line)
 		}
 	}

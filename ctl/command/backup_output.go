@@ -265,8 +265,16 @@ func targetText(t backup.TargetDrops) string {
 		return text + " may have DROPPED messages that were passed on; it could not be counted, because the restore was " +
 			"interrupted, or the queue has changed its master or does not answer"
 	}
-	return text + fmt.Sprintf(" has DROPPED %d messages since the restore began to pass messages on; "+
-		"the backup still has those that came from it", t.Dropped)
+	var deeds []string
+	if t.Dropped > 0 {
+		deeds = append(deeds, fmt.Sprintf("has DROPPED %d messages", t.Dropped))
+	}
+	if t.Refused > 0 {
+		deeds = append(deeds, fmt.Sprintf("has REFUSED %d messages (delayed messages, shovels and at-least-once dead letters "+
+			"try again; other dead letters do not)", t.Refused))
+	}
+	return text + " " + strings.Join(deeds, " and ") + " since the restore began to pass messages on; " +
+		"the backup still has those that came from it"
 }
 
 func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {

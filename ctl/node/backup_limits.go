@@ -97,10 +97,17 @@ func (a *adapter) tryPolicies(ctx context.Context, t *policyTrial, r check.Resul
 			changed = append(changed, was)
 		}
 	}
+	waiting, err := a.waitingMessages(ctx, t.before)
+	if err != nil {
+		return err
+	}
+	t.findLostAlternates(waiting)
 	_, err = a.n.Masters.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
 		if harm := harmOf(t.before, was, q, figures); harm != "" {
 			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name))
+		} else if harm := dropsOf(was, q, info.Figures{}); harm != "" && waiting[q.Vhost] != "" {
+			t.blame(was, q, fmt.Sprintf("%s of queue %q, %s", harm, q.Name, mayReach(waiting[q.Vhost])))
 		}
 		return nil
 	})

@@ -196,3 +196,46 @@ func TestShovelThatHasReplacedItsQueueIsNoGap(t *testing.T) {
 		says(t, b.restore(backup.RestoreOptions{}).Notes, "restored anew")
 	})
 }
+
+func TestAccountHasWhatTargetsRefuse(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := afterLoss(t, func(n *Node, ch *rabbit.Channel) {
+			declareQueue(t, ch, "full", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
+			declareQueue(t, ch, "roomy", nil)
+			must(t, ch.QueueBind("full", "", "amq.fanout", false, nil))
+			must(t, ch.QueueBind("roomy", "", "amq.fanout", false, nil))
+			forwarders["expired"](t, n, ch)
+		})
+		r, said := b.foretold(backup.RestoreOptions{})
+		says(t, said, "reject-publish at max-length 1")
+		if len(r.Targets) != 1 || r.Targets[0].Refused != 2 {
+			t.Errorf("the targets are %+v, want 2 refused", r.Targets)
+		}
+	})
+}
+
+// The cluster has confirmed delayed messages that are not due yet, and whose queue is still empty.
+func TestRestoredPolicyDropsNoWaitingMessage(t *testing.T) {
+	for pattern, want := range map[string]string{"^q$": "its max-length would drop", "^amq.fanout$": "change the alternate exchange"} {
+		t.Run(want, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := afterLoss(t, func(n *Node, _ *rabbit.Channel) {
+					n.putPolicy("restored", pattern, 9, `{"max-length":1,"federation-upstream-set":"all"}`)
+				})
+				ch := b.node.channel()
+				declareQueue(t, ch, "q", nil)
+				must(t, ch.ExchangeDeclare("rest", "fanout", true, false, false, false, nil))
+				must(t, ch.QueueBind("q", "", "rest", false, nil))
+				b.node.putPolicy("own", "^amq.fanout$", 0, `{"alternate-exchange":"rest"}`)
+				forwarders["delayed"](t, b.node, ch)
+				r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+				must(t, err)
+				says(t, r.Losses, want)
+				time.Sleep(time.Minute)
+				if q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil); err != nil || q.Messages != 3 {
+					t.Errorf("%s: %d of 3 messages have arrived (%v)", pattern, q.Messages, err)
+				}
+			})
+		})
+	}
+}

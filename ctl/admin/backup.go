@@ -59,6 +59,8 @@ type BackupClusterInfo struct {
 	VHosts    []string          `msgpack:"vhosts"`
 	// Restores says whether the feature flag that restores need is enabled.
 	Restores bool `msgpack:"restores"`
+	// Unfinished are the backups whose restores into this cluster have begun and not ended.
+	Unfinished []string `msgpack:"unfinished,omitempty"`
 	// Counts: every node can count the messages of a restore. Nodes before version 0.3 cannot.
 	Counts bool `msgpack:"counts"`
 	// Sites: the feature flag is enabled with which shovels and upstreams have sites and positions.

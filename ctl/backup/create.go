@@ -99,6 +99,10 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	if b.Catalog == nil {
 		c.notes = append(c.notes, "the nodes are older than version 0.3, so the backup has only what export_definitions writes")
 	}
+	for _, id := range cluster.info.Unfinished {
+		c.notes = append(c.notes, fmt.Sprintf("the restore of backup %q into this cluster is not finished, so this backup "+
+			"has only what has come back so far; keep that one", id))
+	}
 	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
 	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
 		if err := c.record(ctx, b); err != nil {

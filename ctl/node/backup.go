@@ -92,6 +92,11 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 		for _, v := range s.Vhosts() {
 			c.VHosts = append(c.VHosts, v.Name)
 		}
+		for _, g := range s.Globals() {
+			if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+				c.Unfinished = append(c.Unfinished, r.Backup)
+			}
+		}
 	})
 	return c, nil
 }

@@ -239,3 +239,11 @@ func TestRestoredPolicyDropsNoWaitingMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestABackupNamesAnUnfinishedRestore(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := afterLoss(t, func(n *Node, _ *rabbit.Channel) { n.c.fill(n, "q", 3) })
+		b.stopAt(snap.StepCount)
+		says(t, tool{node: b.node, dir: t.TempDir()}.create().Notes, "into this cluster is not finished")
+	})
+}

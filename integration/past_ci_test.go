@@ -11,24 +11,27 @@ import (
 	"warren/integration/cluster"
 )
 
+func getAs(t *testing.T, c *cluster.Cluster, user, path string) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), "GET", c.HTTPAddress(1)+"/api/"+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.SetBasicAuth(user, "secret")
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, _ := io.ReadAll(answer.Body) // a cut answer fails the checks
+	return string(text)
+}
+
 // The next user of a virtual host's name does not see the past of the one before, and the failure of a shovel ends with it.
 func TestThePastOfADeletedVirtualHost(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	asTenant := func(path string) string {
-		request, err := http.NewRequestWithContext(t.Context(), "GET", c.HTTPAddress(1)+"/api/"+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		request.SetBasicAuth("tenant", "secret")
-		answer, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer answer.Body.Close()
-		text, _ := io.ReadAll(answer.Body) // a cut answer fails the checks
-		return string(text)
-	}
+	asTenant := func(path string) string { return getAs(t, c, "tenant", path) }
 	create := func() {
 		httpAPI(t, c, 1, "PUT", "vhosts/let", "{}")
 		httpAPI(t, c, 1, "PUT", "permissions/let/tenant", `{"configure":".*","write":".*","read":".*"}`)
@@ -61,5 +64,18 @@ func TestAYoungNodeHasASample(t *testing.T) {
 	declareQueue(t, c, 1, "q")
 	if _, got := httpAPI(t, c, 1, "GET", "queues?lengths_age=86400&lengths_incr=3600&columns=messages_details", ""); !strings.Contains(got, `"sample":0,`) {
 		t.Errorf("the queues are %s", got)
+	}
+}
+
+// Whoever is told that nothing was lost has seen all virtual hosts.
+func TestIncidentsClaimNothingOfHiddenVirtualHosts(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	httpAPI(t, c, 1, "PUT", "users/on-call", `{"password":"secret","tags":"monitoring"}`)
+	httpAPI(t, c, 1, "PUT", "users/tenant", `{"password":"secret","tags":"management"}`)
+	declareQueue(t, c, 3, "alone")
+	c.Kill(3)
+	for user, want := range map[string]string{"on-call": "1 queue went down", "tenant": "Nothing was lost in the virtual hosts that are shown"} {
+		cluster.Eventually(t, hang, user+" is told: "+want, func() bool { return strings.Contains(getAs(t, c, user, "incidents"), want) })
 	}
 }

@@ -93,11 +93,13 @@ type Query struct {
 	VHosts []string `msgpack:"vhosts"`
 	Queue  string   `msgpack:"queue"` // "": of all, and of none
 	Limit  int      `msgpack:"limit"`
+	// Everywhere adds the virtual hosts that were deleted. Older versions go by VHosts.
+	Everywhere bool `msgpack:"everywhere,omitempty"`
 }
 
 func (q Query) selects(e Event) bool {
 	return e.Time >= q.Since && (q.Until == 0 || e.Time < q.Until) && (len(q.Kinds) == 0 || slices.Contains(q.Kinds, e.Kind)) &&
-		(e.VHost == "" || slices.Contains(q.VHosts, e.VHost)) && (q.Queue == "" || q.Queue == e.Queue)
+		(e.VHost == "" || q.Everywhere || slices.Contains(q.VHosts, e.VHost)) && (q.Queue == "" || q.Queue == e.Queue)
 }
 
 // Merge puts together what several nodes have read: each event once, newest first, limit at most.

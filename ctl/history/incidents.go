@@ -61,6 +61,8 @@ type draft struct {
 	causes []Event // of nodes, conditions or policies; none if only queues have events
 	// late: the node's end could be recorded only when a majority was back, so its time is not known.
 	late bool
+	// scope qualifies what is said about losses.
+	scope string
 }
 
 // nodes are those that the incident is about; several if their ends were recorded at once.
@@ -99,7 +101,14 @@ func (d *draft) lasts(e Event) bool {
 
 // Incidents groups events, which are given newest first, and returns the newest incident first. Mirrors that merely
 // join new queues belong to none.
-func Incidents(events []Event) []Incident {
+func Incidents(events []Event) []Incident { return incidents(events, "") }
+
+// PartialIncidents is Incidents for the events of only some virtual hosts, and claims nothing about the others.
+func PartialIncidents(events []Event) []Incident {
+	return incidents(events, " in the virtual hosts that are shown")
+}
+
+func incidents(events []Event, scope string) []Incident {
 	events = slices.Clone(events)
 	slices.Reverse(events)
 	g := grouping{newest: map[cause]*draft{}, byIndex: map[uint64]*draft{}, byQueue: map[[2]string]queueEvent{}}
@@ -116,6 +125,7 @@ func Incidents(events []Event) []Incident {
 	all := make([]Incident, len(g.drafts))
 	for i, d := range g.drafts {
 		d.late = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
+		d.scope = scope
 		d.describe(slices.ContainsFunc(losses, func(e Event) bool { return d.lasts(e) }))
 		d.Events = append(slices.Clone(d.causes), d.Events...)
 		slices.SortStableFunc(d.Events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
@@ -151,7 +161,8 @@ const recordLag = int64(5 * time.Second / time.Millisecond)
 
 // waitedForMajority says whether the end of a node was recorded as a pause ended, or when the whole cluster came back.
 func (g *grouping) waitedForMajority(d *draft) bool {
-	if len(d.nodes()) > 1 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
+	alone := !slices.ContainsFunc(g.caused, func(other *draft) bool { return other.ofNode() && other.Node != d.Node })
+	if (len(d.nodes()) > 1 || alone) && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
 		return true
 	}
 	return slices.ContainsFunc(g.pauses, func(p *draft) bool {

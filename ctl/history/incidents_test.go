@@ -121,7 +121,7 @@ func TestACrashOfAllNodesIsOneIncident(t *testing.T) {
 	n.tells(t, "100 critical: a and b died. 3 queues went down, no loss is known. a is not back in service.")
 	n.at(102, becomes("a", state.NodeDown, state.NodeRunning), each("q", 3, comesBack))
 	n.tells(t, "100 critical: a and b died. 3 queues went down, 3 came back, no loss is known. "+
-		"This was recorded only when a majority was back, and the gap in the charts shows when it began.")
+		"This was recorded only when the cluster ran again, and the gap in the charts shows when it began.")
 }
 
 func TestTheLengthOfAnAbsenceIsNotMadeUp(t *testing.T) {
@@ -131,7 +131,7 @@ func TestTheLengthOfAnAbsenceIsNotMadeUp(t *testing.T) {
 	n.at(60, becomes("a", state.NodeRunning, state.NodeDown))
 	n.at(61, becomes("a", state.NodeDown, state.NodeRunning))
 	n.tells(t, "10 critical: b paused. It ended after 51 seconds.",
-		"60 critical: a died. Nothing was lost. This was recorded only when a majority was back, and the gap in the charts shows when it began.")
+		"60 critical: a died. Nothing was lost. This was recorded only when the cluster ran again, and the gap in the charts shows when it began.")
 }
 
 func TestACountedLossGoesWithItsCause(t *testing.T) {
@@ -140,4 +140,19 @@ func TestACountedLossGoesWithItsCause(t *testing.T) {
 	n.at(300, becomes("a", state.NodeRunning, state.NodeDown), each("q", 1, moves))
 	n.events = append(n.events, Event{Time: 301_000, Kind: Loss, Node: "b", VHost: "/", Queue: "q0", Text: "queue 'q0' lost 3 messages"})
 	n.tells(t, "1 note: b started.", "300 critical: a died. 1 queue moved, 1 lost messages or may have. It is not back in service.")
+}
+
+func TestTheOnlyNodeRecordsItsOwnDeath(t *testing.T) {
+	var n night
+	n.at(60, becomes("a", state.NodeRunning, state.NodeDown))
+	n.at(61, becomes("a", state.NodeDown, state.NodeRunning))
+	n.tells(t, "60 critical: a died. Nothing was lost. This was recorded only when the cluster ran again, and the gap in the charts shows when it began.")
+}
+
+func TestARecoveryIsToldOfTheRightNodes(t *testing.T) {
+	var n night
+	n.at(60, becomes("a", state.NodeRunning, state.NodeDown), becomes("b", state.NodeRunning, state.NodeDown), each("q", 1, goesDown))
+	n.at(60, []state.Change{{Kind: state.NodeForgotten, OldNode: &state.Node{Name: "b"}}})
+	n.tells(t, "60 critical: a and b died, then b was removed from the cluster. 1 queue went down, what only the removed nodes had is lost. "+
+		"a is not back in service.")
 }

@@ -48,6 +48,7 @@ func (d *draft) raise(to Severity) {
 
 func (d *draft) storyOfNode(lossNearby bool) []string {
 	var deeds []string
+	several := len(d.nodes()) > 1
 	for i, e := range d.causes {
 		deed := map[Reason]string{Died: "died", Silent: "stopped answering", Restarted: "restarted", Joined: "joined the cluster"}[e.Reason]
 		switch {
@@ -62,15 +63,22 @@ func (d *draft) storyOfNode(lossNearby bool) []string {
 		case deed == "":
 			deed = strings.TrimPrefix(e.Text, e.Node+" ")
 		}
+		if several && e.Index != d.causes[0].Index { // it is not about all of them
+			deed = e.Node + " " + deed
+		} else if several && i > 0 {
+			continue
+		}
 		deeds = append(deeds, deed)
 	}
 	effects := d.effects()
 	switch {
 	case lossNearby, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
+	case d.queues(QueueDown) > 0 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Reason == Removed }):
+		effects = append(effects, "what only the removed nodes had is lost")
 	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // the node's disk and its transient messages decide that
-		effects = append(effects, "no loss is known")
+		effects = append(effects, "no loss is known"+d.scope)
 	default:
-		effects = append(effects, "nothing was lost")
+		effects = append(effects, "nothing was lost"+d.scope)
 	}
 	return []string{listed(d.nodes()) + " " + strings.Join(slices.Compact(deeds), ", then "), strings.Join(effects, ", "), d.absence()}
 }
@@ -88,7 +96,7 @@ func (d *draft) absence() string {
 	case len(d.causes) == 1 || d.causes[len(d.causes)-1].Reason == Removed:
 		return ""
 	case d.late:
-		return "this was recorded only when a majority was back, and the gap in the charts shows when it began"
+		return "this was recorded only when the cluster ran again, and the gap in the charts shows when it began"
 	case several:
 		return "all were back after " + d.length()
 	}

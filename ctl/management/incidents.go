@@ -23,13 +23,21 @@ type incident struct {
 
 // listIncidents groups all events before it selects, since an incident that is cut in two would be told wrongly.
 func (r *request) listIncidents() (any, error) {
+	if err := r.readMonitored(); err != nil {
+		return nil, err
+	}
 	q, err := r.eventQuery()
 	if err != nil {
 		return nil, err
 	}
-	events, err := r.events(history.Query{VHosts: q.VHosts, Limit: 2 * past.MostEvents})
+	values, group := r.URL.Query(), history.PartialIncidents
+	whole := has(r.user.Tags, monitoring) && values.Get("vhost") == "" && values.Get("warren_vhost") == ""
+	if whole {
+		group = history.Incidents
+	}
+	events, err := r.events(history.Query{VHosts: q.VHosts, Everywhere: whole, Limit: 2 * past.MostEvents})
 	out := []incident{}
-	for _, i := range history.Incidents(events) {
+	for _, i := range group(events) {
 		concerns := func(e history.Event) bool {
 			return (len(q.Kinds) == 0 || slices.Contains(q.Kinds, e.Kind)) && (q.Queue == "" || q.Queue == e.Queue)
 		}

@@ -8,7 +8,9 @@ import (
 	"warren/ctl/doctor"
 	"warren/ctl/history"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/info"
 	"warren/metadata/parameter"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -56,20 +58,19 @@ type bridgeName struct{ vhost, subject string }
 type bridgeState struct {
 	failing int64 // since when, in Unix milliseconds; 0: it runs
 	noted   bool  // the history has the failure
-	// component and parameter name what defines it: the shovel, or the link's upstream.
-	component, parameter string
+	defined func(*state.State) bool
 }
 
 // noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
 // another node than the one where it began.
 func (a *adapter) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
 	now, states := history.Now(), map[bridgeName]bridgeState{}
-	note := func(vhost, subject, state, failure, component, parameter string) {
+	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
 		name := bridgeName{vhost, subject}
 		s, known := before[name]
 		e := history.Event{Time: now, Kind: history.Bridge, Node: a.cfg.Node, VHost: vhost, Subject: subject}
 		switch {
-		case failure == "" && state != bridge.Running:
+		case failure == "" && status != bridge.Running:
 			return
 		case failure == "":
 			if (!known || s.failing != 0) && a.web.past.Events.Lasts(e) {
@@ -85,15 +86,18 @@ func (a *adapter) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]
 				a.web.past.Events.Add(e)
 			}
 		}
-		s.component, s.parameter = component, parameter
+		s.defined = defined
 		states[name] = s
 	}
 	for _, s := range a.shovels() {
-		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s), parameter.ComponentShovel, s.Name)
+		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s), func(st *state.State) bool {
+			_, exists := st.Parameter(s.VHost, parameter.ComponentShovel, s.Name)
+			return exists
+		})
 	}
 	for _, l := range a.federationLinks() {
 		subject := fmt.Sprintf("the federation link from '%s' to %s '%s'", l.Upstream, l.Type, l.Queue+l.Exchange)
-		note(l.VHost, subject, l.Status, doctor.LinkFailure(l), parameter.ComponentUpstream, l.Upstream)
+		note(l.VHost, subject, l.Status, doctor.LinkFailure(l), func(st *state.State) bool { return linkIsDefined(st, l) })
 	}
 	for name, s := range before {
 		if _, present := states[name]; !present && s.noted {
@@ -111,7 +115,7 @@ func (a *adapter) noteDeletion(name bridgeName, s bridgeState, states map[bridge
 		Reason: history.Ends, Text: name.subject + " was deleted",
 	}
 	defined := false
-	a.n.View(func(st *state.State) { _, defined = st.Parameter(name.vhost, s.component, s.parameter) })
+	a.n.View(func(st *state.State) { defined = s.defined(st) })
 	switch {
 	case !a.web.past.Events.Lasts(e):
 	case defined:
@@ -119,4 +123,18 @@ func (a *adapter) noteDeletion(name bridgeName, s bridgeState, states map[bridge
 	default:
 		a.web.past.Events.Add(e)
 	}
+}
+
+// linkIsDefined says whether a link's upstream exists, and a policy still federates its queue or exchange.
+func linkIsDefined(s *state.State, l info.FederationLink) bool {
+	var effective policy.Definition
+	if q, ok := s.Queue(l.VHost, l.Queue); ok && l.Queue != "" {
+		effective = q.Effective
+	} else if x, ok := s.Exchange(l.VHost, l.Exchange); ok {
+		effective = x.Effective
+	}
+	_, one := effective.Raw("federation-upstream")
+	_, set := effective.Raw("federation-upstream-set")
+	_, exists := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream)
+	return exists && (one || set)
 }

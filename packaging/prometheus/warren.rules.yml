@@ -75,7 +75,7 @@ groups:
           runbook_url: docs/troubleshooting.md#node_down
       - alert: WarrenClusterGone
         expr: >-
-          last_over_time(warren:cluster:nodes_scraped{rabbitmq_cluster_permanent_id!=""}[6h])
+          last_over_time(warren:cluster:nodes_scraped{rabbitmq_cluster_permanent_id!="", rabbitmq_cluster!=""}[6h])
           unless on (rabbitmq_cluster_permanent_id) warren:cluster:nodes_scraped
         for: 2m
         labels: {severity: critical}
@@ -121,8 +121,8 @@ groups:
           or warren_messages_lost_total > 0 and rabbitmq_erlang_uptime_seconds < 3600
         labels: {severity: critical}
         annotations:
-          summary: Messages were lost on {{ $labels.instance }}, or may be, when a mirror that was not synchronised became master
-          todo: '"rabbitmqctl list_queues name messages_lost" names the queues; "warren ctl salvage" on the old master finds what it had set aside.'
+          summary: Messages were lost on {{ $labels.instance }}, or may be, with a disk or when a mirror that was not synchronised became master
+          todo: '"rabbitmqctl list_queues name messages_lost messages_lost_unknown" names the queues; "warren ctl salvage" on the old master finds what it had set aside.'
           runbook_url: docs/troubleshooting.md#messages_lost
       - alert: WarrenQueuesAtRisk
         expr: warren_queues_at_risk > 0

@@ -41,7 +41,7 @@ class Copies extends ListView {
   actions = () => api.may(this.where.user, 'administrator') && button('Spread the masters', spread);
 
   about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lose messages without it.';
-  nothing = () => empty('There are no queues yet', 'Each queue has a row here, and each node a column.');
+  nothing = () => empty('There are no queues yet', 'Each queue has a row here, and each node a column. You see only the virtual hosts in which you have permissions.');
 
   // Without a node or a zone: what would become of the queues.
   beside = ({ query: { without, planned, zone } }) => ({

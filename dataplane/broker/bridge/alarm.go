@@ -11,6 +11,9 @@ import (
 // alarmEvery is how often a run looks whether its destination blocks publishers, beside each of its own steps.
 const alarmEvery = time.Second
 
+// confirmPatience is how long a destination may answer no publish before the run counts as held up.
+const confirmPatience = 30 * time.Second
+
 // alarmWatch reports an alarm that holds the run up. It has a goroutine, because the run itself then waits in a
 // write to the socket.
 type alarmWatch struct {
@@ -20,6 +23,26 @@ type alarmWatch struct {
 	mu          sync.Mutex
 	destination *amqp.Outbound
 	reported    string // the alarm, until ended has seen it go
+	awaited     time.Time // since when a confirm is due; zero: none is
+}
+
+// published notes that a confirm is due.
+func (w *alarmWatch) published() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.awaited.IsZero() {
+		w.awaited = time.Now()
+	}
+}
+
+// answered notes that publishes were answered; more says that others still wait.
+func (w *alarmWatch) answered(more bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.awaited = time.Time{}
+	if more {
+		w.awaited = time.Now()
+	}
 }
 
 func (w *alarmWatch) follow(destination *amqp.Outbound) {
@@ -59,6 +82,8 @@ func (w *alarmWatch) report() (blocked bool) {
 		alarm = "the destination blocks publishers: " + reason
 	} else if w.source.Starved() {
 		alarm = "this node is low on memory, and takes no messages from the source"
+	} else if !w.awaited.IsZero() && time.Since(w.awaited) >= confirmPatience {
+		alarm = "the destination has confirmed nothing for " + confirmPatience.String()
 	}
 	if alarm != "" && alarm != w.reported {
 		w.reported = alarm

@@ -224,7 +224,11 @@ func (r *run) loop(ctx context.Context) error {
 
 // advance does all that needs no waiting.
 func (r *run) advance() error {
+	before := r.transfer.Unanswered()
 	r.readVerdicts()
+	if left := r.transfer.Unanswered(); left < before || left == 0 {
+		r.alarm.answered(left > 0)
+	}
 	r.overflowed = r.held.Overflowed()
 	deliveries, cancelled := r.Source.Deliveries()
 	r.take(deliveries, true)
@@ -400,6 +404,9 @@ func (r *run) send(l *Letter) error {
 		if err := r.Prepare(r.to, l); err != nil {
 			return err
 		}
+	}
+	if r.Mode == transfer.OnConfirm {
+		r.alarm.published()
 	}
 	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
 	if err := r.to.Publish(l.Content, r.Mode == transfer.OnConfirm && (l.Mandatory || l.Exchange == "")); err != nil {

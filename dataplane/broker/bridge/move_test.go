@@ -440,3 +440,17 @@ func TestAlarmIsReportedWhileAWriteWaits(t *testing.T) {
 		}
 	})
 }
+
+func TestADestinationThatConfirmsNothingIsReported(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("ab")
+		bt.Pass(confirmPatience + alarmEvery)
+		m.waitsFor("the destination has confirmed nothing")
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Pass(2 * confirmPatience)
+		if moved, why := m.told(); why != nil || moved != 2 {
+			t.Errorf("after the confirms the run has moved %d, and waits for: %v", moved, why)
+		}
+	})
+}

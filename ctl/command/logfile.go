@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -46,6 +47,9 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 	case !l.settings.Console && (l.file != nil || l.settings.Syslog.On):
 		console = io.Discard
 	}
+	if _, isFile := console.(*os.File); isFile {
+		console = logoutput.NewConsole(console, l.gapNotice)
+	}
 	s.LogTail = logtail.New(console)
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
 	if l.settings.Syslog.On {
@@ -73,6 +77,14 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		s.Log.Warn("log.file.level has no effect: there is no log file; set log.dir, or use log.level")
 	}
 	return nil
+}
+
+// gapNotice is the line that follows lines which the console did not take.
+func (l *nodeLog) gapNotice(dropped int) []byte {
+	var line bytes.Buffer
+	slog.New(newHandler(&line, l.json, slog.LevelWarn)).Warn("lines of the log were dropped, because nobody read them",
+		"node", l.node.Node, "lines", dropped)
+	return line.Bytes()
 }
 
 // level returns the level that a name stands for, or the node's if the name is empty.

@@ -7,9 +7,11 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/urfave/cli/v2"
 
@@ -50,6 +52,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
+	signal.Ignore(syscall.SIGPIPE) // else the node would end with the reader of its log
 	if err := openLog(&s, cc.String("log-format"), env); err != nil {
 		return err
 	}

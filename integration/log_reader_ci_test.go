@@ -1,0 +1,69 @@
+//go:build ci
+
+package integration
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// Whoever reads a node's log hangs, comes back, and goes away.
+func TestANodeOutlastsTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	c.StopNode(1)
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := exec.Command(cluster.Binary(t), "server", "--node", c.Name(1), "--data", c.DataDir(1),
+		"--config", filepath.Join(c.DataDir(1), "..", "rabbitmq.conf"), "--cookie-file", filepath.Join(c.Dir, ".cookie"))
+	node.Stderr, node.Env = writer, append(os.Environ(), "XDG_RUNTIME_DIR="+c.Dir)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = node.Process.Kill() }()
+	writer.Close()
+	connects := func() bool {
+		conn, err := amqp.Dial(c.URI(1))
+		return err == nil && conn.Close() == nil
+	}
+	cluster.Eventually(t, hang, "the node serves", connects)
+	for i := range 500 { // a pipe holds the lines of about 240
+		if !connects() {
+			t.Fatalf("client %d is not served while nobody reads the log", i)
+		}
+	}
+	told := make(chan struct{})
+	go func() {
+		defer close(told)
+		for lines := bufio.NewScanner(reader); lines.Scan() && !strings.Contains(lines.Text(), "lines of the log were dropped"); {
+			continue
+		}
+	}()
+	cluster.Eventually(t, hang, "the log tells of its gap", func() bool {
+		select {
+		case <-told:
+			return true
+		default:
+			connects()
+			return false
+		}
+	})
+	reader.Close()
+	if !connects() || !connects() {
+		t.Error("the node has ended with the reader of its log")
+	}
+	if err := node.Process.Signal(syscall.SIGTERM); err != nil || node.Wait() != nil {
+		t.Errorf("the node does not stop in order: %v, %v", err, node.ProcessState)
+	}
+}

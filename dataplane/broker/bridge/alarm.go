@@ -22,7 +22,7 @@ type alarmWatch struct {
 
 	mu          sync.Mutex
 	destination *amqp.Outbound
-	reported    string // the alarm, until ended has seen it go
+	reported    string    // the alarm, until ended has seen it go
 	awaited     time.Time // since when a confirm is due; zero: none is
 }
 

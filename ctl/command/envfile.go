@@ -36,6 +36,23 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 	return set, unread
 }
 
+// skippedCommands returns the first words of a file's commands that a shell would use to set variables. The rest of
+// such a command may be a secret.
+func skippedCommands(file string) (skipped []string) {
+	content, _ := os.ReadFile(file) // checkEnvFile reports one that cannot be read
+	for _, command := range shellLines(string(content)) {
+		words := shellWords(command)
+		if len(words) == 0 || len(assignments(command)) > 0 {
+			continue
+		}
+		assigns := func(w shellWord) bool { return strings.Index(w.text, "=") > 0 && w.text != "==" && w.text != "!=" }
+		if first := words[0].text; first == "." || first == "source" || slices.ContainsFunc(words[1:], assigns) {
+			skipped = append(skipped, first)
+		}
+	}
+	return skipped
+}
+
 // shellWord is a word without its quotes. expands says that a shell would replace a part of it.
 type shellWord struct {
 	text    string
@@ -48,7 +65,7 @@ func assignments(command string) (all []shellWord) {
 		name, _, assigns := strings.Cut(word.text, "=")
 		if assigns && !strings.ContainsAny(name, " \t#$") {
 			all = append(all, word)
-		} else if i > 0 || word.text != "export" {
+		} else if i > 0 || word.text != "export" && word.text != "readonly" {
 			break
 		}
 	}

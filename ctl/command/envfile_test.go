@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -29,5 +30,17 @@ func TestSeveralAssignmentsInALineOfTheEnvFile(t *testing.T) {
 	want := map[string]string{"RABBITMQ_A": "1", "RABBITMQ_B": "a$b", "RABBITMQ_C": `x\y`, "RABBITMQ_D": "e;f", "RABBITMQ_G": "-a"}
 	if got, unread := readEnvFile(file); !maps.Equal(got, want) || len(unread) != 1 {
 		t.Errorf("got %q without %q, want %q", got, unread, want)
+	}
+}
+
+func TestCommandsOfTheEnvFileThatNeedAShellAreNamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "rabbitmq-env.conf")
+	const script = ". other\n[ -f x ] && A=1\n: ${B:=2}\nreadonly C=3\nif [ a = b ]; then\nD=4\nfi\n"
+	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	set, _ := readEnvFile(file)
+	if got := skippedCommands(file); !slices.Equal(got, []string{".", "[", ":"}) || set["RABBITMQ_C"] != "3" {
+		t.Errorf("skipped %q, and set %q", got, set)
 	}
 }

@@ -164,6 +164,11 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 	for _, w := range warnings {
 		s.Log.Warn(w.Text, "file", w.File, "line", w.Line)
 	}
+	file := rabbitEnvFile(env.Getenv, env.Etc)
+	for _, first := range skippedCommands(file) {
+		s.Log.Warn(fmt.Sprintf("a command that begins with %q has no effect, because no shell runs the file; write NAME=VALUE", first),
+			"file", file)
+	}
 	warnUnlisted(s)
 	warnOfVariables(s.Log, env.Getenv)
 }

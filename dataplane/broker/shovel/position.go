@@ -322,6 +322,11 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 		at.Next, at.Last = 0, 0
 	case !sameStream(at.Source, s.cursor.name) && atEnd && end != unknownEnd:
 		at.Next, at.Last = end, 0
+	case !sameStream(at.Source, s.cursor.name) && atEnd:
+		at.Last = 0
+		if at.Next, err = s.nearEnd(ctx, queue); err != nil {
+			return nil, err
+		}
 	case !sameStream(at.Source, s.cursor.name) && named && !atEnd && start != "first":
 		if at.Next, err = s.from.StreamStart(ctx, queue, start, end); err != nil {
 			return nil, fmt.Errorf("find the start %q in stream '%s': %w", start, queue, err)
@@ -344,6 +349,20 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (amqp.Table, err
 	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
 	s.cursor.caughtUp = at.Next >= end
 	return args, s.replicate(ctx)
+}
+
+// nearEnd returns an offset that is not behind the end of a stream that has lost its last message. It is before the end
+// by as many messages as are lost, so the shovel may copy that many old ones, and skips none.
+func (s *shovel) nearEnd(ctx context.Context, queue string) (int64, error) {
+	first, err := s.from.StreamStart(ctx, queue, "first", unknownEnd)
+	if err != nil {
+		return 0, fmt.Errorf("find the start of stream '%s': %w", queue, err)
+	}
+	if first == unknownEnd { // no message is left
+		return 0, nil
+	}
+	q, err := s.from.Inspect(queue)
+	return first + int64(q.Messages), err
 }
 
 // streamDrained reports whether the shovel has moved the last message that its stream has.

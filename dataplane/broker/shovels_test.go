@@ -361,3 +361,31 @@ func TestFailingShovelShowsItsError(t *testing.T) {
 		}
 	})
 }
+
+func TestShovelKeepsItsPlaceInAStreamThatHasLostItsLastMessage(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("events", rabbit.Table{"x-queue-type": "stream"}), "events", 3)
+		n[0].rot(2)
+		c := n[0].client().declare("ha.to", nil)
+		setShovel(n, sourceHere+`,"src-queue":"events"`)
+		shovelWith := func(destination string) *state.SetParameter {
+			return &state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+				Value: `{` + sourceHere + `,"src-queue":"events","dest-uri":"` + destination + `","dest-queue":"ha.to"}`}
+		}
+		n[0].do(shovelWith("amqp:///missing"))
+		time.Sleep(time.Minute)
+		c.publish("events", "meanwhile")
+		n[0].do(shovelWith("amqp://"))
+		c.empties("ha.to", "meanwhile")
+	})
+}
+
+func TestLinkRefusesAStreamForItsQueue(t *testing.T) {
+	onLoggedNode(t, "default_queue_type = stream", func(t *testing.T, m *member, log *recordedLog) {
+		n := []*member{m}
+		federateFanout(t, n, n[0].client().declare("ha.to", rabbit.Table{"x-queue-type": "classic"}))
+		if left := n[0].queuesNamed("federation: "); len(left) > 0 || log.count("set the upstream's queue-type") == 0 {
+			t.Errorf("the link has %q, or the log names no cure", left)
+		}
+	})
+}

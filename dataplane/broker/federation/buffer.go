@@ -92,7 +92,7 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 	for i, name := range names {
 		_, err := l.up.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs})
 		if err == nil {
-			return &buffer{name: name, interim: i > 0}, nil
+			return &buffer{name: name, interim: i > 0}, l.refuseStream(name)
 		}
 		if !inequivalent(err) {
 			return nil, fmt.Errorf("declare queue '%s' at the upstream: %w", name, err)
@@ -110,6 +110,22 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 	l.progress.Warn("link keeps earlier settings until its messages have arrived",
 		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, interims))
 	return &buffer{name: last, interim: true}, nil
+}
+
+// refuseStream fails if the upstream's default type has made a stream of a buffer. The link would read it from its end
+// at each connection, and skip what came in between.
+func (l *link) refuseStream(name string) error {
+	if _, typed := l.Upstream.QueueArgs["x-queue-type"]; typed {
+		return nil
+	}
+	if isStream, err := l.up.IsStream(name); !isStream {
+		return err
+	}
+	cure := "set the upstream's queue-type to classic or quorum"
+	if q, err := l.up.Inspect(name); err != nil || q.Messages > 0 || l.up.DeleteQueue(name) != nil {
+		cure = "read what you need of it, delete it, and " + cure
+	}
+	return fmt.Errorf("queue '%s' is a stream by the default of the upstream's virtual host; %s", name, cure)
 }
 
 // rival finds another link of the exchange that has the same queue and wants other arguments. Each of the two would

@@ -27,6 +27,9 @@ func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
 			continue
 		}
 		for _, q := range s.VhostQueues(v.Name) {
+			if state.IsBuffer(q.Name) { // the other site may have one of this name, for a shovel or link of its own
+				continue
+			}
 			if m, ok := q.MasterMember(); ok && !q.Exclusive && m.Node == self.Node && m.Incarnation == self.Incarnation {
 				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name}, q.Effective)
 			}

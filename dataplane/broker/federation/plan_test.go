@@ -20,6 +20,7 @@ func testPlan(t *testing.T) {
 	m.Must(&state.SetParameter{Vhost: "/", Component: "federation-upstream-set", Name: "s", Value: `[{"upstream":"u2","queue":"there"}]`})
 	m.Must(&state.DeclareExchange{Vhost: "/", Name: "fx", Type: "topic", Durable: true})
 	m.Declare("fq", brokertest.Self)
+	m.Declare("federation: x -> there", brokertest.Self) // the policy matches it, and it gets no link
 	links := func() (all []string) {
 		t.Helper()
 		for _, node := range []string{brokertest.Self, "rabbit@b"} {

@@ -112,6 +112,7 @@ func incidents(events []Event, scope string) []Incident {
 	events = slices.Clone(events)
 	slices.Reverse(events)
 	g := grouping{newest: map[cause]*draft{}, byIndex: map[uint64]*draft{}, byQueue: map[[2]string]queueEvent{}}
+	g.explained = map[Event]bool{}
 	var effects []Event
 	for _, e := range events {
 		if !g.addCause(e) {
@@ -126,7 +127,9 @@ func incidents(events []Event, scope string) []Incident {
 	for i, d := range g.drafts {
 		d.late = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
 		d.scope = scope
-		d.describe(slices.ContainsFunc(losses, func(e Event) bool { return d.lasts(e) }))
+		d.describe(slices.ContainsFunc(losses, func(e Event) bool {
+			return d.lasts(e) && (d.Ended == 0 || e.Time <= d.Ended+nearby || !g.explained[e])
+		}))
 		d.Events = append(slices.Clone(d.causes), d.Events...)
 		slices.SortStableFunc(d.Events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
 		all[len(all)-1-i] = d.Incident
@@ -148,7 +151,9 @@ type grouping struct {
 	byIndex map[uint64]*draft
 	loose   *draft // the newest one without a cause
 	pauses  []*draft
-	byQueue map[[2]string]queueEvent // the last one of each queue that was no routine
+	// explained are the losses that belong to the incident of a node, and so cast no doubt on earlier ones.
+	explained map[Event]bool
+	byQueue   map[[2]string]queueEvent // the last one of each queue that was no routine
 }
 
 type queueEvent struct {
@@ -188,7 +193,9 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		key.node = "" // it may run again on another node
 	case PolicyChange, VHostDeleted:
 		ends, patience = true, nearby
-	case Alarm, Pause:
+	case Pause:
+		patience = recordLag
+	case Alarm:
 	default:
 		return false
 	}
@@ -251,6 +258,9 @@ func (g *grouping) addEffect(e Event) {
 		d = g.loose
 	}
 	d.Events = append(d.Events, e)
+	if e.Kind == Loss && d.ofNode() {
+		g.explained[e] = true
+	}
 	if e.Queue != "" && !e.routine() {
 		g.byQueue[queue] = queueEvent{e.Time, d}
 	}

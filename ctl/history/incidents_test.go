@@ -156,3 +156,15 @@ func TestARecoveryIsToldOfTheRightNodes(t *testing.T) {
 	n.tells(t, "60 critical: a and b died, then b was removed from the cluster. 1 queue went down, what only the removed nodes had is lost. "+
 		"a is not back in service.")
 }
+
+func TestLaterTroubleLeavesEarlierIncidentsAsTheyWere(t *testing.T) {
+	n := night{events: []Event{
+		{Time: 10_000, Kind: Pause, Node: "c", Reason: Begins, Text: "c paused"}, {Time: 20_000, Kind: Pause, Node: "c", Reason: Ends},
+		{Time: 400_000, Kind: Pause, Node: "c", Reason: Begins, Text: "c paused"}, {Time: 410_000, Kind: Pause, Node: "c", Reason: Ends},
+	}}
+	n.at(100, becomes("b", state.NodeRunning, state.NodeDown))
+	n.at(110, becomes("b", state.NodeDown, state.NodeRunning))
+	n.at(300, becomes("a", state.NodeRunning, state.NodeDown), each("q", 1, func(_, now *state.Queue) { now.Master, now.LastLossEpoch = "b", 2 }))
+	n.tells(t, "10 critical: c paused. It ended after 10 seconds.", "100 critical: b died. Nothing was lost. It was back after 10 seconds.",
+		"300 critical: a died. 1 queue moved, 1 lost messages or may have. It is not back in service.", "400 critical: c paused. It ended after 10 seconds.")
+}

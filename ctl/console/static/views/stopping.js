@@ -135,7 +135,7 @@ function cures(view, behind, queues) {
   return h('ul', { class: 'steps', 'aria-label': 'Before it is stopped' },
     behind.length > 0 && h('li', { key: 'behind' }, h('p', {}, `${plural('queue', behind.length)} with mirrors that are not synchronised`), behind.filter((s) => s.running).map(progress),
       waiting.length > 0 && button(waiting.length === 1 ? `Synchronise ${waiting[0].queue}` : `Synchronise ${plural('queue', waiting.length)}`, synchronise, 'primary')),
-    single.slice(0, named).map((q) => h('li', { key: q.vhost + '\n' + q.name }, h('p', {}, `${q.name} has no mirror that can take over`), link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it'))));
+    single.slice(0, named).map((q) => h('li', { key: q.vhost + '\n' + q.name }, h('p', {}, `${q.name} has no mirror that could take over after this stop`), link(to(['policies'], { mirror: q.name, vhost: q.vhost }), 'Set a policy that mirrors it'))));
 }
 
 // before is the panel of a node that serves clients.

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,6 +69,10 @@ type transport struct {
 	out        chan raft.RPC
 	stop       chan struct{}
 	done       chan struct{}
+
+	// Raft handles heartbeats on goroutines that its Shutdown does not wait for, and they may write its term.
+	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
+	heartbeats sync.WaitGroup
 }
 
 func newTransport(n *raft.NetworkTransport, configured func() bool) *transport {
@@ -123,8 +128,26 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 			rpc.Respond(nil, err)
 			return
 		}
+		if !t.beginHeartbeat() {
+			rpc.Respond(nil, raft.ErrTransportShutdown)
+			return
+		}
+		defer t.heartbeats.Done()
 		handle(rpc)
 	})
+}
+
+// beginHeartbeat counts a heartbeat that close has to wait for, unless that has begun.
+func (t *transport) beginHeartbeat() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case <-t.stop:
+		return false
+	default:
+		t.heartbeats.Add(1)
+		return true
+	}
 }
 
 func (t *transport) put(rpc raft.RPC) bool {
@@ -180,7 +203,10 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.out }
 
 // close ends the transport; Raft must have been shut down.
 func (t *transport) close() error {
+	t.mu.Lock()
 	close(t.stop)
+	t.mu.Unlock()
+	t.heartbeats.Wait()
 	if t.started {
 		<-t.done
 	}

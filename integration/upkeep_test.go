@@ -62,6 +62,7 @@ func TestCheckConfigVerifiesAuthorities(t *testing.T) {
 	}{
 		{betweenNodes(good.CA, good.Cert, good.Key), "is valid", 0},
 		{betweenNodes(expired.CA, expired.Cert, expired.Key), "the tools would refuse", 78},
+		{betweenNodes(good.CA, good.Cert, good.Key) + "\nwarren.internode.address = other.example.com:25672\n", "it must name the host", 78},
 		{betweenNodes(good.CA, expired.Cert, expired.Key), "the tools would refuse", 78},
 	} {
 		h.SetConfig(1, tc.config)

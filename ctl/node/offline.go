@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -68,7 +69,7 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 		invalid = errors.New("the node would turn all clients away: it listens only with TLS, and " + fault)
 	}
 	if invalid == nil {
-		invalid = checkInternodeTrust(settings.Config)
+		invalid = checkInternodeTrust(settings.Config, settings.InternodeAddress())
 	}
 	faults = append(faults, invalid)
 	for _, c := range certificates { // a bundle often has an old authority that nobody uses
@@ -100,7 +101,7 @@ func checkValidity(certificates []admin.Certificate, now time.Time) error {
 }
 
 // checkInternodeTrust verifies the node's certificate as its peers and tools will, which have the same authorities.
-func checkInternodeTrust(cfg *config.Config) error {
+func checkInternodeTrust(cfg *config.Config, address string) error {
 	files := cfg.Internode.TLS
 	if !files.On() {
 		return nil
@@ -122,6 +123,11 @@ func checkInternodeTrust(cfg *config.Config) error {
 			return fmt.Errorf("other nodes and the tools would refuse %s; it must be good for servers and clients, "+
 				"and be signed by an authority in %s that is valid now: %w", files.CertFile, files.CACertFile, err)
 		}
+	}
+	host, _, _ := net.SplitHostPort(address) // the configuration has checked it
+	if err := own.Leaf.VerifyHostname(host); err != nil {
+		return fmt.Errorf("other nodes and the tools would refuse %s; it must name the host of the node's address %s: %w",
+			files.CertFile, address, err)
 	}
 	return nil
 }

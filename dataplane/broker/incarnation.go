@@ -166,7 +166,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	r, err := n.meta.Propose(starting, &state.NodeUp{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Before: n.data.Before(), Witness: n.cfg.Witness,
 		Addresses: state.Addresses{
-			AMQP: amqp, AMQPS: amqps, Internode: n.cfg.internodeAddress(),
+			AMQP: amqp, AMQPS: amqps, Internode: n.cfg.InternodeAddress(),
 		},
 		Versions: state.Versions{
 			Software: n.cfg.Version, ProtocolMin: link.MinProtocol, ProtocolMax: link.MaxProtocol, Features: n.cfg.features(),

@@ -38,7 +38,7 @@ const (
 func (n *Node) hello() link.Hello {
 	id := n.data.Identity()
 	return link.Hello{
-		Cluster: id.Cluster, Node: n.cfg.Node, Incarnation: id.Incarnation, Features: n.cfg.features(), Addr: n.cfg.internodeAddress(),
+		Cluster: id.Cluster, Node: n.cfg.Node, Incarnation: id.Incarnation, Features: n.cfg.features(), Addr: n.cfg.InternodeAddress(),
 	}
 }
 

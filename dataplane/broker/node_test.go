@@ -141,7 +141,7 @@ func TestDamagedMetadata(t *testing.T) {
 	}
 	data, err := datadir.Open(vfs.OS{}, time.Now, cfg.DataDir, cfg.Node)
 	if err == nil {
-		err = data.SetMembers([]datadir.Member{{Node: cfg.Node, Address: cfg.internodeAddress()}, {Node: "rabbit@x", Address: "127.0.0.1:1"}})
+		err = data.SetMembers([]datadir.Member{{Node: cfg.Node, Address: cfg.InternodeAddress()}, {Node: "rabbit@x", Address: "127.0.0.1:1"}})
 		data.Close()
 	}
 	if err != nil {

@@ -73,7 +73,7 @@ func (n *Node) open() (err error) {
 	})
 	n.host = driver.NewHost(n.links, driver.Config{Log: logcategory.Mirroring.Of(n.cfg.Log)})
 	n.members = membership.New(membership.Config{
-		Self: n.cfg.Node, Address: n.cfg.internodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
+		Self: n.cfg.Node, Address: n.cfg.InternodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
 		RecoverCommand: n.cfg.RecoverCommand, Listen: n.cfg.listenForCall(), Renew: n.giveUpNumber,
 		Forget: func(ctx context.Context, node string) error {
 			if err := n.Maintenance.Forget(ctx, node); !errors.Is(err, maintenance.ErrNotMember) {
@@ -130,7 +130,7 @@ func (n *Node) openMetadata() (err error) {
 		return err
 	}
 	cfg := raftstore.Config{
-		Dir: filepath.Join(n.cfg.DataDir, "raft"), Self: n.cfg.Node, Addr: n.cfg.internodeAddress(),
+		Dir: filepath.Join(n.cfg.DataDir, "raft"), Self: n.cfg.Node, Addr: n.cfg.InternodeAddress(),
 		Cluster: id.Cluster, Identified: id.Identified, SetCluster: n.enterCluster,
 		Founding: func() error { return n.data.SetUp(n.data.Identity().Incarnation) },
 		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), Ask: n.members.Standing, Enter: n.members.Enter,

@@ -67,8 +67,8 @@ func (c Config) machine() machine.Machine {
 	return machine.Or(c.Machine)
 }
 
-// internodeAddress is where other nodes reach this one.
-func (c Config) internodeAddress() string {
+// InternodeAddress is where other nodes reach this one.
+func (c Config) InternodeAddress() string {
 	if c.Internode.Address != "" {
 		return c.Internode.Address
 	}
@@ -128,7 +128,7 @@ func (c Config) detectorTiming() detector.Timing {
 func (c Config) Offline() (offline.Config, error) {
 	links, err := c.links()
 	return offline.Config{
-		Node: c.Node, Address: c.internodeAddress(), Files: c.machine().Files(), DataDir: c.DataDir, Links: links, Peers: c.Peers, Log: c.Log,
+		Node: c.Node, Address: c.InternodeAddress(), Files: c.machine().Files(), DataDir: c.DataDir, Links: links, Peers: c.Peers, Log: c.Log,
 	}, err
 }
 

@@ -13,8 +13,11 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
+
+	"warren/integration/cluster"
 )
 
 const browserPatience = time.Minute // for what a page shall show; other tests may keep the machine busy
@@ -53,10 +56,12 @@ func startBrowser(t testing.TB, home string) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
+	profile := t.TempDir()
 	cmd := exec.Command("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
-		"--remote-debugging-pipe", "--user-data-dir="+t.TempDir(), "about:blank")
+		"--remote-debugging-pipe", "--user-data-dir="+profile, "about:blank")
 	cmd.ExtraFiles = []*os.File{fromTest, toTest}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start Chromium: %v; make console-test installs it", err)
 	}
@@ -64,8 +69,9 @@ func startBrowser(t testing.TB, home string) *browser {
 	var reader sync.WaitGroup
 	reader.Go(func() { b.read(fromChromium) })
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its other processes write to the profile, too
 		_ = cmd.Wait()
+		cluster.Eventually(t, browserPatience, "Chromium's profile can be removed", func() bool { return os.RemoveAll(profile) == nil })
 		_, _, _, _ = toChromium.Close(), toTest.Close(), fromTest.Close(), fromChromium.Close()
 		reader.Wait()
 	})

@@ -60,8 +60,10 @@ func TestANodeOutlastsTheReaderOfItsLog(t *testing.T) {
 		}
 	})
 	reader.Close()
-	if !connects() || !connects() {
-		t.Error("the node has ended with the reader of its log")
+	for range 2 { // the first client makes the line that finds no reader
+		if !connects() {
+			t.Fatal("the node has ended with the reader of its log")
+		}
 	}
 	if err := node.Process.Signal(syscall.SIGTERM); err != nil || node.Wait() != nil {
 		t.Errorf("the node does not stop in order: %v, %v", err, node.ProcessState)

@@ -113,7 +113,9 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 	// oldest reads the whole stream, which must have each message once and in order, and at the offset where it was seen
 	// before. That need not be its number: RabbitMQ gives an offset to a record of its own at the start of each segment.
 	offsets := map[int]int64{}
-	oldest := func(uri string) (first int) {
+	var oldest func(uri string) int
+	oldest = func(uri string) (first int) {
+		afterGap := 0
 		onChannel(t, uri, func(ch *amqp.Channel) error {
 			err := ch.Qos(10_000, 0, false)
 			deliveries, errConsume := ch.Consume("log", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
@@ -125,6 +127,10 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 					if read == 0 {
 						first = number
 					}
+					if number > first+read {
+						afterGap = number
+						return nil
+					}
 					if before, seen := offsets[number]; number != first+read || seen && offset != before {
 						t.Fatalf("offset %d holds message %d, which had offset %d; want message %d", offset, number, before, first+read)
 					}
@@ -135,6 +141,12 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 			}
 			return firstOf(err, errConsume)
 		})
+		// Retention may overtake the reader. Then what the reader missed is gone for the next one too.
+		if afterGap > 0 {
+			if first = oldest(uri); first < afterGap {
+				t.Fatalf("a reader skipped the messages before %d, although the stream begins with %d", afterGap, first)
+			}
+		}
 		return first
 	}
 	publish(old, 3000)

@@ -68,6 +68,8 @@ type OutboundChannel struct {
 	awaits     bool // an answer, and is counted in conn.awaited
 	cancelled  bool
 	confirming bool
+	observing  bool
+	returns    int
 	sent       []unconfirmed
 	read       uint64 // verdicts that were read: sent[0] has the sequence number read+1
 	decided    int    // sent[:decided] all have their verdicts
@@ -310,6 +312,10 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 // noteReturn marks the publish that came back. A return does not name it, and comes before its confirm. So all that look the same and have
 // no verdict are marked: at worst one is published twice.
 func (ch *OutboundChannel) noteReturn(c Content) {
+	if ch.observing {
+		ch.returns++
+		return
+	}
 	for i := ch.decided; i < len(ch.sent); i++ {
 		s := &ch.sent[i]
 		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {

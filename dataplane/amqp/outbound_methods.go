@@ -151,6 +151,25 @@ func (ch *OutboundChannel) Confirm() error {
 	return err
 }
 
+// Observe is Confirm for a user that publishes nothing again. The channel keeps no message until its verdict, so one that
+// is returned has the verdict Confirmed, and is counted by TakeReturns.
+func (ch *OutboundChannel) Observe() error {
+	err := ch.Confirm()
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	ch.observing = true
+	return err
+}
+
+// TakeReturns counts the messages that the broker has returned since the last call.
+func (ch *OutboundChannel) TakeReturns() int {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	n := ch.returns
+	ch.returns = 0
+	return n
+}
+
 // Publish sends a message. It waits while the broker does not read.
 func (ch *OutboundChannel) Publish(m Content, mandatory bool) error {
 	c := ch.conn
@@ -188,7 +207,7 @@ func (ch *OutboundChannel) Publish(m Content, mandatory bool) error {
 		start := len(c.out)
 		c.out = closeFrame(append(openFrame(c.out, frameBody, ch.id), rest[:min(room, len(rest))]...), start)
 	}
-	if !mandatory {
+	if !mandatory || ch.observing {
 		m = Content{}
 	}
 	if ch.confirming {

@@ -71,6 +71,9 @@ type Progress struct {
 	mu     sync.Mutex
 	status Status
 	logged string // the last refusal
+	drops  drops
+	// unbound is why the source exchange sends the job nothing; nil if it does.
+	unbound error
 }
 
 // Unwatched is the progress of work that has no status and no log.
@@ -121,7 +124,15 @@ func (p *Progress) change(f func(*Status)) {
 func (p *Progress) read() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.status
+	s := p.status
+	switch {
+	case s.State != Running:
+	case p.unbound != nil:
+		s.State, s.Reason = Blocked, "the source exchange is gone, or its queue cannot be bound: "+p.unbound.Error()
+	case p.drops.shown():
+		s.State, s.Reason = Blocked, p.drops.reason()
+	}
+	return s
 }
 
 // Runner runs the jobs of this node. All methods may be called from any goroutine.
@@ -327,7 +338,11 @@ func (r *Runner) work(ctx context.Context, now *running) {
 }
 
 func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
-	log.Info("all messages moved", "messages", now.progress.read().Moved)
+	if moved, lost := now.progress.read().Moved, now.progress.readDrops(); lost.count > 0 {
+		log.Warn("shovel is done, and has dropped messages", "messages", moved, "error", lost.reason())
+	} else {
+		log.Info("all messages moved", "messages", moved)
+	}
 	now.progress.change(func(s *Status) { s.State, s.Reason = Terminated, "done" })
 	for {
 		err := now.Done(ctx)
@@ -350,6 +365,7 @@ func (r *Runner) Restart(key Key) bool {
 	defer r.mu.Unlock()
 	now, ok := r.jobs[key]
 	if ok {
+		now.progress.dismissDrops()
 		select {
 		case now.again <- struct{}{}:
 		default:

@@ -75,6 +75,8 @@ type Flow struct {
 	Started func()
 	// Moved is called with how many more messages the source has been told to forget.
 	Moved func(int)
+	// Progress, if not nil, counts the messages that have arrived, and those that were dropped.
+	Progress *Progress
 	// Refused is called with the reason whenever messages wait for the destination, and with nil when they move again.
 	// Two goroutines may call it at once.
 	Refused func(error)
@@ -90,10 +92,14 @@ var errCancelled = errors.New("the source queue was deleted, or has moved to ano
 func (f *Flow) Run(ctx context.Context) error {
 	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
 	r.alarm.refused = f.Refused
+	if f.Progress == nil {
+		f.Progress = Unwatched()
+	}
 	if err := r.open(); err != nil {
 		return err
 	}
 	defer func() { r.to.Close() }()
+	defer r.abandonWatched()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
 	r.alarm.source = r.held
@@ -134,6 +140,10 @@ type run struct {
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
 	answered   func() // see amqp.Budget.Ask
+	// watched are the publishes without an answer that the source has forgotten. taken are those confirmed and not counted
+	// yet; it is negative while returned ones lack their confirms. queueGone: the destination queue has to be declared again.
+	watched, taken int
+	queueGone      bool
 	// turnWanted is since when the next letter waits for memory; zero if it does not.
 	turnWanted time.Time
 	// These describe what has been published on the destination's channel.
@@ -147,10 +157,12 @@ func (r *run) open() error {
 	if err != nil {
 		return err
 	}
+	ask := ch.Observe
 	if r.Mode == transfer.OnConfirm {
-		if err := ch.Confirm(); err != nil {
-			return fmt.Errorf("ask the destination for confirms: %w", err)
-		}
+		ask = ch.Confirm
+	}
+	if err := ask(); err != nil {
+		return fmt.Errorf("ask the destination for confirms: %w", err)
 	}
 	r.alarm.follow(ch.Connection())
 	r.to, r.broken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
@@ -204,6 +216,7 @@ func (r *run) loop(ctx context.Context) error {
 		var err error
 		switch {
 		case r.consumer == "" && r.transfer.UnderWay() == 0:
+			r.awaitWatched(ctx)
 			if r.held.Overflowed() { // a later acknowledgement on the channel would include what was thrown away
 				return errOverflow
 			}
@@ -224,9 +237,13 @@ func (r *run) loop(ctx context.Context) error {
 
 // advance does all that needs no waiting.
 func (r *run) advance() error {
-	before := r.transfer.Unanswered()
+	before := r.transfer.Unanswered() + r.watched
 	r.readVerdicts()
-	if left := r.transfer.Unanswered(); left < before || left == 0 {
+	r.readWatched()
+	if r.queueGone && r.watched == 0 {
+		return errUnroutable
+	}
+	if left := r.transfer.Unanswered() + r.watched; left < before || left == 0 {
 		r.alarm.answered(left > 0)
 	}
 	r.overflowed = r.held.Overflowed()
@@ -328,7 +345,7 @@ func (r *run) endIfEmpty() error {
 
 func (r *run) publish() error {
 	queueFound := false
-	for r.refusal == nil {
+	for r.refusal == nil && r.watched < maxWatched && !r.queueGone {
 		l, ok := r.transfer.Peek()
 		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
 			return nil
@@ -349,6 +366,7 @@ func (r *run) publish() error {
 		err := r.send(&l)
 		switch {
 		case err == nil && r.Mode != transfer.OnConfirm:
+			r.watched++
 			r.release(l)
 		case err == nil:
 		case errors.Is(err, amqp.ErrSpool):
@@ -405,11 +423,9 @@ func (r *run) send(l *Letter) error {
 			return err
 		}
 	}
-	if r.Mode == transfer.OnConfirm {
-		r.alarm.published()
-	}
+	r.alarm.published()
 	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
-	if err := r.to.Publish(l.Content, r.Mode == transfer.OnConfirm && (l.Mandatory || l.Exchange == "")); err != nil {
+	if err := r.to.Publish(l.Content, l.Mandatory || l.Exchange == ""); err != nil {
 		return err
 	}
 	r.largestBody, r.largestProperties = max(r.largestBody, l.BodySize()), max(r.largestProperties, len(l.Properties))
@@ -435,6 +451,9 @@ func (r *run) acknowledge() error {
 		return closed("source", err)
 	}
 	r.acked += int64(n)
+	if r.Mode == transfer.OnConfirm {
+		r.Progress.Moved(n)
+	}
 	r.Moved(n)
 	return nil
 }

@@ -28,6 +28,7 @@ type Rebinder struct {
 	last    time.Time
 	renewed time.Time
 	logged  string
+	unbound bool // Progress says so
 }
 
 // Due reports whether it is time to make so many bindings again.
@@ -35,10 +36,13 @@ func (r *Rebinder) Due(bindings int) bool {
 	if r.last.IsZero() {
 		r.last = time.Now()
 	}
+	if bindings == 0 {
+		r.Bound()
+	}
 	return bindings > 0 && time.Since(r.last) >= max(rebindEvery, time.Duration(bindings)*rebindEach)
 }
 
-// Rebind calls bind. A failure is only logged: the job still has to move the messages that wait.
+// Rebind calls bind. A failure is only logged and shown in the job's state: the job still has to move the messages that wait.
 func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) error) {
 	c, err := r.connection(ctx)
 	if err == nil {
@@ -49,6 +53,21 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) 
 		r.Progress.Warn("could not renew the binding to the source exchange; trying again", err)
 	}
 	r.logged = fmt.Sprint(err)
+	if err == nil {
+		r.Bound()
+	} else if amqp.Refused(err, amqp.NotFound) { // any other failure leaves open whether the binding is there
+		r.show(err)
+	}
+}
+
+// Bound notes that no binding is missing.
+func (r *Rebinder) Bound() { r.show(nil) }
+
+func (r *Rebinder) show(missing error) {
+	if r.unbound != (missing != nil) {
+		r.unbound = missing != nil
+		r.Progress.change(func(*Status) { r.Progress.unbound = missing })
+	}
 }
 
 // Renew keeps queues from expiring that have no consumer while an older one is emptied. Whoever comes to one of them
@@ -78,7 +97,7 @@ func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
 // connection is the second one while messages are held: waiting for an answer behind them could overflow the window.
 func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	if r.aside != nil && r.aside.Err() != nil {
-		r.Close()
+		r.closeAside()
 	}
 	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Held() == 0) {
 		return r.Source, nil
@@ -89,8 +108,13 @@ func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	return r.aside, err
 }
 
-// Close closes the second connection.
+// Close closes the second connection. Whoever binds next finds out anew what is missing.
 func (r *Rebinder) Close() {
+	r.Bound()
+	r.closeAside()
+}
+
+func (r *Rebinder) closeAside() {
 	if r.aside != nil {
 		r.aside.Close()
 		r.aside = nil

@@ -123,7 +123,8 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 func (l *link) flow(in *amqp.OutboundChannel, name string, address func(*amqp.Received) bridge.Letter) *bridge.Flow {
 	return &bridge.Flow{
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
-		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: l.progress.Moved, Refused: l.progress.Refused,
+		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: func(int) {},
+		Progress: l.progress, Refused: l.progress.Refused,
 	}
 }
 

@@ -400,7 +400,6 @@ func (s *shovel) noteGap(offset int64) {
 
 // moved advances the position by messages that have arrived.
 func (s *shovel) moved(n int) {
-	s.progress.Moved(n)
 	if s.count.left > 0 {
 		s.count.left -= int64(n)
 	}

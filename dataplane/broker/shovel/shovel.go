@@ -235,7 +235,7 @@ func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue strin
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
-		Moved: s.moved, Refused: s.progress.Refused,
+		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
 		Open: func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) },
 		Started: func() {
 			s.position.noStream = false

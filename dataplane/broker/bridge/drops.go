@@ -1,0 +1,130 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+// With the modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still
+// asks for confirms, and does not wait for them: they tell it what has arrived and what is lost.
+
+// maxWatched bounds the publishes of those modes that have no answer yet. The run waits when it is reached.
+const maxWatched = 1 << 16
+
+// A job that has dropped a message counts as blocked for dropsShownAtLeast, so that a destination which takes only some
+// is noticed. That ends when the destination has taken a later message, or else after dropsShownAtMost.
+const (
+	dropsShownAtLeast = 5 * time.Second
+	dropsShownAtMost  = 10 * time.Minute
+)
+
+var (
+	errDropRefused    = errors.New("the destination's queue is full or down, or too few of its mirrors are in sync")
+	errDropUnanswered = errors.New("the destination did not answer")
+)
+
+// readWatched counts the answers to publishes that the source has forgotten.
+func (r *run) readWatched() {
+	refused, lastRefused := 0, false
+	for ; r.watched > 0; r.watched-- {
+		v, ok := r.to.NextVerdict()
+		if !ok {
+			break
+		}
+		if lastRefused = v != amqp.Confirmed; lastRefused {
+			refused++
+		} else {
+			r.taken++
+		}
+	}
+	returned := r.to.TakeReturns() // after the verdicts, since a return comes before its confirm
+	r.taken -= returned
+	r.queueGone = r.queueGone || returned > 0 && r.Depth != nil
+	r.Progress.dropped(returned, errUnroutable)
+	r.Progress.dropped(refused, errDropRefused)
+	if r.taken > 0 {
+		r.Progress.arrived(r.taken, !lastRefused && returned == 0)
+		r.taken = 0
+	}
+}
+
+// awaitWatched gives the destination a little time for its last answers.
+func (r *run) awaitWatched(ctx context.Context) {
+	late := time.After(finishTimeout)
+	for r.watched > 0 && r.to.Err() == nil {
+		select {
+		case <-r.to.News():
+			r.readWatched()
+		case <-late:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// abandonWatched counts the publishes that will get no answer.
+func (r *run) abandonWatched() {
+	cause := closed("destination", r.to.Err())
+	if cause == nil {
+		cause = errDropUnanswered
+	}
+	r.readWatched()
+	r.Progress.dropped(r.watched, cause)
+}
+
+// drops are the messages of a job that the source has forgotten and the destination has not confirmed.
+type drops struct {
+	count  uint64
+	cause  error     // of the last one
+	last   time.Time // zero: they do not show in the state any more
+	mended bool      // the destination has taken a later message
+}
+
+func (d drops) shown() bool {
+	since := time.Since(d.last)
+	return since < dropsShownAtLeast || !d.mended && since < dropsShownAtMost
+}
+
+func (d drops) reason() string {
+	return fmt.Sprintf("messages are dropped, because only the ack-mode on-confirm waits for the destination (%d so far): %v",
+		d.count, d.cause)
+}
+
+func (p *Progress) dropped(n int, cause error) {
+	if n == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	begins := !p.drops.shown()
+	p.drops = drops{count: p.drops.count + uint64(n), cause: cause, last: time.Now()}
+	if begins {
+		p.status.Changed = p.drops.last
+		p.log.Warn("shovel or link drops messages", "error", p.drops.reason())
+	}
+}
+
+// arrived counts messages as moved. newest says that none was dropped behind them.
+func (p *Progress) arrived(n int, newest bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.status.Moved += uint64(n)
+	p.drops.mended = p.drops.mended || newest
+}
+
+func (p *Progress) readDrops() drops {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.drops
+}
+
+func (p *Progress) dismissDrops() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.drops.last = time.Time{}
+}

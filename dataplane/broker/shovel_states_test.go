@@ -1,0 +1,102 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/federation"
+	"warren/metadata/parameter"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+func awaitStatus(t *testing.T, read func() bridge.Status, want, reason string, moved uint64) {
+	t.Helper()
+	var s bridge.Status
+	for range 200 {
+		if s = read(); s.State == want && strings.Contains(s.Reason, reason) && s.Moved == moved {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	t.Fatalf("it is %s (%s) and has moved %d, want %s (%s) and %d", s.State, s.Reason, s.Moved, want, reason, moved)
+}
+
+func TestShovelThatDropsMessagesSaysSo(t *testing.T) {
+	for _, mode := range []string{"on-publish", "no-ack"} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("ha.to", roomForOne)
+			setShovel(n, sourceHere+fromFanout+`,"ack-mode":"`+mode+`"`)
+			c.broadcast("1", "2", "3")
+			time.Sleep(time.Minute)
+			awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "(2 so far): the destination's queue is full", 1)
+			c.empties("ha.to", "1")
+			c.broadcast("4")
+			awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 2)
+
+			_, err := c.QueueDelete("ha.to", false, false, false)
+			check(t, err)
+			c.broadcast("5")
+			awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "(3 so far): the destination queue does not exist", 2)
+			c.broadcast("6")
+			awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 3)
+			c.empties("ha.to", "6")
+		})
+	}
+}
+
+func TestShovelIntoAQueueThatIsDownSaysSo(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].do(&state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s", Value: `{` + sourceHere +
+			fromFanout + `,"ack-mode":"on-publish","dest-uri":"amqp://","dest-exchange":"amq.direct","dest-exchange-key":"k"}`})
+		runner := awaitShovel(n)
+		home := without(n, runner)[0]
+		check(t, home.client().declare("to", nil).QueueBind("to", "k", "amq.direct", false, nil))
+		stopAll(home)
+		runner.client().broadcast("1", "2")
+		time.Sleep(time.Minute)
+		awaitStatus(t, runner.shovelStatus, bridge.Blocked, "(2 so far)", 0)
+	})
+}
+
+func TestLinkThatDropsMessagesSaysSo(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("to", roomForOne)
+		check(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
+		check(t, c.QueueBind("to", "", "down", false, nil))
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentUpstream, Name: "up",
+			Value: `{"uri":"amqp://guest:guest@a","exchange":"amq.fanout","ack-mode":"no-ack"}`,
+		})
+		d, err := policy.Parse(`{"federation-upstream":"up"}`, false)
+		check(t, err)
+		n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^down$", ApplyTo: policy.ApplyToAll, Definition: d}})
+		status := func() (s bridge.Status) {
+			for _, s = range n[0].Jobs().Statuses(federation.ExchangeLink) {
+				return s
+			}
+			return s
+		}
+		awaitStatus(t, status, bridge.Running, "", 0)
+		c.broadcast("1", "2", "3")
+		awaitStatus(t, status, bridge.Blocked, "(2 so far)", 1)
+		time.Sleep(10 * time.Minute)
+		awaitStatus(t, status, bridge.Running, "", 1)
+	})
+}
+
+func TestShovelWithoutItsSourceExchangeSaysSo(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client()
+			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			setShovel(n, source+`,"src-exchange":"x"`)
+			check(t, c.ExchangeDelete("x", false, false))
+			awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "no exchange 'x'", 0)
+			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 0)
+		})
+	}
+}

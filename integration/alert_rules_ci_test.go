@@ -32,7 +32,7 @@ func healthyNode(leads bool) scraped {
 	}
 	for name := range strings.FieldsSeq(`paused metadata_stale maintenance queues_down messages_lost_total lossy_promotions_total queues_at_risk
 		queues_on_one_disk queues_not_confirming queues_short_of_copies syncs_running mirror_window_ratio adoption_failing
-		adoption_refusing_clients refusing_clients`) {
+		adoption_refusing_clients refusing_clients last_loss_timestamp_seconds`) {
 		s["warren_"+name] = never
 	}
 	s["rabbitmq_alarms_memory_used_watermark"], s["rabbitmq_alarms_free_disk_space_watermark"] = never, never
@@ -89,6 +89,8 @@ func troubles() map[string][]scraped {
 		"QueueDown":                     one("warren_queues_down", lastHour),
 		"MessagesLost":                  one("warren_lossy_promotions_total", "0+1x54"),
 		"MessagesLost found at a start": all(scraped{"warren_messages_lost_total": always, "rabbitmq_erlang_uptime_seconds": "60x54"}),
+		"MessagesLost before a restart": one("warren_last_loss_timestamp_seconds", "0x53 97000"),
+		"a loss of yesterday":           one("warren_last_loss_timestamp_seconds", always),
 		"QueuesAtRisk":                  one("warren_queues_at_risk", lastHour),
 		"ConfirmsOnOneDisk":             one("warren_queues_on_one_disk", lastHour),
 		"QueuesNotConfirming":           one("warren_queues_not_confirming", lastHour),

@@ -3,10 +3,15 @@
 package integration
 
 import (
+	"bytes"
 	"io"
+	"io/fs"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/integration/cluster"
 )
@@ -77,5 +82,59 @@ func TestIncidentsClaimNothingOfHiddenVirtualHosts(t *testing.T) {
 	c.Kill(3)
 	for user, want := range map[string]string{"on-call": "1 queue went down", "tenant": "Nothing was lost in the virtual hosts that are shown"} {
 		cluster.Eventually(t, hang, user+" is told: "+want, func() bool { return strings.Contains(getAs(t, c, user, "incidents"), want) })
+	}
+}
+
+// The history and the alert still know of a loss when the only node that had heard of it has crashed right afterwards.
+func TestALossOutlivesTheNodeThatFoundIt(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	began := time.Now()
+	const body = "this body will be damaged"
+	httpAPI(t, c, 1, "PUT", "queues/%2F/q", `{"durable":true}`)
+	for _, payload := range []string{body, "this one stays whole"} {
+		httpAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
+			`{"properties":{"delivery_mode":2},"routing_key":"q","payload":"`+payload+`","payload_encoding":"string"}`)
+	}
+	c.StopNode(1)
+	c.Provoked = "is damaged"
+	damageText(t, filepath.Join(c.DataDir(1), "queues"), body)
+	c.StartNode(1)
+	told := func() bool {
+		_, all := httpAPI(t, c, 1, "GET", "events?kind=loss", "")
+		return strings.Contains(all, "queue 'q' lost")
+	}
+	cluster.Eventually(t, hang, "the loss is told and stored", func() bool {
+		httpAPI(t, c, 1, "POST", "queues/%2F/q/get", `{"count":2,"ackmode":"ack_requeue_true","encoding":"auto"}`)
+		_, err := os.Stat(filepath.Join(c.DataDir(1), "history", "losses"))
+		return told() && err == nil
+	})
+	c.Kill(1)
+	c.StartNode(1)
+	cluster.Eventually(t, hang, "the loss is told after the crash", told)
+	if at := sumOfMetric(t, c, 1, "warren_last_loss_timestamp_seconds"); at < float64(began.Unix()) {
+		t.Errorf("the metric has %v as the time of the last loss", at)
+	}
+}
+
+// damageText changes a byte of the text in each file under dir that has it.
+func damageText(t *testing.T, dir, text string) {
+	t.Helper()
+	damaged := 0
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile(path)
+		at := bytes.Index(b, []byte(text))
+		if at < 0 {
+			return err
+		}
+		b[at] ^= 1
+		damaged++
+		return os.WriteFile(path, b, 0o600)
+	})
+	if err != nil || damaged == 0 {
+		t.Fatalf("%d files were damaged: %v", damaged, err)
 	}
 }

@@ -29,6 +29,8 @@ type NodeActivity struct {
 	ConfiguredNodes int `json:"configured_nodes,omitempty"`
 	// LastBackup is when the cluster's last complete backup was finished, in Unix seconds; 0: never.
 	LastBackup int64 `json:"last_backup"`
+	// LastLoss is when the node last lost messages or may have, in Unix seconds; 0: its history has no loss.
+	LastLoss int64 `json:"last_loss,omitempty"`
 }
 
 // EventCount is one of a node's counters.

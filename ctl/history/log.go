@@ -10,6 +10,7 @@ import (
 type Log struct {
 	limit int
 	began int64
+	loss  chan struct{}
 
 	mu      sync.Mutex
 	entries []entry // as they came
@@ -24,7 +25,7 @@ type entry struct {
 
 // New makes a Log for limit events. began tells it from the node's earlier logs.
 func New(limit int, began int64) *Log {
-	return &Log{limit: limit, began: began, known: map[Event]bool{}}
+	return &Log{limit: limit, began: began, loss: make(chan struct{}, 1), known: map[Event]bool{}}
 }
 
 // Add adds the events that the log does not have.
@@ -36,11 +37,36 @@ func (l *Log) Add(events ...Event) {
 			l.known[e.identity()] = true
 			l.added++
 			l.entries = append(l.entries, entry{e, l.added})
+			l.announce(e)
 		}
 	}
 	if len(l.entries) > l.limit+l.limit/4 { // not each time
 		l.trim()
 	}
+}
+
+func (l *Log) announce(e Event) {
+	if e.Kind == Loss {
+		select {
+		case l.loss <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// LossAdded has a value whenever losses were added since the last one was taken.
+func (l *Log) LossAdded() <-chan struct{} { return l.loss }
+
+// LastLoss is when a node last lost messages or may have, in Unix milliseconds; 0: the log has no such event.
+func (l *Log) LastLoss(node string) (at int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.entries {
+		if e := &l.entries[i]; e.Kind == Loss && e.Node == node {
+			at = max(at, e.Time)
+		}
+	}
+	return at
 }
 
 // routine events come by the thousand, and no incident is told by them.

@@ -90,6 +90,8 @@ func (f figures) leads() bool {
 var ofWarren = []metric[figures]{
 	{"warren", "backup_last_success_timestamp_seconds", "When the last complete backup was finished; 0 if there was none",
 		func(f *figures) float64 { return float64(f.LastBackup) }},
+	{"warren", "last_loss_timestamp_seconds", "When the node last lost messages or may have; 0 if its history has no loss",
+		func(f *figures) float64 { return float64(f.LastLoss) }},
 	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},
 	{"warren", "paused", "1 if the node serves no clients, because it has no majority", func(f *figures) float64 { return is(f.cluster.Paused != "") }},
 	{"warren", "maintenance", "1 if the node is out of service, because it is drained",
@@ -163,7 +165,8 @@ var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},
 	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
 	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
-	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors", func(q *info.Queue) float64 { return float64(q.Lost) }},
+	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors; a loss of unknown size counts at least as one",
+		func(q *info.Queue) float64 { return max(float64(q.Lost), is(q.LostMore)) }},
 }
 
 // ofOutages are also sent for queues whose master's node is not running.

@@ -17,6 +17,7 @@ func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, err
 		for c, n := range a.web.tally.Read() {
 			out.Events = append(out.Events, admin.EventCount{Counter: c, Count: n})
 		}
+		out.LastLoss = a.web.past.Events.LastLoss(a.cfg.Node) / 1000
 	}
 	a.n.View(func(s *state.State) {
 		out.ClusterID, out.ClusterName, out.LastBackup = s.ClusterID(), s.ClusterName(), lastBackup(s)

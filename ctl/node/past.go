@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"io/fs"
+	"sync"
 	"time"
 
 	"warren/ctl/past"
@@ -16,6 +17,9 @@ const (
 	// The past is stored every saveInterval, and so much less often that no more than saveRate bytes a second are written.
 	saveInterval = 30 * time.Second
 	saveRate     = 256 << 10
+
+	// lossInterval lies between two writes of the losses, so that a series of them leaves the disk to the messages.
+	lossInterval = 200 * time.Millisecond
 
 	lastSavePatience = 5 * time.Second
 )
@@ -64,11 +68,14 @@ func (a *adapter) storePast() {
 func (a *adapter) saveAtIntervals() {
 	for !a.keepsPast() || !a.openPast() {
 		select {
-		case <-time.After(time.Second):
+		case <-time.After(lossInterval): // a start finds the losses that a damaged disk has caused
 		case <-a.web.ctx.Done():
 			return
 		}
 	}
+	var losses sync.WaitGroup
+	defer losses.Wait()
+	losses.Go(a.saveLosses)
 	for failed := false; a.web.ctx.Err() == nil; {
 		select {
 		case <-time.After(saveInterval + time.Duration(a.web.past.Series.Bytes()/saveRate)*time.Second):
@@ -82,6 +89,25 @@ func (a *adapter) saveAtIntervals() {
 			a.cfg.Log.Warn("could not store charts and events; after a restart they come from the other nodes", "error", err)
 		}
 		failed = err != nil
+	}
+}
+
+// saveLosses stores each loss at once. A node that has just lost messages is likely to end, and no other may know yet.
+func (a *adapter) saveLosses() {
+	for {
+		select {
+		case <-a.web.past.Events.LossAdded():
+		case <-a.web.ctx.Done():
+			return
+		}
+		err := a.web.past.SaveLosses(a.cfg.Machine.Files(), a.cfg.DataDir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			a.cfg.Log.Warn("could not store a loss of messages in the history; the other nodes copy it", "error", err)
+		}
+		select {
+		case <-time.After(lossInterval):
+		case <-a.web.ctx.Done():
+		}
 	}
 }
 

@@ -17,8 +17,14 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// The file is a byte with its format, the content in msgpack, and the CRC-32 of both.
+// A file is a byte with its format, the content in msgpack, and the CRC-32 of both.
 const format = 1
+
+// The losses are in both files. Their own is small, and so can be written as soon as one happens.
+const (
+	wholeFile  = "past"
+	lossesFile = "losses"
+)
 
 type content struct {
 	Events []history.Event `msgpack:"events"`
@@ -33,14 +39,23 @@ type storedPart struct {
 // ErrUnreadable says that the file is damaged, or of a later version. Nothing but the past is lost with it.
 var ErrUnreadable = errors.New("the file is damaged, or has a format that this version does not know")
 
-func fileIn(dataDir string) string { return filepath.Join(dataDir, datadir.History, "past") }
+func fileIn(dataDir, name string) string { return filepath.Join(dataDir, datadir.History, name) }
 
-// Open adds what Save has stored in a data directory, and prepares that for Save.
+// Open adds what Save and SaveLosses have stored in a data directory, and prepares that for them.
 func (p *Past) Open(files vfs.FS, dataDir string) error {
-	path := fileIn(dataDir)
-	if err := files.MkdirAll(filepath.Dir(path)); err != nil {
+	if err := files.MkdirAll(filepath.Join(dataDir, datadir.History)); err != nil {
 		return fmt.Errorf("create the directory of the history: %w", err)
 	}
+	whole, losses := p.read(files, fileIn(dataDir, wholeFile)), p.read(files, fileIn(dataDir, lossesFile))
+	for _, err := range []error{whole, losses} {
+		if err != nil && !errors.Is(err, ErrUnreadable) { // another attempt may succeed
+			return err
+		}
+	}
+	return errors.Join(whole, losses)
+}
+
+func (p *Past) read(files vfs.FS, path string) error {
 	b, err := vfs.ReadFile(files, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -80,13 +95,23 @@ func (p *Past) Save(files vfs.FS, dataDir string) error {
 			c.Parts = append(c.Parts, storedPart{o, news})
 		}
 	}
+	return c.write(files, fileIn(dataDir, wholeFile))
+}
+
+// SaveLosses stores the events that tell of lost messages. It fails as Save does.
+func (p *Past) SaveLosses(files vfs.FS, dataDir string) error {
+	losses := p.Events.Read(history.Query{Kinds: []history.Kind{history.Loss}, Everywhere: true, Limit: MostEvents})
+	return content{Events: losses}.write(files, fileIn(dataDir, lossesFile))
+}
+
+func (c content) write(files vfs.FS, path string) error {
 	encoded, err := msgpack.Marshal(c)
 	if err != nil {
 		return fmt.Errorf("encode the history: %w", err)
 	}
 	b := append([]byte{format}, encoded...)
 	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
-	if err := vfs.ReplaceFile(files, fileIn(dataDir), b); err != nil {
+	if err := vfs.ReplaceFile(files, path, b); err != nil {
 		return fmt.Errorf("store the history: %w", err)
 	}
 	return nil

@@ -38,7 +38,7 @@ func BenchmarkManyQueues(b *testing.B) {
 		b.ReportMetric((liveHeap()-before)/mib, "heap-MiB")
 		files := vfs.NewMem()
 		err := errors.Join(p.Open(files, "/data"), p.Save(files, "/data"))
-		stored, failure := vfs.ReadFile(files, fileIn("/data"))
+		stored, failure := vfs.ReadFile(files, fileIn("/data", wholeFile))
 		if err = errors.Join(err, failure); err != nil {
 			b.Fatal(err)
 		}

@@ -49,7 +49,7 @@ func TestADamagedFileIsNotUsed(t *testing.T) {
 	if err := errors.Join(p.Open(files, "/data"), p.Save(files, "/data")); err != nil {
 		t.Fatal(err)
 	}
-	whole, err := vfs.ReadFile(files, fileIn("/data"))
+	whole, err := vfs.ReadFile(files, fileIn("/data", wholeFile))
 	if err != nil {
 		t.Fatal(err)
 	}

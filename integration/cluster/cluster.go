@@ -75,9 +75,11 @@ type Cluster struct {
 	Dir    string
 	Offset int
 	Nodes  int
-	bin    string
-	t      testing.TB
-	apart  *Namespaces // nil: all nodes are on the loopback interface
+	// Provoked is a text of the alarms below that the test causes on purpose.
+	Provoked string
+	bin      string
+	t        testing.TB
+	apart    *Namespaces // nil: all nodes are on the loopback interface
 }
 
 // Start starts n nodes and stops them when the test ends; a failed test prints the end of each node's log.
@@ -225,7 +227,7 @@ func (c *Cluster) end() {
 	for i := 1; i <= c.Nodes; i++ {
 		log := c.Log(i)
 		for _, a := range alarms {
-			if at := strings.Index(log, a); at >= 0 {
+			if at := strings.Index(log, a); at >= 0 && a != c.Provoked {
 				c.t.Errorf("log of %s has %q:\n%s", c.Name(i), a, log[max(0, at-200):min(len(log), at+4000)])
 			}
 		}

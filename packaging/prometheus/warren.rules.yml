@@ -119,6 +119,7 @@ groups:
         expr: >-
           increase(warren_messages_lost_total[1h]) > 0 or increase(warren_lossy_promotions_total[1h]) > 0
           or warren_messages_lost_total > 0 and rabbitmq_erlang_uptime_seconds < 3600
+          or time() - (warren_last_loss_timestamp_seconds > 0) < 3600
         labels: {severity: critical}
         annotations:
           summary: Messages were lost on {{ $labels.instance }}, or may be, with a disk or when a mirror that was not synchronised became master

@@ -68,6 +68,9 @@ type Config struct {
 	// Forward carries a request to the HandleForward of another node and brings back its answer.
 	Forward func(ctx context.Context, node string, req []byte) ([]byte, error)
 	Prober  Prober
+	// StandPause is how long each further voter leaves the one before it to win the election after a leader that died. If that one
+	// needs longer to store its vote, the votes may split, and the next election waits for the timeout.
+	StandPause time.Duration
 	// OpenDisk opens what Dir holds. Default: OpenFiles.
 	OpenDisk func(dir string, log hclog.Logger) (Disk, error)
 	// Stalled is for how long the node's other files have not been written, though they should: a node that cannot write its messages does
@@ -208,6 +211,7 @@ func (c Config) withDefaults() Config {
 	}
 	def(&c.HeartbeatTimeout, 700*time.Millisecond)
 	def(&c.LeaderLease, min(500*time.Millisecond, c.HeartbeatTimeout))
+	def(&c.StandPause, 150*time.Millisecond)
 	def(&c.ProbeTimeout, 3*time.Second)
 	def(&c.SnapshotInterval, 30*time.Second)
 	def(&c.CompareEvery, 10*time.Minute)
@@ -369,9 +373,6 @@ func (s *Store) configured() bool {
 	return err == nil && len(ms) > 0
 }
 
-// standPause is how long each further voter leaves the one before it to win the election after a leader that died.
-const standPause = 150 * time.Millisecond
-
 // ElectNow starts an election at once if this node is the voter next by name after the leader that is known to be dead
 // (metadata.md, Failure detection), and says whether it did. The others stand one after the other if they have heard of no new
 // leader: the first cannot win if it lacks an entry that another has. The caller must be sure that the leader's process is gone;
@@ -389,7 +390,7 @@ func (s *Store) ElectNow(dead string) bool {
 		}
 	}
 	if rank > 0 {
-		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*standPause) })
+		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*s.cfg.StandPause) })
 		return false
 	}
 	s.log.Info("metadata leader is dead or silent; starting an election", "dead", dead)

@@ -231,7 +231,9 @@ func TestElectNow(t *testing.T) {
 // TestElectNowBehind: the voter next by name lacks an entry that the other one has; that one does not wait for its timeout.
 func TestElectNowBehind(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
-	c.tune = func(cfg *Config) { cfg.HeartbeatTimeout, cfg.LeaderLease = 3*time.Second, 2*time.Second }
+	c.tune = func(cfg *Config) {
+		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.StandPause = 4*time.Second, 2*time.Second, time.Second
+	}
 	c.start("a", "b", "c")
 	c.propose("a", vhost(0))
 	leader := c.leader()
@@ -241,14 +243,15 @@ func TestElectNowBehind(t *testing.T) {
 	c.kill(leader)
 	c.nodes[next].stream.cutOff(false)
 	began := time.Now()
-	for _, n := range c.nodes {
-		if n.store != nil {
+	for name, n := range c.nodes { // before the request for a vote makes the other one forget its leader
+		if n.store != nil && name != next {
 			n.store.ElectNow(leader)
 		}
 	}
+	c.at(next).ElectNow(leader)
 	other := c.leader()
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("took %v, the timeout is 3 s or more", took)
+	if took := time.Since(began); took > 3*time.Second {
+		t.Errorf("took %v, the timeout is 4 s or more", took)
 	}
 	if other == next {
 		t.Errorf("%s leads, which lacks an entry", next)

@@ -31,6 +31,7 @@ func TestLogTellsTheStory(t *testing.T) {
 			t.Errorf("an ordinary first start logs %s", line)
 		}
 	}
+	c.Signal(3, syscall.SIGHUP) // it is ignored: the node serves, and later stops in good order
 	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	declareQueue(t, c, 3, "orders")
 	declareQueue(t, c, 3, "single")

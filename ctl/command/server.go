@@ -53,6 +53,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		return err
 	}
 	signal.Ignore(syscall.SIGPIPE) // else the node would end with the reader of its log
+	signal.Ignore(syscall.SIGHUP)  // as RabbitMQ does: a closed terminal, or a script that rotates logs, must not end the node
 	if err := openLog(&s, cc.String("log-format"), env); err != nil {
 		return err
 	}

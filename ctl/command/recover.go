@@ -66,10 +66,17 @@ func recoveryLosses(r *launch.Recovery, deleted string) string {
 	for _, q := range r.Queues {
 		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: it has no copy on this node\n", q[1], q[0], deleted)
 	}
+	down := map[[2]string]bool{}
+	for _, q := range r.Down {
+		down[q] = true
+	}
 	for _, q := range r.Incomplete {
+		then := "It goes on with the messages that it has"
+		if down[q] {
+			then = "It is down until you promote it"
+		}
 		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' may lack confirmed messages: its copy here was not synchronised, "+
-			"or its master was promoted without being synchronised. "+
-			"A quorum queue, a stream, or a queue under ha-promote-on-failure when-synced is down until you promote it\n", q[1], q[0])
+			"or its master was promoted without being synchronised. %s\n", q[1], q[0], then)
 	}
 	fmt.Fprintf(&b, "Queues: %d without a copy here, %d with an incomplete copy, %d with a synchronised copy. "+
 		"What the lost nodes did after this node last heard from them is lost, too.\n", len(r.Queues), len(r.Incomplete), r.Complete)

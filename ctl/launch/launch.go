@@ -58,6 +58,8 @@ type Recovery struct {
 	// Incomplete are those whose copy on this node was not synchronised, and Complete counts the others; set by Run.
 	Incomplete [][2]string
 	Complete   int
+	// Down are those of Incomplete that wait for an operator to promote them; set by Run.
+	Down [][2]string
 }
 
 // Run runs a node until ctx ends, then stops it in good order and returns nil. An error says why the node could not start, or

@@ -42,6 +42,7 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 		return all
 	}
 	request.Gone, request.Queues, request.Incomplete, request.Complete = r.Gone, names(r.Queues), names(r.Incomplete), r.Complete
+	request.Down = names(r.Down)
 	return err
 }
 

@@ -73,3 +73,36 @@ func (r *Rehearsal) Queue(id uint64) *Queue {
 func (q *Queue) NewHome(nodes []placement.Node) (node string, ok bool) {
 	return placement.StandIn(q.copies(), nodes)
 }
+
+// Recover makes a node a cluster of its own: all nodes end together, it starts again, and the others are forgotten.
+// hasCopies is false if it has another disk than the one that the records speak of.
+func (r *Rehearsal) Recover(self string, hasCopies bool) {
+	s := r.s
+	var names []string
+	for _, n := range s.nodes.all() {
+		names = append(names, n.Name)
+	}
+	r.Close(ReasonFailure, names...)
+	n, known := s.nodes.get(self)
+	if !known {
+		return
+	}
+	up := &NodeUp{Node: self, Incarnation: n.Incarnation + 1, Before: n.Incarnation, Witness: n.Witness}
+	up.Versions.Features = s.features
+	s.nodeUp(r.nextIndex(), up)
+	for _, was := range s.queues.all() {
+		if !hasCopies {
+			q := was.clone()
+			q.forgetVoucher(self)
+			q.Reserve = nil
+			s.reviveUnvouched(r.nextIndex(), q)
+			s.putQueue(q)
+		}
+	}
+	for _, name := range names {
+		r.Forget(name) // it is refused for the node that is up
+	}
+	for _, q := range s.queues.all() {
+		s.recoverQueue(r.nextIndex(), &RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: self, Incarnation: up.Incarnation})
+	}
+}

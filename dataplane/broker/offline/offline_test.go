@@ -283,13 +283,7 @@ func TestCopiesThatAreNotComplete(t *testing.T) {
 	for wasUp, want := range map[bool]string{true: "[transient] [behind] 1", false: "[transient] [behind whole] 0"} {
 		var r Recovered
 		m.View(func(s *state.State) { r.sortQueues(s, brokertest.Self, wasUp) })
-		names := func(queues []*state.Queue) (all []string) {
-			for _, q := range queues {
-				all = append(all, q.Name)
-			}
-			return slices.Sorted(slices.Values(all))
-		}
-		if got := fmt.Sprint(names(r.Queues), names(r.Incomplete), r.Complete); got != want {
+		if got := fmt.Sprint(namesOf(r.Queues), namesOf(r.Incomplete), r.Complete); got != want {
 			t.Errorf("up before: %v; deleted, incomplete and complete are %s, want %s", wasUp, got, want)
 		}
 	}
@@ -383,4 +377,34 @@ func TestRecoverOnAFailingDisk(t *testing.T) {
 	if _, err := Recover(t.Context(), cfg, []string{"b"}); !errors.As(err, &refused) {
 		t.Errorf("a third, after success: %v", err)
 	}
+}
+
+// A quorum queue confirms nothing once its majority has left, so the member whose stop ended that has all messages.
+func TestPreviewSaysWhichQueuesStayDown(t *testing.T) {
+	self := brokertest.Self
+	for first, want := range map[string]string{"c": "[classic] [] 1", self: "[classic quorum] [quorum] 0"} {
+		m := brokertest.NewMetadata(t, "b", "c")
+		m.SetPolicy("^classic", `{"ha-mode":"all"}`)
+		m.Declare("classic", "b", "c", self)
+		typed := []state.Argument{{Key: state.ArgQueueType, Type: "longstr", Text: "quorum"}}
+		id := m.Must(&state.DeclareQueue{Vhost: "/", Name: "quorum", Durable: true, Node: "b", Compared: typed}).Queue
+		m.Mirror(id, "c")
+		m.Mirror(id, self)
+		second := map[string]string{"c": self, self: "c"}[first]
+		for _, node := range []string{first, second} {
+			m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: node, Incarnation: 1, Reason: state.ReasonShutdown}}})
+		}
+		var r Recovered
+		m.View(func(s *state.State) { r.sortQueues(s, self, true) })
+		if got := fmt.Sprint(namesOf(r.Incomplete), namesOf(r.Down), r.Complete); got != want {
+			t.Errorf("%s stopped first; incomplete, down and complete are %s, want %s", first, got, want)
+		}
+	}
+}
+
+func namesOf(queues []*state.Queue) (all []string) {
+	for _, q := range queues {
+		all = append(all, q.Name)
+	}
+	return slices.Sorted(slices.Values(all))
 }

@@ -34,7 +34,9 @@ type Recovered struct {
 	Queues []*state.Queue // whose only copies they had, or transient: they are deleted when the node starts
 	// Incomplete are the queues whose copy here may lack confirmed messages.
 	Incomplete []*state.Queue
-	Complete   int // queues whose copy here was synchronised, as far as this node has heard
+	// Down are those of them that wait for an operator to promote that copy.
+	Down     []*state.Queue
+	Complete int // queues whose copy here was synchronised, as far as this node has heard
 }
 
 // Recover makes a node that does not run a cluster of its own, after the nodes named lost have gone for good with their disks. The
@@ -96,14 +98,20 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 // sortQueues finds what becomes of each queue when only the node self is left. Exclusive ones end with their clients anyway.
 // wasUp says whether the node has been up on this disk; if not, the metadata speak of the copies on its last one.
 func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
+	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
+	rehearsal.Recover(self, wasUp)
 	for _, q := range s.Queues() {
+		after := rehearsal.Queue(q.ID)
 		switch m, member := q.Member(self); {
 		case q.Exclusive:
-		case !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
+		case after == nil || !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
 			r.Queues = append(r.Queues, q)
 		case !q.Durable: // its copy ended with the node's process
 			r.Queues = append(r.Queues, q)
-		case wasUp && HoldsConfirmed(q, self):
+		case after.Status != state.QueueRunning:
+			r.Incomplete = append(r.Incomplete, q)
+			r.Down = append(r.Down, q)
+		case wasUp && !PromotedWithLoss(q) && !PromotedWithLoss(after):
 			r.Complete++
 		default:
 			r.Incomplete = append(r.Incomplete, q)

@@ -56,6 +56,10 @@ const (
 
 	// ShovelsOfNode lists the shovels that this node runs.
 	ShovelsOfNode List[None, info.Shovel] = "shovels_of_node"
+	// DefinedShovels and DefinedLinks list those of the cluster as this node's metadata have them. Each has StateUnknown and
+	// the node that is to run it, and stands in for that node's own answer.
+	DefinedShovels List[None, info.Shovel]         = "defined_shovels"
+	DefinedLinks   List[None, info.FederationLink] = "defined_federation_links"
 	// LinksOfNode lists the federation links that this node runs. RestartLink has one begin anew, by its ID. Error: CodeNotFound.
 	LinksOfNode List[None, info.FederationLink] = "federation_links_of_node"
 	RestartLink Action[Named]                   = "restart_federation_link"

@@ -13,6 +13,7 @@ const Freshness Query[None, Knowledge] = "freshness"
 const StatusUnreachable = "unreachable"
 
 // StateUnknown is the state of a queue whose master is unreachable, and of each that ran when the node asked lost its majority.
+// A shovel or federation link has it when no node reports on it.
 const StateUnknown = "unknown"
 
 // Knowledge is how far what a node says about its cluster can be trusted. The zero value is current and complete.

@@ -8,8 +8,9 @@ import (
 	"warren/dataplane/info"
 )
 
-// ofAllNodes asks every node that runs, in their order. One that does not answer is left out: its shovels have moved, or move now.
-func ofAllNodes[T any](r *request, ask admin.List[admin.None, T]) (all []T, err error) {
+// ofAllNodes asks every node that runs, in their order. What is defined for a node that does not answer is listed as
+// unknown, unless another node has it by now. identify returns the node of a shovel or link, and what names it.
+func ofAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], identify func(T) (string, [2]string)) (all []T, err error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
@@ -20,6 +21,21 @@ func ofAllNodes[T any](r *request, ask admin.List[admin.None, T]) (all []T, err 
 	for _, n := range cluster.Nodes {
 		all = append(all, answers[n.Name]...)
 	}
+	listed := map[[2]string]bool{}
+	for _, one := range all {
+		_, name := identify(one)
+		listed[name] = true
+	}
+	expected, err := defined.All(r.Context(), r.node(), admin.None{})
+	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return nil, err
+	}
+	for _, one := range expected {
+		node, name := identify(one)
+		if _, answered := answers[node]; !answered && !listed[name] {
+			all = append(all, one)
+		}
+	}
 	return all, nil
 }
 
@@ -27,7 +43,9 @@ func (r *request) shovels() ([]info.Shovel, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	all, err := ofAllNodes(r, admin.ShovelsOfNode)
+	all, err := ofAllNodes(r, admin.ShovelsOfNode, admin.DefinedShovels, func(s info.Shovel) (string, [2]string) {
+		return s.Node, [2]string{s.VHost, s.Name}
+	})
 	vhost, one := r.path["vhost"]
 	return slices.DeleteFunc(all, func(s info.Shovel) bool { return one && s.VHost != vhost || !r.sees(s.VHost) }), err
 }
@@ -62,7 +80,9 @@ func (r *request) links() ([]info.FederationLink, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	all, err := ofAllNodes(r, admin.LinksOfNode)
+	all, err := ofAllNodes(r, admin.LinksOfNode, admin.DefinedLinks, func(l info.FederationLink) (string, [2]string) {
+		return l.Node, [2]string{l.VHost, l.ID}
+	})
 	vhost, one := r.path["vhost"]
 	return slices.DeleteFunc(all, func(l info.FederationLink) bool { return one && l.VHost != vhost || !r.sees(l.VHost) }), err
 }
@@ -103,7 +123,7 @@ func (r *request) restartLink() (any, error) {
 		return nil, err
 	}
 	for _, l := range all {
-		if l.ID == r.path["id"] {
+		if l.ID == r.path["id"] && l.Status != admin.StateUnknown {
 			return done, admin.RestartLink.Do(r.Context(), r.api.peer(l.Node), admin.Named{Name: l.ID})
 		}
 	}

@@ -46,8 +46,10 @@ func (a *adapter) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 	})
 	events, err := a.history(ctx, everything)
 	b.addJSON("history.json", events, err)
-	b.addJSON("shovels.json", a.shovels(), nil)
-	b.addJSON("federation_links.json", a.federationLinks(), nil)
+	shovels, ofShovels := a.shovelsOfNode(ctx, admin.None{})
+	b.addJSON("shovels.json", shovels, ofShovels)
+	links, ofLinks := a.linksOfNode(ctx, admin.None{})
+	b.addJSON("federation_links.json", links, ofLinks)
 	b.addProcess(ctx, a.process)
 	return b.files, nil
 }

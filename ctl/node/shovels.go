@@ -15,9 +15,9 @@ import (
 
 func (a *adapter) jobHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ShovelsOfNode.From(func(context.Context, admin.None) ([]info.Shovel, error) { return a.shovels(), nil }),
+		admin.ShovelsOfNode.From(a.shovelsOfNode), admin.DefinedShovels.From(a.definedShovels),
 		admin.RestartJob.By(a.restartJob), admin.RestartLink.By(a.restartLink),
-		admin.LinksOfNode.From(a.linksWithChannels),
+		admin.LinksOfNode.From(a.linksOfNode), admin.DefinedLinks.From(a.definedLinks),
 	}
 }
 

@@ -37,8 +37,8 @@ type Config struct {
 	RabbitNames bool
 }
 
-// key names a link's job.
-func (l Link) key() bridge.Key {
+// Key names a link's job.
+func (l Link) Key() bridge.Key {
 	kind := QueueLink
 	if l.Kind == state.KindExchange {
 		kind = ExchangeLink
@@ -64,7 +64,7 @@ func (l Link) Source() string {
 
 // Job runs a link until it is not wanted any more.
 func (c Config) Job(l Link) bridge.Job {
-	j := bridge.Job{Key: l.key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
+	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
 	var site *bridge.Site
 	if l.Kind == state.KindExchange {
 		j = j.After(l.Record, c.Doubt, c.Note)

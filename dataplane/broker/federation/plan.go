@@ -16,13 +16,25 @@ type Link struct {
 	Version string
 	// Record is the upstream's parameter. Its runner runs the links of exchanges.
 	Record *state.Parameter
+	// Runner is the node that is to run the link; "" if there is none.
+	Runner string
 }
 
 // Plan returns the links that a node's incarnation runs: of queues whose master it is, and of exchanges where it runs the upstream. Faults
 // name upstreams that are not there or cannot be read.
 func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
+	return plan(s, func(runner state.Place) bool { return runner == self })
+}
+
+// Defined returns the links of the whole cluster, also those that no node can run.
+func Defined(s *state.State) []Link {
+	links, _ := plan(s, func(state.Place) bool { return true }) // the nodes that are to run them log the faults
+	return links
+}
+
+func plan(s *state.State, counts func(runner state.Place) bool) (links []Link, faults []error) {
 	for _, v := range s.Vhosts() {
-		p := newPlanner(s, v.Name, func(runner state.Place) bool { return runner == self })
+		p := newPlanner(s, v.Name, counts)
 		if len(p.upstreams) == 0 {
 			continue
 		}
@@ -30,8 +42,12 @@ func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
 			if state.IsBuffer(q.Name) { // the other site may have one of this name, for a shovel or link of its own
 				continue
 			}
-			if m, ok := q.MasterMember(); ok && !q.Exclusive && m.Node == self.Node && m.Incarnation == self.Incarnation {
-				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name}, q.Effective)
+			var runner state.Place
+			if m, ok := q.MasterMember(); ok {
+				runner = state.Place{Node: m.Node, Incarnation: m.Incarnation}
+			}
+			if !q.Exclusive && counts(runner) {
+				p.add(Link{Kind: state.KindQueue, VHost: v.Name, Name: q.Name, Runner: runner.Node}, q.Effective)
 			}
 		}
 		for _, x := range s.Exchanges(v.Name) {
@@ -90,6 +106,9 @@ func (p *planner) add(l Link, d policy.Definition) {
 			one := l
 			one.Upstream, one.Version = up, u.Value+m.Value
 			one.Record = u
+			if l.Kind == state.KindExchange {
+				one.Runner = u.Runner.Node
+			}
 			if u.Site != "" { // messages that return are recognised by the cluster's present name
 				one.Version += p.state.ClusterName()
 			}

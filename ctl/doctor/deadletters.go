@@ -17,6 +17,10 @@ func (e *examination) deadLetters() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
 		before, now := e.Earlier[q.ID], e.Figures[q.ID]
+		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // also while letters for other targets pass
+			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))
+			continue
+		}
 		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // the latter: a new master
 			continue
 		}
@@ -26,7 +30,23 @@ func (e *examination) deadLetters() {
 	}
 	e.addAbout(stuck, "queue cannot pass its dead letters on", "queues cannot pass their dead letters on", admin.Finding{
 		Kind: "dead_letters_stuck", Severity: admin.SeverityWarning,
-		Cause: "With at-least-once dead-lettering they wait for a target, and count towards the length limit at which publishes are refused.",
-		Cure:  "Declare the dead letter exchange and bind a queue to it, or make room in that queue.",
+		Cause: "They wait for a target that is missing, full or down. With at-least-once dead-lettering they count towards " +
+			"the length limit at which publishes are refused.",
+		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
 	}, e.explain)
+}
+
+// delayedMessages finds the messages of x-delayed-message exchanges that are due, and that a queue does not take.
+func (e *examination) delayedMessages() {
+	var stuck subjects
+	for _, q := range e.Outlook.Queues {
+		if exchange, delayed := q.HoldsFor(); delayed && e.Figures[q.ID].StalledLetters > 0 {
+			stuck.add(q.Vhost, exchange, fmt.Sprintf("%d overdue messages", e.Figures[q.ID].StalledLetters))
+		}
+	}
+	e.addAbout(stuck, "exchange cannot pass its delayed messages on", "exchanges cannot pass their delayed messages on", admin.Finding{
+		Kind: "delayed_messages_stuck", Severity: admin.SeverityWarning,
+		Cause: "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait, and are not lost.",
+		Cure:  "Make room in that queue, or bring it back. The bindings of the exchange name it.",
+	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }

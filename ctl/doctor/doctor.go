@@ -28,6 +28,8 @@ type Facts struct {
 	Empty []string
 	// Apart are the members that run, but in another cluster.
 	Apart []string
+	// Unlinked are the other members that run and are not heard, each with the failure of the handshake, if it fails.
+	Unlinked map[string]error
 	// Reports are those of the nodes that have answered.
 	Reports map[string]Report
 	// Figures are those of the queues whose masters have answered, by ID.
@@ -73,7 +75,7 @@ var Kinds = []string{
 	"clients_refused", "login_service", "adoption_refusing", "vhost_full", "queue_limit", "majority_endangered",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
-	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "restore_unfinished",
+	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
@@ -94,6 +96,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.queueLimit()
 	e.queues()
 	e.deadLetters()
+	e.delayedMessages()
 	if !f.Limited {
 		e.policies()
 		e.shovels()

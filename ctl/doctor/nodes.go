@@ -96,11 +96,15 @@ func (e *examination) lostMajority() {
 			recover += " --lost " + why.Quote(node)
 		}
 	}
+	unlinked := e.nodesThat(func(n info.Node) bool { return n.Voter && e.Unlinked[n.Name] != nil })
 	emptied := e.nodesThat(func(n info.Node) bool { return n.Voter && slices.Contains(e.Empty, n.Name) })
 	switch {
 	case len(emptied) > 0 && e.Votes.Voters-len(emptied) < e.Votes.Needed():
 		f.Cause += strings.Join(emptied, " and ") + " run with empty disks, which have no votes. "
 		f.Cure, f.Command = "If their disks are lost for good, stop this node and see what a recovery would cost.", recover
+	case !e.Votes.Majority() && len(unlinked) > 0:
+		f.Cause += "The handshake with " + strings.Join(unlinked, " and ") + " fails. "
+		f.Cure, f.Command = cureOfHandshakes+" Start the nodes that do not run.", "warren check-config"
 	case e.Cluster.Waiting != "":
 		f.Cause, f.Cure, f.Command = "It waits because "+e.Cluster.Waiting+". ", "Do what the cause names. "+askOthers, e.ctl("cluster_status")
 	case len(e.Empty) > 0 && (e.Votes.Majority() || len(missing) == 0):
@@ -175,6 +179,8 @@ func (e *examination) nodes() {
 				Cure:    "Its own doctor says how it rejoins. To keep it apart: " + e.ctl("forget_cluster_node", n.Name),
 				Command: "warren doctor -n " + why.Quote(n.Name),
 			})
+		case !answers && e.Unlinked[n.Name] != nil:
+			e.unlinked(n.Name)
 		case !answers:
 			e.absent(n)
 		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
@@ -227,6 +233,22 @@ func (e *examination) starting(n info.Node, status admin.NodeStatus) {
 	})
 }
 
+const cureOfHandshakes = "Give all nodes the same cookie, and certificates that the others trust and that name their addresses."
+
+// unlinked reports a node that runs, and with which the handshake fails.
+func (e *examination) unlinked(node string) {
+	f := admin.Finding{
+		Kind: "node_down", Severity: admin.SeverityCritical, Node: node, Summary: node + " runs, but no link to it can be made",
+		Cause:   "The handshake between " + e.Cluster.Node + " and it fails.",
+		Cure:    cureOfHandshakes + " Run the command on the hosts of both, and restart the node whose files you change.",
+		Command: "warren check-config",
+	}
+	if !e.Limited { // the error has addresses
+		f.Cause += " The error is: " + reasonOf(e.Unlinked[node].Error()) + "."
+	}
+	e.add(f)
+}
+
 func (e *examination) absent(n info.Node) {
 	silence := "It has not answered for at least " + admin.Span(e.Quiet[n.Name]) + "."
 	f := admin.Finding{
@@ -243,6 +265,11 @@ func (e *examination) absent(n info.Node) {
 	case "stopped":
 		f.Severity, f.Summary, f.Cause = admin.SeverityWarning, n.Name+" is stopped", "It was stopped in good order. "+silence
 		f.Cure = "Start it on its host; after stop_app, run start_app."
+		if _, runs := e.Unlinked[n.Name]; runs {
+			f.Summary, f.Cause = n.Name+" runs, but has not rejoined", "It was stopped in good order, and has been started again. "+silence
+			f.Cure = "If this lasts, its log says why. It may refuse the certificates of the other nodes, or not reach them."
+			f.Command = Command("rabbitmq-diagnostics", n.Name, "log_tail")
+		}
 	case "running", "draining":
 		f.Severity, f.Cause = admin.SeverityWarning, "It sends heartbeats, but did not answer in time. Its alarms, shovels and links are unknown."
 		f.Cure, f.Command = "Look at its load and its log.", Command("rabbitmq-diagnostics", n.Name, "log_tail")

@@ -50,10 +50,10 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	f.Reports = a.reports(ctx, cluster.Nodes)
-	empty, apart := a.n.UnheardMembers(ctx)
-	f.Apart = apart
+	unheard := a.n.UnheardMembers(ctx)
+	f.Apart, f.Unlinked = unheard.Apart, unheard.Unlinked
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
-		f.Empty = empty
+		f.Empty = unheard.Empty
 	}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
@@ -173,6 +173,9 @@ func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error
 	}
 	if r.Links, err = admin.LinksOfNode.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 		return r, err
+	}
+	if r.Status.State == "paused" { // its pause is the finding, and other nodes may run them by now
+		r.Shovels, r.Links = nil, nil
 	}
 	if r.Lists, err = admin.RevocationLists.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 		return r, err

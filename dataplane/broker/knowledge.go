@@ -81,13 +81,22 @@ func (n *Node) Votes() forecast.Votes {
 	return votes
 }
 
-// UnheardMembers are the members that this node does not hear although they run: those that say that they have no metadata,
-// and those that have formed another cluster.
-func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
+// Unheard are the members that a node does not hear although they run.
+type Unheard struct {
+	Empty []string // they say that they have no metadata
+	Apart []string // they have formed another cluster
+	// Unlinked are the others, each with the failure of the handshake; nil if it answers a question.
+	Unlinked map[string]error
+}
+
+// UnheardMembers asks the members that this node does not hear.
+func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 	members, err := n.Members()
 	if err != nil {
-		return nil, nil
+		return found
 	}
+	found.Unlinked = map[string]error{}
+	failures := make([]error, len(members))
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	answers := make([]*raftstore.Answer, len(members))
@@ -97,7 +106,8 @@ func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
 			continue
 		}
 		asking.Go(func() {
-			if answer, err := n.members.Standing(ctx, m.Peer); err == nil {
+			answer, err := n.members.Standing(ctx, m.Peer)
+			if failures[i] = err; err == nil {
 				answers[i] = &answer
 			}
 		})
@@ -106,14 +116,18 @@ func (n *Node) UnheardMembers(ctx context.Context) (empty, apart []string) {
 	own := n.meta.Answer().Cluster
 	for i, m := range members {
 		switch answer := answers[i]; {
+		case link.Disagrees(failures[i]):
+			found.Unlinked[m.Name] = failures[i]
 		case answer == nil:
 		case answer.Standing == raftstore.Empty || answer.Standing == raftstore.Orphaned:
-			empty = append(empty, m.Name)
+			found.Empty = append(found.Empty, m.Name)
 		case own != "" && answer.Cluster != "" && answer.Cluster != own:
-			apart = append(apart, m.Name)
+			found.Apart = append(found.Apart, m.Name)
+		default:
+			found.Unlinked[m.Name] = nil
 		}
 	}
-	return empty, apart
+	return found
 }
 
 // TryLinks opens and closes a connection to each member that this node hears, and returns the errors by node. A link

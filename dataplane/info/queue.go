@@ -86,6 +86,8 @@ type Figures struct {
 
 	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
 	MessagesDLX uint64 `json:"messages_dlx"`
+	// StalledLetters are those of them whose targets have taken none for a second.
+	StalledLetters uint64 `json:"-" msgpack:"stalled_letters,omitempty"`
 	// PublishesWaiting have reached the master and are not stored yet: they wait for a majority, the ring or room on the disk.
 	PublishesWaiting uint64 `json:"publishes_waiting"`
 

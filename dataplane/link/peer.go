@@ -228,8 +228,7 @@ func (p *peer) note(err error, addr string) {
 	}
 	level := slog.LevelInfo
 	var refused *RefusedError
-	if errors.Is(err, ErrCookie) || errors.Is(err, ErrUnencrypted) ||
-		errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale {
+	if Disagrees(err) || errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale {
 		level = slog.LevelWarn
 	}
 	p.t.log.Log(p.t.ctx, level, "cannot link", "peer", p.node, "addr", addr, "error", err)

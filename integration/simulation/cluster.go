@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,7 @@ type Node struct {
 	run  *run // nil: the process was stopped or killed
 
 	features []string // the feature flags of the version that is installed; nil: all
+	cookie   string   // if it is not that of the cluster
 }
 
 // run is a process of a node.
@@ -166,7 +168,8 @@ func (n *Node) Start() {
 	tail := logtail.New(voice{r.p, n.c.log})
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
-		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cookie), Version: "simulation", Machine: r.p, Features: n.features,
+		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cmp.Or(n.cookie, cookie)), Version: "simulation",
+		Machine: r.p, Features: n.features,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {

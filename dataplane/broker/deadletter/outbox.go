@@ -188,6 +188,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	}
 	o.keepIfLost(l)
 	if ln := o.lines[target]; ln != nil {
+		ln.movedAt = o.intervals
 		if ln.window > 0 {
 			ln.window, ln.pause = min(ln.window+1, lineCount), 1
 		}

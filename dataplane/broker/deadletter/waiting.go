@@ -21,6 +21,7 @@ const RetryInterval = 200 * time.Millisecond
 const (
 	maxPause      = 5       // intervals between two probes
 	silentAfter   = 5       // intervals without an answer after which a target gets a line
+	stalledAfter  = 5       // intervals in which a target has taken no letter of its line, after which they count as stalled
 	lineCount     = 256     // letters of one line that may be under way
 	lineBytes     = 4 << 20 // their bodies
 	rerouteCount  = 256     // letters without a target that one round tries to route
@@ -38,7 +39,9 @@ type line struct {
 	window   int   // how many may be under way; 0 until the next probe
 	pause    int   // intervals from one probe to the next
 	probeAt  uint64
-	smallest int64 // body
+	movedAt  uint64 // the interval in which the line was opened, or the target last took a letter
+	logged   bool   // that it has stalled
+	smallest int64  // body
 }
 
 // flight is a letter on its way to one target.
@@ -66,7 +69,7 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 	if ln != nil {
 		return ln
 	}
-	ln = &line{pause: 1, probeAt: o.intervals + 1, smallest: 1 << 62}
+	ln = &line{pause: 1, probeAt: o.intervals + 1, movedAt: o.intervals, smallest: 1 << 62}
 	for f := range o.flights {
 		if f.target == target {
 			ln.flying++
@@ -108,6 +111,18 @@ func (o *Outbox) park(l *letter) {
 // Busy reports whether letters wait for an answer or for another attempt.
 func (o *Outbox) Busy() bool { return len(o.flights) > 0 || len(o.lines) > 0 }
 
+// Stalled counts the letters whose targets take none at present. One that waits for several targets counts for each.
+func (o *Outbox) Stalled() (n uint64) {
+	for _, ln := range o.lines {
+		if o.stalls(ln) {
+			n += uint64(len(ln.waiting) + ln.flying)
+		}
+	}
+	return n
+}
+
+func (o *Outbox) stalls(ln *line) bool { return o.intervals-ln.movedAt > stalledAfter }
+
 // Retry probes the targets for which letters wait, and finds those that do not answer. q and to are as in Send.
 func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 	o.q, o.to = q, to
@@ -119,7 +134,12 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 		}
 	}
 	for _, target := range slices.Sorted(maps.Keys(o.lines)) {
-		switch ln := o.lines[target]; {
+		ln := o.lines[target]
+		if to.Due && !ln.logged && o.stalls(ln) {
+			ln.logged = true
+			o.log.Warn("delayed messages are overdue: a queue that they go to is full or down", "exchange", to.Exchange)
+		}
+		switch {
 		case o.intervals < ln.probeAt:
 		case target == unrouted:
 			o.reroute(ln)

@@ -106,6 +106,7 @@ func (c *queueCopy) figures() info.Figures {
 	f.Discarded = counters.Discards
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
+		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
 	if s := counters.Sole; s != nil {
 		f.SingleActiveConsumerTag = s.Tag

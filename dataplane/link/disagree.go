@@ -1,0 +1,17 @@
+package link
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+)
+
+// Disagrees reports whether a connection has failed because the two sides do not accept each other's cookie, certificate
+// or version. The other side runs then, and another attempt will fail alike.
+func Disagrees(err error) bool {
+	var certificate *tls.CertificateVerificationError
+	var notTLS tls.RecordHeaderError
+	var alert *net.OpError // package tls does not export the type of the alerts that it receives
+	return errors.Is(err, ErrCookie) || errors.Is(err, ErrAuthVersion) || errors.Is(err, ErrUnencrypted) ||
+		errors.As(err, &certificate) || errors.As(err, &notTLS) || errors.As(err, &alert) && alert.Op == "remote error"
+}

@@ -1,0 +1,120 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// The stuck messages show although others pass them on their way to another queue.
+func TestStagedStuckDelayedMessages(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, _, other *Node) {
+		ch := other.channel()
+		must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "direct"}))
+		_, err := ch.QueueDeclare("full", true, false, false, false, rabbit.Table{"x-max-length": int64(1), "x-overflow": "reject-publish"})
+		must(t, err)
+		must(t, ch.QueueBind("full", "full", "later", false, nil))
+		must(t, ch.QueueBind("q", "q", "later", false, nil))
+		for i := range 30 {
+			must(t, ch.Publish("later", "q", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": int64(1000 * i)}}))
+		}
+		for range 2 {
+			must(t, ch.Publish("later", "full", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": int64(5000)}}))
+		}
+		leader.finds()
+		leader.finds("delayed_messages_stuck")
+		_, err = ch.QueuePurge("full", false)
+		must(t, err)
+		leader.finds()
+	})
+}
+
+// page is what a node answers to a GET at one of its HTTP ports.
+func (n *Node) page(portAndPath string) string {
+	t := n.c.t
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+n.Machine.Name+portAndPath, nil)
+	must(t, err)
+	request.SetBasicAuth("guest", "guest")
+	response, err := (&http.Transport{DialContext: n.c.client.Dial, DisableKeepAlives: true}).RoundTrip(request)
+	must(t, err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	must(t, err)
+	return string(body)
+}
+
+func TestStagedBridgesWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, _, _, _ *Node) {
+		must(t, shovel("amqp://", "from", "amqp://", "to")(c))
+		must(t, c.setParameter("federation-upstream", `{"uri":"amqp://","exchange":"amq.fanout"}`))
+		must(t, order(c.Nodes[0], admin.SetPolicy, info.Policy{
+			VHost: "/", Name: "f", Pattern: "^amq.direct$", ApplyTo: "exchanges", Definition: info.JSON(`{"federation-upstream":"bridge"}`),
+		}))
+		shows := func(want map[string]int) {
+			t.Helper()
+			c.await(time.Minute, "the nodes show their shovels and links", func() error {
+				var all string
+				for _, n := range c.Nodes {
+					all += n.page(":15672/api/shovels") + n.page(":15672/api/federation-links")
+					for line := range strings.Lines(n.page(":15692/metrics")) {
+						if strings.HasPrefix(line, "warren_bridge_running") {
+							all += "metric" + line[strings.LastIndex(line, " "):]
+						}
+					}
+				}
+				for text, n := range want {
+					if strings.Count(all, text) != n {
+						return fmt.Errorf("%s is not %d times in %s", text, n, all)
+					}
+				}
+				return nil
+			})
+		}
+		healthy := map[string]int{`"dynamic","state":"running"`: 3, `"status":"running"`: 3, `"unknown"`: 0, "metric 1": 2, "metric": 2}
+		shows(healthy)
+		a, b, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+		mends := []func(){c.cutBetween(a, b), c.cutBetween(a, third), c.cutBetween(b, third)}
+		shows(map[string]int{`"running"`: 0, `"unknown"`: 4, "the node is paused": 2, "metric 0": 2, "metric NaN": 4})
+		for _, mend := range mends {
+			mend()
+		}
+		shows(healthy)
+	})
+}
+
+func TestStagedNodeThatRunsIsNotCalledStopped(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, _, other *Node) {
+		says := func(summary, cause string) {
+			t.Helper()
+			c.await(20*time.Second, "the doctor says that it "+summary, func() error {
+				d, err := leader.diagnose()
+				for _, f := range d.Findings {
+					if f.Summary == other.Name()+" "+summary && strings.Contains(f.Cause, cause) {
+						return nil
+					}
+				}
+				return fmt.Errorf("it finds %v, %v", d.Findings, err)
+			})
+		}
+		must(t, order(other, admin.StopApp, admin.None{}))
+		says("is stopped", "in good order")
+		must(t, other.Stop())
+		says("is stopped", "in good order")
+		other.cookie = strings.ToUpper(cookie) + "x"
+		other.Start()
+		says("runs, but no link to it can be made", "the cookies of the two sides differ")
+		other.Kill()
+	})
+}

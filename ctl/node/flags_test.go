@@ -1,0 +1,26 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"warren/integration/recorded"
+	"warren/metadata/state"
+)
+
+// The manual and list_feature_flags explain every flag.
+func TestGeneratedFlags(t *testing.T) {
+	flags := ownFlags()
+	names := state.SupportedFeatures()
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(flags[b].since, flags[a].since) })
+	table := recorded.Header("flag", "since", "what it enables")
+	for _, name := range names {
+		flag, known := flags[name]
+		if !known {
+			t.Errorf("ownFlags does not explain %s", name)
+		}
+		table += recorded.Row("`"+name+"`", flag.since, flag.text)
+	}
+	recorded.Section(t, "../../docs/operations.md", "feature flags", table)
+}

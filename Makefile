@@ -1,6 +1,8 @@
 # Warren. Needs Go (see go.mod) and make. `make help` lists the targets.
 GO      ?= go
-VERSION ?= $(or $(patsubst v%,%,$(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null)),0.1.0)
+# The number comes from the sources, so a build needs no tags. After its tag, git adds the distance.
+RELEASE := $(shell awk -F '"' '/Version = "/ { print $$2 }' ctl/command/version.go)
+VERSION ?= $(or $(patsubst v%,%,$(shell git describe --tags --match 'v$(RELEASE)' --dirty 2>/dev/null)),$(RELEASE))
 COMMIT  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null)
 LDFLAGS  = -s -w -X warren/ctl/command.Version=$(VERSION) -X warren/ctl/command.Commit=$(COMMIT)
 TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
@@ -15,7 +17,7 @@ export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 export GOFLAGS := -trimpath $(GOFLAGS)
 
-.PHONY: build install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
+.PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
 	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-amqp091 compare-prometheus compare-management
 
@@ -25,6 +27,9 @@ build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
 	$(BUILD)
 	@for t in $(TOOLS); do ln -sf warren bin/$$t; done
 	$(GO) build -o bin/warren-bench ./bench/warren-bench
+
+version: ## print the version that a build gets
+	@echo $(VERSION)
 
 # After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
 bin/warren: go.mod go.sum $(shell find ctl dataplane metadata -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
@@ -80,7 +85,7 @@ lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 	.ci/lint/run
 
 docs: ## write the lists of docs/ that are generated from the code
-	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics ./ctl/management
+	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics ./ctl/management ./ctl/node
 
 record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
 	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
@@ -134,12 +139,14 @@ bench-full: build ## the same with more measurements
 upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
 	.ci/tagged upgrade -vet=off -timeout 30m -v
 
-# PLATFORMS= selects some, such as linux/amd64. Two runs on one commit give the same files.
+# PLATFORMS= selects some, such as linux/amd64. MAINTAINER= is the packager's "Name <address>". Two runs on one commit
+# give the same files.
 DIST      ?= $(CURDIR)/dist
 PLATFORMS ?= linux/amd64,linux/arm64,darwin/amd64,darwin/arm64
 packages: ## make packages, container images, archives, checksums and a list of components, in dist/
 	cd packaging && $(GO) run ./build -root $(CURDIR) -out $(DIST) -version "$(VERSION)" -commit "$(COMMIT)" \
-		-time $(or $(SOURCE_DATE_EPOCH),$(shell git log -1 --format=%ct 2>/dev/null),0) -platforms $(PLATFORMS)
+		-time $(or $(SOURCE_DATE_EPOCH),$(shell git log -1 --format=%ct 2>/dev/null),0) -platforms $(PLATFORMS) \
+		-maintainer "$$MAINTAINER"
 
 # Kubernetes' API server, kubectl and Helm come from conda-forge, by micromamba. KUBERNETES= names another directory that has them and
 # etcd in its bin/.
@@ -151,9 +158,11 @@ $(KUBERNETES)/bin/helm:
 PACKAGES_TOOLS = debootstrap systemd-container iproute2 podman netavark iptables runc openssl
 packages-test: packages $(KUBERNETES)/bin/helm ## install all packages on clean systems and use them (a quarter of an hour)
 	dpkg -s $(PACKAGES_TOOLS) >/dev/null 2>&1 || { apt-get update -q && apt-get install -yq --no-install-recommends $(PACKAGES_TOOLS); }
-	cd packaging && PATH="$(KUBERNETES)/bin:$$PATH" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./test
+	cd packaging && PATH="$(KUBERNETES)/bin:$$PATH" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./...
 
-manifests: $(KUBERNETES)/bin/helm ## write packaging/kubernetes/warren.yaml anew from the Helm chart
+manifests: $(KUBERNETES)/bin/helm ## give the Helm chart the version, and write packaging/kubernetes/warren.yaml anew from it
+	chart=$$(sed -E 's/^(version|appVersion): .*/\1: $(RELEASE)/' packaging/helm/warren/Chart.yaml) && \
+		echo "$$chart" > packaging/helm/warren/Chart.yaml
 	$< template warren packaging/helm/warren --set auth.existingSecret=warren | sed '/^$$/d' > packaging/kubernetes/warren.yaml
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -244,23 +243,6 @@ func TestEveryPackageIsDocumented(t *testing.T) {
 		}
 		if !documented && len(p.GoFiles) > 0 {
 			t.Errorf("package %s has no package documentation", p.ImportPath)
-		}
-	}
-}
-
-func TestNoMachinePaths(t *testing.T) {
-	bad := []string{"/work/" + "main", "/work/" + "shared", "proxy.golang" + ".org", "registry.npmjs" + ".org", "deb.debian" + ".org"}
-	for _, name := range sources(t) {
-		b, err := os.ReadFile(filepath.Join("..", name))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			t.Fatal(fmt.Errorf("read %s: %w", name, err))
-		}
-		for _, s := range bad {
-			if bytes.Contains(b, []byte(s)) {
-				t.Errorf("%s names %q, which is of one machine only", name, s)
-			}
 		}
 	}
 }

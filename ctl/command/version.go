@@ -7,9 +7,10 @@ import (
 	"warren/dataplane/amqp"
 )
 
-// Version is the version of this build of Warren, and Commit what it was built from; the build sets them (see the Makefile).
+// Version is the version of this build of Warren, and Commit what it was built from. The number is kept here and nowhere
+// else: the Makefile reads it from this file. A build may set both, to say how far it is from the release's tag.
 var (
-	Version = "0.1.0"
+	Version = "0.3.0"
 	Commit  = ""
 )
 

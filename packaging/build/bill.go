@@ -2,39 +2,38 @@ package main
 
 import (
 	"crypto/sha256"
-	"debug/buildinfo"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	cyclonedx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// bill writes the software bill of materials: the modules that the binary names as its own, and the Go release with its standard library.
-func (r release) bill(binary string) error {
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		return err
-	}
-	component := func(name, version, url string) cyclonedx.Component {
-		return cyclonedx.Component{BOMRef: url, Type: cyclonedx.ComponentTypeLibrary, Name: name, Version: version, PackageURL: url}
-	}
-	standard := strings.TrimPrefix(info.GoVersion, "go")
-	parts := []cyclonedx.Component{component("std", standard, "pkg:golang/std@"+standard)}
-	for _, m := range info.Deps {
-		if m.Replace != nil {
-			m = m.Replace
+// bill writes the software bill of materials: the libraries in the binaries of all platforms, each once.
+func (r release) bill(libraries []library) error {
+	var parts []cyclonedx.Component
+	for _, l := range libraries {
+		url := "pkg:golang/" + l.path + "@" + l.version
+		if slices.ContainsFunc(parts, func(c cyclonedx.Component) bool { return c.BOMRef == url }) {
+			continue
 		}
-		parts = append(parts, component(m.Path, m.Version, "pkg:golang/"+m.Path+"@"+m.Version))
+		var named cyclonedx.Licenses
+		for _, id := range l.licences {
+			named = append(named, cyclonedx.LicenseChoice{License: &cyclonedx.License{ID: id}})
+		}
+		parts = append(parts, cyclonedx.Component{
+			BOMRef: url, Type: cyclonedx.ComponentTypeLibrary, Name: l.path, Version: l.version, PackageURL: url,
+			Licenses: &named,
+		})
 	}
 	bom := cyclonedx.NewBOM()
 	bom.Metadata = &cyclonedx.Metadata{
 		Timestamp: r.time.Format("2006-01-02T15:04:05Z"),
 		Component: &cyclonedx.Component{
 			BOMRef: "warren", Type: cyclonedx.ComponentTypeApplication, Name: "warren", Version: r.version,
-			Licenses: &cyclonedx.Licenses{{License: &cyclonedx.License{ID: "Apache-2.0"}}},
+			Licenses: &cyclonedx.Licenses{{License: &cyclonedx.License{ID: ownLicence}}},
 		},
 	}
 	bom.Components = &parts

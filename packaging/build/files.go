@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 // tools are the names by which the binary is RabbitMQ's tools.
@@ -23,7 +26,7 @@ type item struct {
 	uid    int // in images
 }
 
-// documents are the files that are alike on all platforms, below the directory usr: manual pages, completion, licence.
+// documents are the files that are alike on all platforms, below the directory usr: manual pages, completion, the manual.
 func (r release) documents(tool, work string) ([]item, error) {
 	var docs []item
 	add := func(path string, content []byte) error {
@@ -69,19 +72,55 @@ func (r release) documents(tool, work string) ([]item, error) {
 		}
 		docs = append(docs, item{path: "share/bash-completion/completions/" + t, link: "warren"})
 	}
-	for _, name := range []string{"LICENSE", "CHANGELOG.md", "README.md"} {
-		docs = append(docs, item{path: "share/doc/warren/" + name, source: filepath.Join(r.root, name), mode: 0o644})
+	manual, err := r.manual()
+	return append(docs, manual...), err
+}
+
+// docDir has the pages as the sources have them, so that their links and the paths in messages lead somewhere.
+const docDir = "share/doc/warren/"
+
+// manual is the pages with their pictures, the alert rules and the dashboards.
+func (r release) manual() ([]item, error) {
+	// Small systems leave out share/doc, so the files that Prometheus and Grafana read are elsewhere.
+	items := []item{{path: docDir + "packaging/prometheus", link: "../../../warren/prometheus"}}
+	add := func(to, name string) {
+		items = append(items, item{path: to, source: filepath.Join(r.root, name), mode: 0o644})
 	}
-	return docs, nil
+	for _, name := range []string{
+		"CHANGELOG.md", "README.md", "SECURITY.md", "CONTRIBUTING.md", "packaging/helm/warren/values.yaml",
+	} {
+		add(docDir+name, name)
+	}
+	for _, tree := range []struct {
+		from, to   string
+		extensions []string
+	}{
+		{"docs", docDir + "docs", []string{".md", ".svg", ".webp"}},
+		{"packaging/prometheus", "share/warren/prometheus", []string{".yml", ".json"}},
+	} {
+		err := fs.WalkDir(os.DirFS(r.root), tree.from, func(name string, _ fs.DirEntry, err error) error {
+			if slices.Contains(tree.extensions, filepath.Ext(name)) {
+				add(tree.to+strings.TrimPrefix(name, tree.from), name)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return items, nil
 }
 
 func output(binary string, args ...string) ([]byte, error) {
+	return outputOf(exec.Command(binary, args...))
+}
+
+func outputOf(cmd *exec.Cmd) ([]byte, error) {
 	var stderr bytes.Buffer
-	cmd := exec.Command(binary, args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("%s %q: %w\n%s", binary, args, err, stderr.Bytes())
+		return nil, fmt.Errorf("%q: %w\n%s", cmd.Args, err, stderr.Bytes())
 	}
 	return out, nil
 }

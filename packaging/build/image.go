@@ -30,12 +30,12 @@ loopback_users.guest = false
 
 // image makes an archive that "docker load", "podman load" and "skopeo copy oci-archive:" read: a layout as OCI specifies it, with
 // Docker's manifest beside it.
-func (r release) image(p platform, binary, work string) error {
-	layer, err := r.layer(binary, work)
+func (r release) image(p platform, binary string, legal licences, work string) error {
+	layer, err := r.layer(binary, legal.files, work)
 	if err != nil {
 		return err
 	}
-	img, err := r.assemble(p, layer)
+	img, err := r.assemble(p, layer, legal.expression())
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func authorities() string {
 }
 
 // layer is the image's only one.
-func (r release) layer(binary, work string) (v1.Layer, error) {
+func (r release) layer(binary string, docs []item, work string) (v1.Layer, error) {
 	items := []item{
 		{path: "usr/local/bin/warren", source: binary, mode: 0o755},
 		{path: "var/lib/rabbitmq", mode: 0o750, uid: user},
@@ -89,6 +89,10 @@ func (r release) layer(binary, work string) (v1.Layer, error) {
 	}
 	for _, t := range tools() {
 		items = append(items, item{path: "usr/local/bin/" + t, link: "warren"})
+	}
+	for _, d := range docs {
+		d.path = "usr/" + d.path
+		items = append(items, d)
 	}
 	for path, text := range map[string]string{
 		"etc/passwd":                           fmt.Sprintf("root:x:0:0:root:/root:/sbin/nologin\nrabbitmq:x:%[1]d:%[1]d:Warren:/var/lib/rabbitmq:/sbin/nologin\n", user),
@@ -109,7 +113,7 @@ func (r release) layer(binary, work string) (v1.Layer, error) {
 	return tarball.LayerFromFile(file, tarball.WithMediaType(types.OCILayer))
 }
 
-func (r release) assemble(p platform, layer v1.Layer) (v1.Image, error) {
+func (r release) assemble(p platform, layer v1.Layer, licence string) (v1.Image, error) {
 	at := v1.Time{Time: r.time}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	img, err := mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: at, CreatedBy: "make packages"}})
@@ -137,7 +141,7 @@ func (r release) assemble(p platform, layer v1.Layer) (v1.Image, error) {
 			},
 			Labels: map[string]string{
 				"org.opencontainers.image.title": "Warren", "org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit,
-				"org.opencontainers.image.licenses": "Apache-2.0",
+				"org.opencontainers.image.licenses": licence,
 			},
 		},
 	})

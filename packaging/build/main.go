@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -23,6 +24,8 @@ type release struct {
 	version string // as git describe gives it, without the v
 	commit  string
 	time    time.Time // of the commit
+
+	maintainer string // of the packages
 }
 
 // platform is one that Warren is built for.
@@ -36,6 +39,7 @@ func main() {
 	flag.StringVar(&r.out, "out", "dist", "`directory` for the results; it is emptied first")
 	flag.StringVar(&r.version, "version", "", "`version` of the release")
 	flag.StringVar(&r.commit, "commit", "", "`commit` that is built")
+	flag.StringVar(&r.maintainer, "maintainer", "", "the packager's `name and address`")
 	seconds := flag.Int64("time", 0, "`time` of the commit, in seconds since 1970")
 	platforms := flag.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "`list` of platforms")
 	flag.Parse()
@@ -49,6 +53,9 @@ func main() {
 func (r release) build(platforms []string) error {
 	if r.version == "" {
 		return errors.New("-version is missing")
+	}
+	if strings.ContainsAny(r.maintainer, "\r\n") {
+		return errors.New("-maintainer must be one line, such as \"Name <address>\"")
 	}
 	work, err := os.MkdirTemp("", "warren-packages-")
 	if err != nil {
@@ -67,6 +74,7 @@ func (r release) build(platforms []string) error {
 	if err != nil {
 		return err
 	}
+	var all []library
 	for _, name := range platforms {
 		var p platform
 		var ok bool
@@ -79,44 +87,56 @@ func (r release) build(platforms []string) error {
 				return err
 			}
 		}
-		if err := r.pack(p, binary, docs, work); err != nil {
+		legal, err := r.licences(p, binary, work)
+		if err != nil {
+			return fmt.Errorf("licences for %s: %w", p, err)
+		}
+		all = append(all, legal.libraries...)
+		if err := r.pack(p, binary, docs, legal, work); err != nil {
 			return fmt.Errorf("%s: %w", p, err)
 		}
 	}
 	if err := r.kubernetes(work); err != nil {
 		return fmt.Errorf("chart: %w", err)
 	}
-	if err := r.bill(tool); err != nil {
+	if err := r.bill(all); err != nil {
 		return fmt.Errorf("software bill of materials: %w", err)
 	}
 	return r.checksums()
 }
 
 // pack makes all files for one platform.
-func (r release) pack(p platform, binary string, docs []item, work string) error {
+func (r release) pack(p platform, binary string, docs []item, legal licences, work string) error {
+	docs = slices.Concat(docs, legal.files)
 	if err := r.archive(p, binary, docs); err != nil {
 		return err
 	}
 	if p.os != "linux" {
 		return nil
 	}
-	if err := r.linuxPackages(p, binary, docs); err != nil {
+	if err := r.linuxPackages(p, binary, docs, legal); err != nil {
 		return err
 	}
-	return r.image(p, binary, filepath.Join(work, "image-"+p.String()))
+	return r.image(p, binary, legal, filepath.Join(work, "image-"+p.String()))
 }
 
 // compile builds the binary for a platform.
 func (r release) compile(p platform, work string) (string, error) {
 	binary := filepath.Join(work, p.String(), "warren")
 	values := fmt.Sprintf("-s -w -buildid= -X warren/ctl/command.Version=%s -X warren/ctl/command.Commit=%s", r.version, r.commit)
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", values, "-o", binary, "./ctl/warren")
-	cmd.Dir = r.root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.os, "GOARCH="+p.arch, "GOFLAGS=", "GOAMD64=v1")
+	cmd := r.goCommand(p, "build", "-trimpath", "-buildvcs=false", "-ldflags", values, "-o", binary, "./ctl/warren")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build for %s: %w\n%s", p, err, out)
 	}
 	return binary, nil
+}
+
+// goCommand runs among the sources, for a platform.
+func (r release) goCommand(p platform, args ...string) *exec.Cmd {
+	cmd := exec.Command("go", args...)
+	cmd.Dir = r.root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.os, "GOARCH="+p.arch, "GOFLAGS=", "GOAMD64=v1")
+	return cmd
 }
 
 // name is the path of a result: warren-VERSION-REST.

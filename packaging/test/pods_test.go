@@ -195,8 +195,8 @@ func (k *kubelet) hasMembers(want int) {
 	}
 }
 
-// The pods of the chart form a cluster, are rolled to new addresses while it has messages, and are scaled up, down and up again. Nobody
-// types another command than Helm's for that.
+// The pods of the chart form a cluster, are rolled to new addresses and a new cookie while it has messages, and are scaled up, down and
+// up again. Nobody types another command than Helm's for that.
 func TestPods(t *testing.T) {
 	n := newNetwork(t)
 	n.kubernetes()
@@ -211,11 +211,14 @@ func TestPods(t *testing.T) {
 	k.exec(0, "rabbitmqctl", "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)
 	k.client(0, "declare", "orders")
 	k.client(0, "publish", "orders", "kept")
-	for i := 2; i >= 0; i-- { // as a StatefulSet is updated
-		if !k.stop(i) {
-			t.Errorf("the hook of pod %d failed", i)
+	for step := range 2 {
+		sh(cookieStep(t, step))
+		for i := 2; i >= 0; i-- { // as a StatefulSet is updated
+			if !k.stop(i) {
+				t.Errorf("the hook of pod %d failed", i)
+			}
+			k.start(i)
 		}
-		k.start(i)
 	}
 
 	const scale = "helm upgrade warren ./warren-*-chart.tgz --reuse-values --set replicas="

@@ -12,7 +12,11 @@ auth:
   # The first user of a new cluster. Without a password, one is made.
   username: app
   password: ""
-  # A secret of your own with the keys username, password and cookie, instead of the above.
+  # The secret of the nodes. Without one, one is made and kept. To replace it, set nextCookie first and wait until all pods
+  # have restarted. Then move that value to cookie.
+  cookie: ""
+  nextCookie: ""
+  # A secret of your own with the keys username, password, cookie and, while that is replaced, nextCookie, instead of the above.
   existingSecret: ""
 
 # Lines for the nodes' configuration, as in rabbitmq.conf. Pods restart one after the other when it changes.

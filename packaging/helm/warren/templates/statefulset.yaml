@@ -19,6 +19,10 @@ spec:
         {{- include "warren.labels" . | nindent 8 }}
       annotations:
         warren/config: {{ printf "%s%v%v" .Values.config .Values.tls .Values.autoRebalance | sha256sum | trunc 16 | quote }}
+        {{- if or .Values.auth.cookie .Values.auth.nextCookie }}
+        # Pods read the secret only when they start, so they must restart when it changes.
+        warren/cookies: {{ printf "%v %v" .Values.auth.cookie .Values.auth.nextCookie | sha256sum | trunc 8 | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -108,6 +112,12 @@ spec:
                 secretKeyRef:
                   name: {{ include "warren.secret" . }}
                   key: cookie
+            - name: WARREN_NEXT_COOKIE
+              valueFrom:
+                secretKeyRef:
+                  name: {{ include "warren.secret" . }}
+                  key: nextCookie
+                  optional: true
             # Where the tools in this pod find its node.
             - name: XDG_RUNTIME_DIR
               value: /tmp

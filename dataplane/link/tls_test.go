@@ -92,3 +92,27 @@ func TestMutualTLS(t *testing.T) {
 		t.Error("TLS to a listener without it: connected")
 	}
 }
+
+func TestRefusedCertificatesAreToldFromANodeThatIsGone(t *testing.T) {
+	ca := newAuthority(t)
+	own := []tls.Certificate{ca.issue(t)}
+	b := start(t, "b@h", func(c *Config) {
+		c.ServerTLS = &tls.Config{Certificates: own, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.pool}
+		c.ClientTLS = &tls.Config{Certificates: own, RootCAs: ca.pool}
+	})
+	addr, cookie := b.Addr().String(), []byte(testCookie)
+	for name, conf := range map[string]*tls.Config{
+		"it has another name":      {Certificates: own, RootCAs: ca.pool, ServerName: "other"},
+		"it has another authority": {Certificates: own, RootCAs: newAuthority(t).pool},
+	} {
+		if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, conf); !Disagrees(err) {
+			t.Errorf("%s: %v is no disagreement", name, err)
+		}
+	}
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := DialAuthenticated(t.Context(), addr, ProtoAdmin, cookie, nil); err == nil || Disagrees(err) {
+		t.Errorf("a node that is gone: %v", err)
+	}
+}

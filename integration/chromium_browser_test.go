@@ -144,6 +144,14 @@ func troubleOf(m devtoolsMessage) string {
 // call asks the browser to do something, and reads the answer into result, if that is not nil.
 func (b *browser) call(method string, params map[string]any, result any) {
 	b.t.Helper()
+	if err := b.try(method, params, result); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// try is call that returns the browser's refusal.
+func (b *browser) try(method string, params map[string]any, result any) error {
+	b.t.Helper()
 	wait := make(chan devtoolsMessage, 1)
 	b.mu.Lock()
 	b.calls++
@@ -167,7 +175,7 @@ func (b *browser) call(method string, params map[string]any, result any) {
 	select {
 	case m := <-wait:
 		if m.Error != nil {
-			b.t.Fatalf("%s: %s", method, m.Error.Message)
+			return fmt.Errorf("%s: %s", method, m.Error.Message)
 		}
 		if result != nil {
 			if err := json.Unmarshal(m.Result, result); err != nil {
@@ -177,9 +185,10 @@ func (b *browser) call(method string, params map[string]any, result any) {
 	case <-time.After(browserPatience):
 		b.t.Fatalf("%s: no answer", method)
 	}
+	return nil
 }
 
-// eval runs a script in the page and returns its value.
+// eval runs a script in the page and returns its value. It fails if the browser leaves the page meanwhile.
 func (b *browser) eval(script string) (any, error) {
 	b.t.Helper()
 	var answer struct {
@@ -188,7 +197,10 @@ func (b *browser) eval(script string) (any, error) {
 			Exception struct{ Description string }
 		}
 	}
-	b.call("Runtime.evaluate", map[string]any{"expression": script, "awaitPromise": true, "returnByValue": true}, &answer)
+	request := map[string]any{"expression": script, "awaitPromise": true, "returnByValue": true}
+	if err := b.try("Runtime.evaluate", request, &answer); err != nil {
+		return nil, err
+	}
 	if answer.ExceptionDetails != nil {
 		return nil, errors.New(answer.ExceptionDetails.Exception.Description)
 	}

@@ -12,6 +12,19 @@ import (
 	"warren/integration/cluster"
 )
 
+// awaitDigests waits until a snapshot of a node's disk tells where its journal ends. The digests follow each write by a moment.
+func awaitDigests(t *testing.T, c *cluster.Cluster, node int) {
+	t.Helper()
+	cluster.Eventually(t, hang, "the digests have caught up with the journal", func() bool {
+		dir := t.TempDir()
+		if os.CopyFS(filepath.Join(dir, "data"), os.DirFS(c.DataDir(node))) != nil {
+			return false
+		}
+		out, _ := c.Shell("bin/warren backup create " + dir + "/probe --from-data " + dir + "/data").CombinedOutput()
+		return strings.Contains(string(out), "Backup ") && !strings.Contains(string(out), "may be cut short")
+	})
+}
+
 func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
 	t.Parallel()
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
@@ -25,10 +38,12 @@ func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
 	declareQueue(t, c, 1, "orders")
 	awaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", inSync(1))
 	publishOrders(t, c, 1, 0, 20)
+	awaitDigests(t, c, 2)
 	c.Kill(2)
 	keep(2, "mirror")
 	publishOrders(t, c, 1, 20, 50)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
+	awaitDigests(t, c, 1)
 	c.Kill(1)
 	c.Kill(3)
 	keep(1, "master")
@@ -75,6 +90,7 @@ func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 	check(os.CopyFS(filepath.Join(p.root, "digests"), os.DirFS(digests)))
 	publishOrders(t, c, 1, 20, 30)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
+	awaitDigests(t, c, 1)
 	c.Kill(1)
 
 	create := "warren backup create /backup/rescue --from-data " + c.DataDir(1)

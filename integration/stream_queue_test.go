@@ -110,45 +110,8 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 			return err
 		})
 	}
-	// oldest reads the whole stream, which must have each message once and in order, and at the offset where it was seen
-	// before. That need not be its number: RabbitMQ gives an offset to a record of its own at the start of each segment.
 	offsets := map[int]int64{}
-	var oldest func(uri string) int
-	oldest = func(uri string) (first int) {
-		afterGap := 0
-		onChannel(t, uri, func(ch *amqp.Channel) error {
-			err := ch.Qos(10_000, 0, false)
-			deliveries, errConsume := ch.Consume("log", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
-			for read := 0; errConsume == nil && first+read < published; read++ {
-				select {
-				case d := <-deliveries:
-					offset, _ := d.Headers["x-stream-offset"].(int64)
-					number, _ := strconv.Atoi(strings.TrimSpace(string(d.Body)))
-					if read == 0 {
-						first = number
-					}
-					if number > first+read {
-						afterGap = number
-						return nil
-					}
-					if before, seen := offsets[number]; number != first+read || seen && offset != before {
-						t.Fatalf("offset %d holds message %d, which had offset %d; want message %d", offset, number, before, first+read)
-					}
-					offsets[number] = offset
-				case <-time.After(hang):
-					t.Fatalf("the stream ends before message %d, and %d were published", first+read, published)
-				}
-			}
-			return firstOf(err, errConsume)
-		})
-		// Retention may overtake the reader. Then what the reader missed is gone for the next one too.
-		if afterGap > 0 {
-			if first = oldest(uri); first < afterGap {
-				t.Fatalf("a reader skipped the messages before %d, although the stream begins with %d", afterGap, first)
-			}
-		}
-		return first
-	}
+	oldest := func(uri string) int { return readWholeStream(t, uri, published, offsets) }
 	publish(old, 3000)
 	cluster.Eventually(t, hang, "retention has removed messages", func() bool { return oldest(old) > 0 })
 	o.does("2. Stand beside", "get the time at which they are copied")
@@ -172,4 +135,42 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 	published -= 5
 	publish(o.c.URI(1), 10) // Warren's stream is the longer one
 	o.refuses("5. Finish", "--ignore-clients", "left in the streams log ("+map[bool]string{false: "5)"}[numbersItself])
+}
+
+// readWholeStream returns the number of the oldest message. The stream must have each once and in order, and at the offset where it
+// was seen before. That need not be its number: RabbitMQ gives an offset to a record of its own at the start of each segment.
+func readWholeStream(t *testing.T, uri string, published int, offsets map[int]int64) (first int) {
+	afterGap := 0
+	onChannel(t, uri, func(ch *amqp.Channel) error {
+		err := ch.Qos(10_000, 0, false)
+		deliveries, errConsume := ch.Consume("log", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"})
+		for read := 0; errConsume == nil && first+read < published; read++ {
+			select {
+			case d := <-deliveries:
+				offset, _ := d.Headers["x-stream-offset"].(int64)
+				number, _ := strconv.Atoi(strings.TrimSpace(string(d.Body)))
+				if read == 0 {
+					first = number
+				}
+				if number > first+read {
+					afterGap = number
+					return nil
+				}
+				if before, seen := offsets[number]; number != first+read || seen && offset != before {
+					t.Fatalf("offset %d holds message %d, which had offset %d; want message %d", offset, number, before, first+read)
+				}
+				offsets[number] = offset
+			case <-time.After(hang):
+				t.Fatalf("the stream ends before message %d, and %d were published", first+read, published)
+			}
+		}
+		return firstOf(err, errConsume)
+	})
+	// Retention may overtake the reader. Then what the reader missed is gone for the next one too.
+	if afterGap > 0 {
+		if first = readWholeStream(t, uri, published, offsets); first < afterGap {
+			t.Fatalf("a reader skipped the messages before %d, although the stream begins with %d", afterGap, first)
+		}
+	}
+	return first
 }

@@ -5,15 +5,13 @@ import (
 	"testing"
 )
 
-const (
-	cookieSection = "Replacing the cookie in Kubernetes"
-	newCookie     = "12345678901234567890" // Helm must not take it for a number
-)
+const newCookie = "12345678901234567890" // Helm must not take it for a number
 
 // cookieStep is one of the two commands of docs/install.md.
 func cookieStep(t *testing.T, step int) string {
 	t.Helper()
-	return "NEW_COOKIE=" + newCookie + "; " + strings.TrimSpace(block(t, cookieSection, step))
+	steps := []string{block(t, "Replacing the cookie in Kubernetes", 0), block(t, "Replacing the cookie in Kubernetes", 1)}
+	return "NEW_COOKIE=" + newCookie + "; " + strings.TrimSpace(steps[step])
 }
 
 // Each step of a replacement changes the secret and restarts the pods, and a step that would cut pods off is refused.

@@ -47,6 +47,25 @@ func HasName(user amqp.User, name string) bool {
 	return OfDirectory(user) && user.Standing.(*login).inDirectory == directoryName(name)
 }
 
+// Identity is the same for all logins of a user, however they spell the name.
+type Identity struct {
+	name        string
+	inDirectory bool
+}
+
+// IdentityOf is a user's.
+func IdentityOf(user amqp.User) Identity {
+	if OfDirectory(user) {
+		return Identity{user.Standing.(*login).inDirectory, true}
+	}
+	return Identity{name: user.Name}
+}
+
+// IdentitiesNamed are those of the users that have a name; see HasName.
+func IdentitiesNamed(name string) [2]Identity {
+	return [2]Identity{{name: name}, {directoryName(name), true}}
+}
+
 // OfDirectory says whether other spellings of the user's name mean the same user.
 func OfDirectory(user amqp.User) bool {
 	l, ok := user.Standing.(*login)

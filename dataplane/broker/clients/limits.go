@@ -17,23 +17,61 @@ import (
 
 // connections are those that have opened a virtual host, or are about to.
 type connections struct {
-	mu  sync.Mutex
-	all map[*connection]bool
+	mu      sync.Mutex
+	all     map[*connection]int // how many channels each has
+	total   tally
+	ofVhost map[string]tally
+	ofUser  map[accounts.Identity]tally
 }
 
+type tally struct{ connections, channels int64 }
+
+func (t tally) plus(u tally) tally {
+	return tally{t.connections + u.connections, t.channels + u.channels}
+}
+
+func addTally[K comparable](to map[K]tally, key K, change tally) {
+	to[key] = to[key].plus(change)
+	if to[key].connections == 0 {
+		delete(to, key)
+	}
+}
+
+// note changes the sums that a connection is part of; mu is held.
+func (t *connections) note(c *connection, change tally) {
+	t.total = t.total.plus(change)
+	addTally(t.ofVhost, c.Info().VHost, change)
+	addTally(t.ofUser, accounts.IdentityOf(c.Info().User), change)
+}
+
+// add takes a connection that has no channel yet.
 func (t *connections) add(c *connection) {
+	c.CountChannels(func(change int) { t.noteChannels(c, change) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.all == nil {
-		t.all = map[*connection]bool{}
+		t.all, t.ofVhost, t.ofUser = map[*connection]int{}, map[string]tally{}, map[accounts.Identity]tally{}
 	}
-	t.all[c] = true
+	t.all[c] = 0
+	t.note(c, tally{connections: 1})
+}
+
+func (t *connections) noteChannels(c *connection, change int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, open := t.all[c]; open {
+		t.all[c] += change
+		t.note(c, tally{channels: int64(change)})
+	}
 }
 
 func (t *connections) remove(c *connection) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.all, c)
+	if channels, open := t.all[c]; open {
+		delete(t.all, c)
+		t.note(c, tally{-1, -int64(channels)})
+	}
 }
 
 func (t *connections) list() []*connection {
@@ -42,24 +80,21 @@ func (t *connections) list() []*connection {
 	return slices.Collect(maps.Keys(t.all))
 }
 
-func (t *connections) channels() (n int) {
-	for _, c := range t.list() {
-		n += c.Channels()
-	}
-	return n
+func (t *connections) channels() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return int(t.total.channels)
 }
 
 // count counts those of this node.
 func (s *Server) count(q countQuestion) (n counts) {
-	for _, c := range s.open.list() {
-		info := c.Info()
-		if info.VHost == q.Vhost {
-			n.OfVhost++
-		}
-		if accounts.HasName(info.User, q.User) {
-			n.OfUser++
-			n.Channels += int64(c.Channels())
-		}
+	t := &s.open
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n.OfVhost = t.ofVhost[q.Vhost].connections
+	for _, id := range accounts.IdentitiesNamed(q.User) {
+		n.OfUser += t.ofUser[id].connections
+		n.Channels += t.ofUser[id].channels
 	}
 	return n
 }

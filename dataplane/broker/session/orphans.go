@@ -13,7 +13,8 @@ import (
 const (
 	// orphanInterval is how often exclusive queues are compared with the connections that are open.
 	orphanInterval = time.Second
-	// orphanWatch is how long after a connection's end that goes on: what it had begun to declare may still come.
+	// orphanWatch is how long that goes on after the end of a connection that may have left one: its declaration may
+	// still be executed.
 	orphanWatch = time.Minute
 	// deletions is how many queues are deleted at a time.
 	deletions = 16
@@ -21,9 +22,9 @@ const (
 
 // owners are the connections that may own exclusive queues.
 type owners struct {
-	mu     sync.Mutex
-	open   map[uint64]bool
-	closed time.Time // when the last one ended
+	mu      sync.Mutex
+	open    map[uint64]bool
+	doubted time.Time // when the last one ended that may have left a queue
 }
 
 func (o *owners) add(number uint64) {
@@ -36,7 +37,13 @@ func (o *owners) remove(number uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.open, number)
-	o.closed = time.Now()
+}
+
+// doubt has the queues searched for orphans.
+func (o *owners) doubt() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.doubted = time.Now()
 }
 
 func (o *owners) isOpen(number uint64) bool {
@@ -59,7 +66,7 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		}
 		s.releaseReplays(ctx)
 		s.owners.mu.Lock()
-		recently := time.Since(s.owners.closed) < orphanWatch
+		recently := time.Since(s.owners.doubted) < orphanWatch
 		s.owners.mu.Unlock()
 		if !recently && !left {
 			continue
@@ -86,8 +93,8 @@ func (s *Service) orphans() (queues []*state.Queue) {
 	return queues
 }
 
-// deleteOwned deletes exclusive queues on behalf of their owner.
-func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) {
+// deleteOwned deletes exclusive queues on behalf of their owner, and says whether all are gone.
+func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var last error
@@ -97,6 +104,9 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) {
 		room <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-room }()
+			if !s.exists(q) {
+				return
+			}
 			s.awaitLetters(ctx, q)
 			_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: q.Owner})
 			if err != nil && !errors.Is(err, state.ErrNotFound) {
@@ -111,6 +121,12 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) {
 	if failed > 0 && ctx.Err() == nil {
 		s.cfg.Log.Warn("could not delete exclusive queues whose connection has ended; trying again", "queues", failed, "error", last)
 	}
+	return failed == 0
+}
+
+func (s *Service) exists(q *state.Queue) (exists bool) {
+	s.cfg.Node.View(func(st *state.State) { _, exists = st.QueueByID(q.ID) })
+	return exists
 }
 
 // awaitLetters lets a queue that is about to be deleted pass on the dead letters that are under way.

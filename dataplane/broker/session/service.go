@@ -106,6 +106,9 @@ func (s *Service) DeclareNode() declare.Node { return s.cfg.Declare }
 
 // NoteConsumer records that an auto-delete queue had a consumer, so that a new master knows it.
 func (s *Service) NoteConsumer(ctx context.Context, q *state.Queue) error {
+	if q.Exclusive { // it never gets another master
+		return nil
+	}
 	_, err := s.cfg.Node.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
 	if errors.Is(err, state.ErrNotFound) {
 		return nil

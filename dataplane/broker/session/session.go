@@ -18,11 +18,14 @@ type Session struct {
 	number  uint64
 	access  *access
 
-	mu        sync.Mutex
-	exclusive []*state.Queue // declared by this connection
-	kept      int            // of exclusive, when they were last looked through
-	channels  map[uint64]*channel
-	waiting   map[*waitingCall]bool
+	mu            sync.Mutex
+	exclusive     []*state.Queue // declared by this connection
+	kept          int            // of exclusive, when they were last looked through
+	unsettled     int            // declarations of exclusive queues that are under way, or whose fate is unknown
+	closed        bool
+	countChannels func(change int) // may be nil
+	channels      map[uint64]*channel
+	waiting       map[*waitingCall]bool
 }
 
 var _ amqp.Session = (*Session)(nil)
@@ -43,6 +46,7 @@ func (s *Session) OpenChannel(_ context.Context, c amqp.ChannelInfo, sink amqp.S
 	ch := newChannel(s, c, sink)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.recount(len(s.channels))
 	s.channels[c.ID] = ch
 	return ch, nil
 }
@@ -50,7 +54,18 @@ func (s *Session) OpenChannel(_ context.Context, c amqp.ChannelInfo, sink amqp.S
 func (s *Session) closedChannel(c *channel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.recount(len(s.channels))
 	delete(s.channels, c.info.ID)
+}
+
+// CountChannels has count told whenever the number of channels changes. It must precede the first channel, and count
+// must not call the session.
+func (s *Session) CountChannels(count func(change int)) { s.countChannels = count }
+
+func (s *Session) recount(before int) {
+	if s.countChannels != nil {
+		s.countChannels(len(s.channels) - before)
+	}
 }
 
 // Channels is how many channels are open.
@@ -92,8 +107,35 @@ func (s *Session) Close(ctx context.Context) {
 	s.mu.Lock()
 	queues := s.exclusive
 	s.exclusive = nil
+	s.closed = true
+	unsettled := s.unsettled
 	s.mu.Unlock()
-	s.service.deleteOwned(ctx, queues)
+	if gone := s.service.deleteOwned(ctx, queues); !gone || unsettled > 0 {
+		s.service.owners.doubt()
+	}
+}
+
+// declareExclusive proposes an exclusive queue, and sees to it that the queue does not outlast the connection.
+func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue) (state.Result, error) {
+	s.noteUnsettled(+1)
+	r, err := s.service.cfg.Node.Propose(ctx, cmd)
+	if err != nil {
+		return r, err
+	}
+	if q, ok := s.service.cfg.Routes.Queue(cmd.Vhost, cmd.Name); ok && r.Created && q.ID == r.Queue {
+		s.own(q)
+	}
+	s.noteUnsettled(-1)
+	return r, nil
+}
+
+func (s *Session) noteUnsettled(change int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsettled += change
+	if s.closed {
+		s.service.owners.doubt()
+	}
 }
 
 // own notes an exclusive queue that this connection has declared. Whenever the notes have doubled, those of deleted

@@ -252,7 +252,12 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 	if home := c.sess.info.User.Home; home != "" {
 		cmd.Node = home
 	}
-	r, err := c.propose(ctx, cmd)
+	var r state.Result
+	if d.Exclusive {
+		r, err = c.sess.declareExclusive(ctx, cmd)
+	} else {
+		r, err = c.propose(ctx, cmd)
+	}
 	if err != nil {
 		return refusal(err)
 	}
@@ -260,11 +265,6 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 		for _, note := range declare.Ineffective(d.Arguments) {
 			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,
 				"argument", note.Argument, "reason", note.Reason, logcategory.Queue.Attr())
-		}
-	}
-	if r.Created && d.Exclusive {
-		if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok && q.ID == r.Queue {
-			c.sess.own(q)
 		}
 	}
 	return nil

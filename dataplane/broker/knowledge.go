@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
+	"warren/metadata/detector"
 	"warren/metadata/forecast"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
@@ -201,4 +202,15 @@ func (inc *incarnation) logCostOfStop() {
 	if costs := forecast.Of(outlook, forecast.Stop(inc.self.Name)).Costs(); len(costs) > 0 {
 		inc.log.Warn("this stop has a cost until the node is back", "forecast", strings.Join(costs, "; "))
 	}
+}
+
+// peerProgress is what heartbeats and the answers of the metadata's leader say of other nodes.
+type peerProgress struct {
+	*detector.Detector
+	meta *raftstore.Store
+}
+
+// PeerApplied implements proposer.Nodes.
+func (p peerProgress) PeerApplied(node string) uint64 {
+	return max(p.Detector.PeerApplied(node), p.meta.AppliedBy(node))
 }

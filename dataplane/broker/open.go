@@ -138,7 +138,7 @@ func (n *Node) openMetadata() (err error) {
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
-		Prober: n.detector, Init: init, Logger: logcategory.Raft.Of(n.log),
+		Prober: n.detector, Clock: n.detector.Now, Init: init, Logger: logcategory.Raft.Of(n.log),
 		OpenDisk: func(dir string, log hclog.Logger) (raftstore.Disk, error) {
 			disk, err := n.machine.OpenMetadata(dir, log)
 			if err != nil {
@@ -152,6 +152,9 @@ func (n *Node) openMetadata() (err error) {
 			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 			n.Stop()
 		},
+	}
+	if n.cfg.Timing.FastFailover {
+		cfg.HeartbeatTimeout = fastElection
 	}
 	if after := n.cfg.SnapshotAfter; after > 0 {
 		// Looked at as often as the default is for the default number, which is what is measured.
@@ -171,7 +174,8 @@ func (n *Node) openParts() {
 	here := present{n}
 	n.relay = relay.New(n.log, n.links, here.relay)
 	n.Proposer = proposer.New(proposer.Config{
-		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Nodes: n.detector, Links: n.links, Up: here.context,
+		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Links: n.links, Up: here.context,
+		Nodes: peerProgress{n.detector, n.meta},
 		Settle: func(ctx context.Context) error {
 			if s := n.Clients.Server(); s != nil {
 				return s.Settle(ctx)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/config"
@@ -115,6 +116,10 @@ func initialData(c *config.Config) *state.InitialData {
 		Vhost: c.DefaultVHost, Tags: c.DefaultUserTags, Permission: state.Permission{Configure: p.Configure, Write: p.Write, Read: p.Read},
 	}
 }
+
+// fastElection is Raft's timeout with warren.fast_failover. A silent leader is replaced within three of them, which
+// is before its silence counts as a failure.
+const fastElection = 250 * time.Millisecond
 
 // detectorTiming is what the configuration says of failure detection.
 func (c Config) detectorTiming() detector.Timing {

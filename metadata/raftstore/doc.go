@@ -8,6 +8,8 @@
 //	store.go      Open, Close, reading, waiting
 //	propose.go    Propose: finding the leader, repeating safely
 //	lead.go       the leader's part: preparation, the term's first steps, membership
+//	promise.go    Refresh: reading without a question to the leader
+//	twins.go      one entry for a command that is proposed twice at once
 //	forming.go    how a cluster begins, and what a node does that lost its disk
 //	cluster.go    which cluster a node, and each message, belongs to
 //	members.go    who is a member, who votes; leadership and votes given up before a stop

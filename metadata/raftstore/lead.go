@@ -198,7 +198,12 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 	}
 	var f raft.ApplyFuture
 	err = s.await(ctx, func() raft.Future {
+		if !state.OnlyAdds(cmd) {
+			resume := s.withdraw(cmd)
+			defer resume()
+		}
 		f = s.raft.Apply(data, enqueueTimeout)
+		_ = f.Error() // await reads it again; no promise is given until it is known, even if ctx ends
 		return f
 	})
 	if err != nil {
@@ -222,6 +227,9 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case req.Kind == kindDiffers:
 		s.differs(req.Name)
 		return reply{}
+	case req.Kind == kindWithdraw:
+		s.trust.end()
+		return reply{Yes: true}
 	case !s.IsLeader():
 		return reply{Retry: true}
 	}
@@ -242,10 +250,11 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 		}
 		return s.lead(ctx, req.Data)
 	case kindRead:
+		promised := s.promise(req.Name)
 		if err := s.await(ctx, s.verify); err != nil {
 			return reply{Retry: true}
 		}
-		return reply{Result: state.Result{Index: s.Applied()}}
+		return reply{Result: state.Result{Index: s.Applied()}, Yes: promised}
 	case kindAdd:
 		return configured(s.await(ctx, func() raft.Future {
 			return s.raft.AddVoter(raft.ServerID(req.Name), raft.ServerAddress(req.Addr), 0, enqueueTimeout)

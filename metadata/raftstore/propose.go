@@ -24,6 +24,10 @@ const retryPause = 10 * time.Millisecond
 // The error is ctx's when it ended first (the command may still be executed later), ErrClosed, a *policy.ValidationError for a
 // pattern that does not compile, or a *state.Error with CodePattern or CodeForgotten.
 func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	return s.twins.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
+}
+
+func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
 	if state.Urgent(cmd) {
 		slots = s.urgentSlots
@@ -72,11 +76,31 @@ func (s *Store) NodesDown(ctx context.Context, down []state.DownNode) error {
 // CatchUp waits until this node has applied everything that was committed when it was called: what a node does before it
 // proposes its NodeUp.
 func (s *Store) CatchUp(ctx context.Context) error {
-	rep, err := s.ask(ctx, request{Kind: kindRead})
+	_, err := s.catchUp(ctx, "")
+	return err
+}
+
+// catchUp also asks for a promise to a node, unless that is "".
+func (s *Store) catchUp(ctx context.Context, promiseTo string) (promised bool, err error) {
+	rep, err := s.ask(ctx, request{Kind: kindRead, Name: promiseTo})
 	if err != nil {
-		return fmt.Errorf("catch up with the metadata leader: %w", err)
+		return false, fmt.Errorf("catch up with the metadata leader: %w", err)
 	}
-	return s.WaitApplied(ctx, rep.Result.Index)
+	return rep.Yes, s.WaitApplied(ctx, rep.Result.Index)
+}
+
+// answerer is a leader that has answered a request, and an entry that it had applied then.
+type answerer struct {
+	node    string
+	applied uint64
+}
+
+// AppliedBy is an entry that a node has applied, as its last answer as leader has shown; 0 if none is known.
+func (s *Store) AppliedBy(node string) uint64 {
+	if last := s.answerer.Load(); last != nil && last.node == node {
+		return last.applied
+	}
+	return 0
 }
 
 // AddVoter makes a node a voter of the group; it must be running with an empty store (Config.Join). Repeating it is harmless.
@@ -143,6 +167,7 @@ const (
 	kindKnows
 	kindMarks
 	kindDiffers
+	kindWithdraw
 )
 
 // request goes to the leader.
@@ -211,10 +236,6 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	case s.cfg.Self:
 		return s.serve(ctx, req)
 	}
-	data, err := encode(&req)
-	if err != nil {
-		return reply{Failed: err.Error()}
-	}
 	// An attempt ends when the leader that it went to is no longer the one, since a paused node answers nothing.
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -223,13 +244,26 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	if now, _ := s.Leader(); now != leader {
 		return reply{Retry: true}
 	}
-	answer, err := s.cfg.Forward(attempt, leader, data)
+	rep := s.forward(attempt, leader, req)
+	if rep.Result.Index > s.AppliedBy(leader) {
+		s.answerer.Store(&answerer{leader, rep.Result.Index})
+	}
+	return rep
+}
+
+// forward brings a request to another node.
+func (s *Store) forward(ctx context.Context, node string, req request) reply {
+	data, err := encode(&req)
+	if err != nil {
+		return reply{Failed: err.Error()}
+	}
+	answer, err := s.cfg.Forward(ctx, node, data)
 	if err != nil {
 		return reply{Retry: true}
 	}
 	var rep reply
 	if err := msgpack.NewDecoder(bytes.NewReader(answer)).Decode(&rep); err != nil {
-		return reply{Failed: fmt.Sprintf("answer of %s: %v", leader, err)}
+		return reply{Failed: fmt.Sprintf("answer of %s: %v", node, err)}
 	}
 	return rep
 }

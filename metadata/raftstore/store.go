@@ -82,6 +82,8 @@ type Config struct {
 	// Init is what the first leader of a new cluster proposes, with the id that its nodes agreed on: that of the first peer by name.
 	Init   *state.InitCluster
 	Logger *slog.Logger
+	// Clock is positive, and should run on while the machine sleeps. Default: Go's monotonic clock.
+	Clock func() time.Duration
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
@@ -128,6 +130,10 @@ type Store struct {
 	inFlight []uint64 // ascending
 
 	capacity capacity
+	trust    trust
+	promises promises
+	twins    twins
+	answerer atomic.Pointer[answerer]
 
 	leading leading
 	nudges  chan nudge
@@ -155,6 +161,8 @@ func Open(cfg Config) (*Store, error) {
 	disk.damaged = s.noteDamage
 	s.fsm.mark = s.markLater
 	s.leading.init()
+	s.trust.turn = make(chan struct{}, 1)
+	s.promises.until = map[string]time.Time{}
 	s.cluster.id = cfg.Cluster
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if err := s.start(hlog); err != nil {
@@ -223,6 +231,10 @@ func (c Config) withDefaults() Config {
 	}
 	if c.OpenDisk == nil {
 		c.OpenDisk = OpenFiles
+	}
+	if c.Clock == nil {
+		began := time.Now()
+		c.Clock = func() time.Duration { return time.Since(began) }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

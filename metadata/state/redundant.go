@@ -22,3 +22,41 @@ func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 	}
 	return r, redundant && r.Err == nil
 }
+
+// OnlyAdds reports whether every command that is redundant before cmd is so after it, too. It knows the commands that
+// are frequent or urgent, and says false of all others.
+func OnlyAdds(cmd Command) bool {
+	switch c := cmd.(type) {
+	case *DeclareQueue, *DeclareExchange, *Bind, *SetHadConsumers, *LeaveOutMirror, *MirrorReady, *MirrorSynchronised:
+		return true
+	case *Batch:
+		return c.Urgent
+	}
+	return false
+}
+
+// Twin is the same for commands of which only the first that succeeds has an effect, however late the others come.
+type Twin struct {
+	command uint16
+	queue   uint64
+}
+
+// TwinOf reports whether a command can have twins, and what they share.
+func TwinOf(cmd Command) (Twin, bool) {
+	switch c := cmd.(type) {
+	case *DeleteQueue:
+		return Twin{numDeleteQueue, c.ID}, c.ID != 0
+	case *SetHadConsumers:
+		return Twin{numSetHadConsumers, c.Queue}, true
+	}
+	return Twin{}, false
+}
+
+// AfterTwin is the result of a command whose twin has succeeded at index.
+func AfterTwin(cmd Command, index uint64) (r Result) {
+	if c, deletes := cmd.(*DeleteQueue); deletes {
+		r = refused(CodeNotFound, KindQueue, c.Vhost, c.Name)
+	}
+	r.Index = index
+	return r
+}

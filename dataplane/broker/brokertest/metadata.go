@@ -67,6 +67,9 @@ func (m *Metadata) Applied() uint64 {
 // CatchUp returns at once: these metadata are never behind.
 func (m *Metadata) CatchUp(context.Context) error { return nil }
 
+// Refresh returns at once, as CatchUp does.
+func (m *Metadata) Refresh(context.Context) error { return nil }
+
 // Propose executes a command. The error is a *state.Error if it was refused.
 func (m *Metadata) Propose(_ context.Context, cmd state.Command) (state.Result, error) {
 	m.applying.Lock()

@@ -189,7 +189,15 @@ type Timing struct {
 	UnreachableAfter       time.Duration
 	MirrorReplacementDelay time.Duration
 	RecoveryWait           time.Duration
+	// FastFailover shortens the elections of the metadata. In a file, it also changes the defaults of the first three.
+	FastFailover bool
 }
+
+// The defaults with FastFailover.
+const (
+	fastHeartbeat = 200 * time.Millisecond
+	fastSilence   = time.Second
+)
 
 // Limit is an amount of memory or disk: exactly one of the fields is not zero.
 type Limit struct {

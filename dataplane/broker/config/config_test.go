@@ -99,7 +99,7 @@ func TestParseAccepts(t *testing.T) {
 			"warren.heartbeat_interval = 200ms\nwarren.lease = 1s\nwarren.unreachable_after = 1500ms\n" +
 				"warren.mirror_replacement_delay = 2m\nwarren.recovery_wait = 0",
 			func(c *Config) {
-				c.Timing = Timing{200 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Minute, 0}
+				c.Timing = Timing{200 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Minute, 0, false}
 			},
 		},
 		{"names of the product", "product.name = Ours\nproduct.version = 9", func(c *Config) { c.Product = Product{"Ours", "9"} }},

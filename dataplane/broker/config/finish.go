@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -24,7 +25,16 @@ func (p *parser) finish() {
 	p.warnOfUnusedLists()
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal
-	t := p.c.Timing
+	p.finishTiming()
+}
+
+func (p *parser) finishTiming() {
+	t := &p.c.Timing
+	if t.FastFailover {
+		t.HeartbeatInterval = cmp.Or(p.timingGiven.HeartbeatInterval, fastHeartbeat)
+		t.Lease = cmp.Or(p.timingGiven.Lease, fastSilence)
+		t.UnreachableAfter = cmp.Or(p.timingGiven.UnreachableAfter, fastSilence)
+	}
 	if t.Lease < 2*t.HeartbeatInterval {
 		p.fail(fmt.Errorf("warren.lease (%v) must be at least twice warren.heartbeat_interval (%v): heartbeats renew leases",
 			t.Lease, t.HeartbeatInterval))

@@ -122,7 +122,14 @@ func clusterKeys() []key {
 
 func warrenKeys() []key {
 	timing := func(name string, field func(*Timing) *time.Duration, least time.Duration) key {
-		return value(name, func(c *Config) *time.Duration { return field(&c.Timing) }, duration(least))
+		k := value(name, func(c *Config) *time.Duration { return field(&c.Timing) }, duration(least))
+		set := k.set
+		k.set = func(p *parser, wild, text string) error {
+			err := set(p, wild, text)
+			*field(&p.timingGiven) = *field(&p.c.Timing)
+			return err
+		}
+		return k
 	}
 	return []key{
 		internodeListenKey(),
@@ -132,6 +139,7 @@ func warrenKeys() []key {
 		value("warren.internode.tls.cacertfile", func(c *Config) *string { return &c.Internode.TLS.CACertFile }, optional(text())),
 		value("warren.internode.tls.certfile", func(c *Config) *string { return &c.Internode.TLS.CertFile }, optional(text())),
 		value("warren.internode.tls.keyfile", func(c *Config) *string { return &c.Internode.TLS.KeyFile }, optional(text())),
+		value("warren.fast_failover", func(c *Config) *bool { return &c.Timing.FastFailover }, optional(flag())),
 		timing("warren.heartbeat_interval", func(t *Timing) *time.Duration { return &t.HeartbeatInterval }, 10*time.Millisecond),
 		timing("warren.lease", func(t *Timing) *time.Duration { return &t.Lease }, 100*time.Millisecond),
 		timing("warren.unreachable_after", func(t *Timing) *time.Duration { return &t.UnreachableAfter }, 100*time.Millisecond),

@@ -41,6 +41,7 @@ type parser struct {
 
 	numberedPeers *place // where the discovery of peers by numbered names is asked for
 	sizeHint      int
+	timingGiven   Timing // zero where no key has set it
 	noListeners   bool
 	noLogFile     bool
 	tagsSet       bool

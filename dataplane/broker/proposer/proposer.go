@@ -33,6 +33,7 @@ type Metadata interface {
 	View(func(*state.State))
 	Propose(context.Context, state.Command) (state.Result, error)
 	CatchUp(context.Context) error
+	Refresh(context.Context) error
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
@@ -63,7 +64,12 @@ type Config struct {
 }
 
 // Proposer changes the metadata. Its methods may be called from any goroutine.
-type Proposer struct{ cfg Config }
+type Proposer struct {
+	cfg Config
+
+	mu       sync.Mutex
+	progress map[string]*progress // by node
+}
 
 // New makes a proposer, and answers those of other nodes.
 func New(cfg Config) *Proposer {
@@ -74,7 +80,7 @@ func New(cfg Config) *Proposer {
 		}
 		return nil, cfg.Settle(ctx)
 	})
-	return &Proposer{cfg}
+	return &Proposer{cfg: cfg, progress: map[string]*progress{}}
 }
 
 // View reads the metadata as this node has applied them.
@@ -105,6 +111,16 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 	return p.cfg.Metadata.CatchUp(ctx)
 }
 
+// refresh returns when this node has applied every removal that anybody can know of.
+func (p *Proposer) refresh(ctx context.Context) error {
+	ctx, cancel, err := p.during(ctx, proposeTimeout)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return p.cfg.Metadata.Refresh(ctx)
+}
+
 // Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
 // ErrNotUp; a *LaggingError.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
@@ -131,7 +147,7 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	if p.View(look); !answered || state.CheckSizes(cmd) != nil {
 		return state.Result{}, false, nil
 	}
-	if err := p.CatchUp(ctx); err != nil { // what it repeats may have been deleted through another node
+	if err := p.refresh(ctx); err != nil { // what it repeats may have been deleted through another node
 		return state.Result{}, false, err
 	}
 	if p.View(look); answered {
@@ -192,24 +208,4 @@ func (p *Proposer) ProposeAll(ctx context.Context, cmds []state.Command) error {
 	}
 	p.await(ctx, last)
 	return nil
-}
-
-// AwaitEverywhere returns when every node that can be reached has applied what this one has, or after two seconds.
-func (p *Proposer) AwaitEverywhere(ctx context.Context) { p.await(ctx, p.cfg.Metadata.Applied()) }
-
-func (p *Proposer) await(ctx context.Context, index uint64) {
-	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, node := range p.othersUp() {
-		if p.cfg.Nodes.PeerApplied(node) >= index || !p.cfg.Nodes.Reachable(node) {
-			continue
-		}
-		wg.Go(func() {
-			if _, err := p.cfg.Links.Call(ctx, node, callApplied, binary.AppendUvarint(nil, index)); err != nil {
-				p.cfg.Log.Warn("node has not applied a metadata change yet", "peer", node, "index", index, "error", err)
-			}
-		})
-	}
-	wg.Wait()
 }

@@ -82,7 +82,7 @@ func SupportedFeatures() []string {
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature needs
 // none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
-	if remembersJobs(cmd) {
+	if remembersJobs(cmd) || servesDevices(cmd) {
 		return FeatureRelease3
 	}
 	if d, ok := cmd.(*DeclareQueue); ok && declaredType(d.Compared) == Quorum {

@@ -32,9 +32,9 @@ func HistoryQueue(exchange string) string { return historyPrefix + exchange }
 // IsHistoryQueue says whether a name is that of the queue of an x-recent-history exchange.
 func IsHistoryQueue(name string) bool { return strings.HasPrefix(name, historyPrefix) }
 
-// IsHoldingQueue says whether a name is that of an exchange's own queue, of either kind.
+// IsHoldingQueue says whether a name is that of an exchange's own queue, of either kind, or of a table. No routing leads there.
 func IsHoldingQueue(name string) bool {
-	return strings.HasPrefix(name, holdingPrefix) || IsHistoryQueue(name)
+	return strings.HasPrefix(name, holdingPrefix) || IsHistoryQueue(name) || IsTable(name)
 }
 
 // OwnQueue is the name of an exchange's own queue; "" if exchanges of the type have none.

@@ -112,7 +112,7 @@ func (q *Queue) setEffective(d policy.Definition) {
 	_, holding := q.HoldsFor()
 	_, mirrored := d.Raw("ha-mode")
 	switch size := declaredSize(q.Compared); {
-	case holding:
+	case holding, q.IsTable():
 		q.Effective = mirroredForAll(d)
 	case q.Type.ByMajority():
 		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // it is being declared
@@ -125,6 +125,8 @@ func (q *Queue) setEffective(d policy.Definition) {
 		q.Effective = withGroup(d, size)
 	case markedMirrored(q.Compared) && !mirrored:
 		q.Effective = withMirrors(d)
+	case declaredCopies(q.Compared) > 0 && !mirrored:
+		q.Effective = withCopies(d, declaredCopies(q.Compared))
 	default:
 		q.Effective = d
 	}

@@ -103,6 +103,9 @@ func (e *Error) Error() string {
 	case CodeInUse:
 		return where + " in use"
 	case CodeLimit:
+		if e.Key == SessionLimit {
+			return fmt.Sprintf("cannot declare queue '%s': the limit of queues of MQTT sessions (%s) is reached; %s sets it", e.Name, e.Detail, e.Key)
+		}
 		if e.Key == ClusterQueueLimit {
 			return fmt.Sprintf("cannot declare queue '%s': queue limit in cluster (%s) is reached", e.Name, e.Detail)
 		}

@@ -33,6 +33,8 @@ type State struct {
 	replicas   map[string]int               // places per node; only looked up
 	masters    map[string]int               // masters per node; only looked up
 
+	sessionQueues int // see IsSessionQueue
+
 	changes []Change
 	touched map[uint64]int // queue ID → its place in changes; only looked up
 }
@@ -106,6 +108,9 @@ func (s *State) count(q *Queue, by int) {
 		s.replicas[m.Node] += by
 	}
 	s.masters[q.Master] += by
+	if IsSessionQueue(q.Name) {
+		s.sessionQueues += by
+	}
 }
 
 func (s *State) putNode(n *Node) {

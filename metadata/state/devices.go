@@ -1,0 +1,93 @@
+package state
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/metadata/policy"
+)
+
+// The queues that MQTT needs (docs/design/mqtt.md).
+
+const (
+	// SessionPrefix begins the names of the queues of sessions and of shared subscriptions.
+	SessionPrefix = "mqtt-subscription-"
+	// FanOutPrefix begins the name of the queue through which a node's subscribers with QoS 0 get their messages.
+	FanOutPrefix = "amq.mqtt.qos0."
+	// RetainedTable holds the retained messages of a virtual host.
+	RetainedTable = "amq.mqtt.retained"
+	// SessionTable holds its wills, and how far its exchanges with QoS 2 have come.
+	SessionTable = "amq.mqtt.sessions"
+
+	// ArgCopies is how many copies a classic queue has unless a policy has an ha-mode for it.
+	ArgCopies = "x-warren-copies"
+
+	// SessionLimit is the configuration key that limits the queues of sessions, and the Key of its refusal.
+	SessionLimit = "warren.mqtt_session_limit"
+
+	numSetArguments = 150
+)
+
+// IsTable says whether a name is that of a queue which keeps the last message of each key, and has no consumers.
+func IsTable(name string) bool { return name == RetainedTable || name == SessionTable }
+
+// IsTable says whether the queue is a table. The mark keeps a version without tables from seeing one.
+func (q *Queue) IsTable() bool { return IsTable(q.Name) && markedMirrored(q.Compared) }
+
+// IsSessionQueue says whether a queue of this name counts against SessionLimit, in place of ClusterQueueLimit.
+func IsSessionQueue(name string) bool { return strings.HasPrefix(name, SessionPrefix) }
+
+// SessionQueueCount is how many of the cluster's queues are those of sessions.
+func (s *State) SessionQueueCount() int { return s.sessionQueues }
+
+// SessionLimitError refuses the declaration of a session's queue in a cluster that has as many as it may.
+func SessionLimitError(name string, limit int) *Error {
+	return &Error{Code: CodeLimit, Kind: KindQueue, Name: name, Key: SessionLimit, Detail: strconv.Itoa(limit)}
+}
+
+// declaredCopies is 0 for a queue without ArgCopies.
+func declaredCopies(compared []Argument) int {
+	a, _ := argument(compared, ArgCopies)
+	n, _ := strconv.Atoi(a.Text)
+	return min(max(n, 0), maxGroupSize)
+}
+
+// withCopies adds the keys for so many copies to a policy that has no ha-mode.
+func withCopies(d policy.Definition, copies int) policy.Definition {
+	out := append(withoutMirroring(d), policy.Entry{Key: "ha-mode", Value: `"exactly"`},
+		policy.Entry{Key: "ha-params", Value: strconv.Itoa(copies)}, policy.Entry{Key: "ha-sync-mode", Value: `"automatic"`})
+	slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}
+
+// SetArguments replaces the arguments of a queue: a client chooses its session's expiry anew with each connection.
+// CodeNotFound; CodeInvalid if the queue would get another type.
+type SetArguments struct {
+	Queue     uint64     `msgpack:"q"`
+	Arguments []byte     `msgpack:"g"`
+	Compared  []Argument `msgpack:"c"`
+}
+
+func (*SetArguments) number() uint16 { return numSetArguments }
+
+func (s *State) setArguments(index uint64, c *SetArguments) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	if declaredType(c.Compared) != q.DeclaredType() {
+		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: "its type cannot change"}}
+	}
+	q.Arguments, q.Compared = c.Arguments, c.Compared
+	q.setEffective(s.effectiveOrNone(q.Vhost, q.match(), q.setMatch))
+	s.assign(q)
+	s.publish(index, q)
+	return r
+}
+
+// servesDevices reports whether a command needs the fields and rules of this file.
+func servesDevices(cmd Command) bool {
+	d, declares := cmd.(*DeclareQueue)
+	return cmd.number() == numSetArguments || declares && declaredCopies(d.Compared) > 0
+}

@@ -33,6 +33,8 @@ require github.com/go-stomp/stomp/v3 v3.1.5
 
 require golang.org/x/oauth2 v0.37.0
 
+require github.com/tidwall/btree v1.8.2
+
 require (
 	github.com/Azure/go-ntlmssp v0.1.1 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect

@@ -142,7 +142,7 @@ func (e *exporter) policies(policies, operators []*state.Policy) {
 // internal exchanges too, and so loses them.
 func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, bindings []*state.Binding) {
 	for _, q := range queues {
-		if _, holding := q.HoldsFor(); !holding && !q.Exclusive { // an exchange brings its own queue
+		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // an exchange brings its own queue
 			e.add(admin.SectionQueues, check.QueueJSON{
 				Arguments: amqp.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
 			})

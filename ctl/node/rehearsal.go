@@ -135,7 +135,8 @@ func rehearseImport(settings broker.Config, s *state.State, all []admin.Definiti
 	}
 	refused := settings.Quotas.Check(s, whole)
 	if refused == nil {
-		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), 0, settings.Replication.MaxQueues())
+		limit := raftstore.QueueCounts{Ordinary: settings.Replication.MaxQueues(), Sessions: settings.MQTT.SessionLimit}
+		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), raftstore.QueueCounts{}, limit)
 	}
 	if refused != nil {
 		return fmt.Errorf("import the definitions that load_definitions names: nothing was imported: %w", refused)

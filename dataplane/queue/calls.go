@@ -187,6 +187,9 @@ func (p *Process) purgeReady() int {
 		p.ready.levels[l] = level{}
 	}
 	p.ready.scanned = p.ready.levels != nil
+	if p.keyed() {
+		p.rereadRows()
+	}
 	return count
 }
 

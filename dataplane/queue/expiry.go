@@ -37,6 +37,10 @@ func (p *Process) expireHeads() {
 		p.retain()
 		return
 	}
+	if p.keyed() {
+		p.expireRows()
+		return
+	}
 	if p.holding() {
 		if p.ready.scanned {
 			p.release()

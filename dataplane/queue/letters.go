@@ -182,6 +182,9 @@ func (p *Process) forgetDeadLetter(seq uint64, d *pendingLetter) {
 	p.deadLetterBytes -= d.size
 	p.leaveWindow(d)
 	p.releaseRejection(d)
+	if p.keyed() {
+		p.rowLeft(seq)
+	}
 }
 
 func (p *Process) leaveWindow(d *pendingLetter) {

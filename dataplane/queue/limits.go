@@ -76,6 +76,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return refuse
 	case p.adoptedTwice(o, &item.Message):
 		return refuse
+	case p.keyed():
+		return p.judgeChange(&item.Message)
 	case p.ready.bias.holds() && !IsLetter(o.id):
 		return wait
 	case !p.limited():

@@ -30,6 +30,8 @@ type Options struct {
 	SingleActive bool
 	// Delays is not nil if an exchange holds messages back here (delay.go).
 	Delays Delays
+	// Keys is not nil if the queue is a table (keyed.go).
+	Keys Keys
 	// Log is not nil if the queue is a stream (log.go). Its Backing is a LogBacking then.
 	Log Log
 	// Letters is how many dead letters may be under way.
@@ -136,6 +138,7 @@ type Process struct {
 
 	ready        ready
 	later        laterHeap
+	rows         *rows
 	log          logState
 	unacked      map[uint64]unacked
 	unackedBytes int64
@@ -242,6 +245,9 @@ func (p *Process) reset() {
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
 	p.ready = ready{redelivered: map[uint64]struct{}{}}
 	p.later = nil
+	if p.keyed() {
+		p.rows = newRows()
+	}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
 	}
@@ -477,7 +483,7 @@ const maxDelayed = 4
 
 // work delivers, serves calls, and delivers again what these have changed.
 func (p *Process) work() (more bool) {
-	if p.scan() || p.scanWaiting() {
+	if p.scan() || p.scanWaiting() || p.readRows() {
 		return true
 	}
 	p.discarded = 0

@@ -131,6 +131,9 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 			heap.Push(&p.later, later{item.Message.Expiry, seq})
 			p.ready.cursor = seq + 1
 		}
+		if p.keyed() {
+			p.change(seq, &item.Message)
+		}
 		p.published(seq, item.Message.Priority)
 		if ruling == deadLetter {
 			p.addDeadLetter(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})

@@ -100,6 +100,10 @@ func (p *Process) headBehind(next uint64) (seq uint64, ok bool) {
 func (p *Process) Restored(seq uint64) {
 	switch {
 	case !p.active(), p.opt.Log != nil: // the readers of a stream find it in the store
+	case p.keyed():
+		if seq < p.rows.cursor {
+			p.rereadRows()
+		}
 	case p.holding():
 		if p.ready.scanned || seq < p.ready.cursor { // else scanWaiting finds it
 			p.schedule(seq)
@@ -125,7 +129,7 @@ func (p *Process) taken(seq uint64) bool {
 // headOf is the lowest ready position (of level l in a priority queue). again: it was delivered before and given back.
 func (p *Process) headOf(l int) (seq uint64, again, ok bool) {
 	r := &p.ready
-	if p.holding() || p.opt.Log != nil {
+	if p.holding() || p.keyed() || p.opt.Log != nil {
 		return 0, false, false
 	}
 	if r.levels != nil {

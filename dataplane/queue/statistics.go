@@ -99,7 +99,7 @@ func (p *Process) died(reason Reason, lettered bool, n uint64) {
 	causes := [...]info.Cause{
 		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected, ReasonDeliveryLimit: info.OverDeliveryLimit,
 	}
-	if !p.holding() {
+	if !p.holding() && !p.keyed() {
 		p.opt.Deaths.Count(causes[reason], p.opt.Attempts != nil, p.fate(lettered), n)
 		p.discards.Count(causes[reason], lettered, n)
 	}

@@ -6,6 +6,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/routing"
+	"warren/dataplane/broker/tables"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -44,6 +45,9 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		o.scratch = new(exchange.Scratch)
 	}
 	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
+	if to.Released {
+		return o.addressReleased(l, died)
+	}
 	if to.Due {
 		return o.addressDue(l)
 	}
@@ -91,5 +95,23 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	if len(a.targets) == 0 {
 		return undeliverable(o.losses.unrouted("delayed message", name, through.RoutingKey, err))
 	}
+	return a
+}
+
+// addressReleased makes a will, or a message with QoS 2, as it was published. It is no loss if nobody has subscribed to it.
+func (o *Outbox) addressReleased(l *queue.Letter, released time.Time) (a addressed) {
+	m, retained, err := tables.Unwrap(&l.Message, released.UnixMilli())
+	if err == nil {
+		err = o.targets.Route(o.q.Vhost, &m, o.scratch, func(t *state.Queue) {
+			a.targets = append(a.targets, backingqueue.ID(t.ID))
+		})
+	}
+	if err != nil {
+		return undeliverable(o.losses.unrouted("MQTT message", m.Exchange, m.RoutingKey, err))
+	}
+	if table, exists := o.targets.Queue(o.q.Vhost, state.RetainedTable); exists && retained {
+		a.targets = append(a.targets, backingqueue.ID(table.ID))
+	}
+	a.message = m
 	return a
 }

@@ -19,6 +19,8 @@ import (
 type Targets interface {
 	// Route calls each for every queue that m goes to, published in a virtual host.
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
+	// Queue finds a queue by its name.
+	Queue(vhost, name string) (*state.Queue, bool)
 	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
 	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again bool)
 	// Confirm says that the letter will never be sent again: the target need not remember it.
@@ -183,7 +185,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	switch {
 	case code == protocol.ErrRefused:
 		o.lose(l.died, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
-	case !l.arrived && len(l.missing) == 0:
+	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // else the subscriber has left
 		o.lose(l.died, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
 	}
 	o.keepIfLost(l)

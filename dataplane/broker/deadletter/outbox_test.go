@@ -55,6 +55,8 @@ func (f *fakeTargets) Publish(target backingqueue.ID, letter backingqueue.Origin
 func (f *fakeTargets) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {
 	f.note("confirm", target, letter)
 }
+func (f *fakeTargets) Queue(string, string) (*state.Queue, bool) { return nil, false }
+
 func (f *fakeTargets) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
 	f.note("forget", target, letter)
 }

@@ -137,7 +137,11 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 		ln := o.lines[target]
 		if to.Due && !ln.logged && o.stalls(ln) {
 			ln.logged = true
-			o.log.Warn("delayed messages are overdue: a queue that they go to is full or down", "exchange", to.Exchange)
+			if to.Released {
+				o.log.Warn("wills or messages with QoS 2 wait: a queue that they go to is full or down")
+			} else {
+				o.log.Warn("delayed messages are overdue: a queue that they go to is full or down", "exchange", to.Exchange)
+			}
 		}
 		switch {
 		case o.intervals < ln.probeAt:

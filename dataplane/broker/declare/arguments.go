@@ -74,6 +74,7 @@ var queueArguments = []queueArgument{
 	{key: singleActive, types: classic | quorum, compared: true, check: boolean,
 		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
 	{key: state.ArgMirrored, types: classic, compared: true, check: boolean},
+	{key: state.ArgCopies, types: classic, compared: true, check: number(1, math.MaxInt32)},
 	{key: "x-delivery-limit", types: quorum, compared: true, check: deliveryLimit,
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
 	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},
@@ -161,6 +162,8 @@ type DeadLetters struct {
 	Key      string
 	// Due: the messages were held back by the exchange, and go on through it as they are.
 	Due bool
+	// Released comes with Due: they were held in a table, and go on through the exchange that each names.
+	Released bool
 	// Keep: a letter waits in its queue while a target refuses it or there is none, instead of being dropped.
 	Keep bool
 }

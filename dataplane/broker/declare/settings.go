@@ -9,6 +9,9 @@ import (
 // SettingsOf merges the arguments of a queue, which are args, with its policies: of two limits the smaller one, else the argument
 // (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
 func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
+	if q.IsTable() {
+		return tableSettings()
+	}
 	if exchange, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return holdingSettings(exchange)
 	}
@@ -30,6 +33,9 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 
 // OptionsOf is what the arguments of a queue, which are args, say and policies cannot change.
 func OptionsOf(q *state.Queue, args amqp.Table) queue.Options {
+	if q.IsTable() {
+		return tableOptions(q.Name)
+	}
 	if _, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return queue.Options{Delays: headerDelay{}}
 	}

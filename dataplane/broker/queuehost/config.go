@@ -103,6 +103,9 @@ type Config struct {
 	// SyncThroughput is how many bytes per second all synchronisations of this node may send together, 0: no limit; it may change at
 	// any time. nil: never a limit.
 	SyncThroughput func() uint64
+
+	// RetainedLimit and RetainedBytes bound the retained messages of each virtual host.
+	RetainedLimit, RetainedBytes int64
 }
 
 // ErrKept means that an unused queue stays, because it is protected or a restore keeps it.

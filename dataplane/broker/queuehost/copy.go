@@ -108,13 +108,9 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
-	args, err := h.arguments.read(q.Arguments)
-	if err != nil {
-		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
-	}
-	c.args = args
+	c.readArguments(q)
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
-	options := declare.OptionsOf(q, args)
+	options := declare.OptionsOf(q, c.args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
 	c.process = queue.New(options)
 	c.leases.init(c)

@@ -1,6 +1,7 @@
 package queuehost
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,9 +14,20 @@ import (
 	"warren/metadata/state"
 )
 
+func (c *queueCopy) readArguments(q *state.Queue) {
+	args, err := c.host.arguments.read(q.Arguments)
+	if err != nil {
+		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
+	}
+	c.args = args
+}
+
 // configure tells the queue process what arguments and policies say now.
 func (c *queueCopy) configure() {
 	settings := declare.SettingsOf(c.q, c.args)
+	if c.q.IsTable() {
+		c.host.limitTable(c.q.Name, &settings.Settings)
+	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
 	c.process.Configure(settings.Settings)
@@ -25,6 +37,9 @@ func (c *queueCopy) configure() {
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved)
 	c.syncing.returning.Note(c.q, q)
+	if !bytes.Equal(c.q.Arguments, q.Arguments) {
+		c.readArguments(q)
+	}
 	c.q = q
 	c.record.Store(q)
 	c.configure()

@@ -48,6 +48,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callMove, s.move)
 	s.Links.HandleCall(callSync, s.sync)
 	s.Links.HandleCall(callPeek, s.peek)
+	s.Links.HandleCall(callLookup, link.Answer(s.lookup))
 	s.registerStreams()
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {

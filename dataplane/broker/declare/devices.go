@@ -1,0 +1,76 @@
+package declare
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/tables"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// sessionCopies is how many copies the classic queue of a persistent MQTT session has without a policy.
+const sessionCopies = 2
+
+// SessionArguments are those of a persistent session's queue that is deleted after so many milliseconds without use; 0: never.
+func SessionArguments(t state.QueueType, expires int64) amqp.Table {
+	args := amqp.Table{queueType: t.String()}
+	if t == state.Classic {
+		args[state.ArgCopies] = int64(sessionCopies)
+	}
+	if expires > 0 {
+		args["x-expires"] = min(expires, maxTimer)
+	}
+	return args
+}
+
+// SessionExpiry makes the command that gives a session's queue the expiry and the copies of SessionArguments; nil if it has them.
+// A queue that was adopted from RabbitMQ gets its second copy so.
+func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
+	args, err := Arguments(q.Arguments)
+	if err != nil {
+		return nil, fmt.Errorf("read the arguments of queue '%s': %w", q.Name, err)
+	}
+	if args == nil {
+		args = amqp.Table{}
+	}
+	wanted, compared := SessionArguments(q.DeclaredType(), expires), slices.Clone(q.Compared)
+	for _, key := range []string{"x-expires", state.ArgCopies} {
+		delete(args, key)
+		if value, set := wanted[key]; set {
+			args[key] = value
+		}
+		compared = slices.DeleteFunc(compared, func(a state.Argument) bool { return a.Key == key })
+		compared = appendCompared(compared, args, key)
+	}
+	slices.SortFunc(compared, func(a, b state.Argument) int { return strings.Compare(a.Key, b.Key) })
+	if slices.Equal(compared, q.Compared) {
+		return nil, nil
+	}
+	encoded, err := amqp.AppendTable(nil, args)
+	return &state.SetArguments{Queue: q.ID, Arguments: encoded, Compared: compared}, err
+}
+
+// TableDeclaration declares one of the queues for which state.IsTable holds.
+func TableDeclaration(name string) amqp.QueueDeclare {
+	return amqp.QueueDeclare{
+		Name: name, Durable: true, Arguments: amqp.Table{queueType: state.Classic.String(), state.ArgMirrored: true},
+	}
+}
+
+// tableSettings are those of a table, but for its limits, which are the node's.
+func tableSettings() Settings {
+	return Settings{
+		Settings:    queue.Settings{DeadLetter: true, Overflow: queue.RejectPublish},
+		DeadLetters: DeadLetters{On: true, Due: true, Released: true},
+	}
+}
+
+func tableOptions(name string) queue.Options {
+	if name == state.RetainedTable {
+		return queue.Options{Keys: tables.Retained{}}
+	}
+	return queue.Options{Keys: tables.Sessions{}}
+}

@@ -56,6 +56,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		}
 		if v.outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
 			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
+			a.settled++
 		}
 	}
 }
@@ -93,4 +94,9 @@ func (a *Attachment) acksStable(upTo uint64) {
 		}
 		a.keptAcks.Pop()
 	}
+}
+
+// Settled counts the deliveries that were acknowledged or rejected so far, and the first of them that can never come again.
+func (a *Attachment) Settled() (all, forGood uint64) {
+	return a.settled, a.settled - uint64(a.keptAcks.Len())
 }

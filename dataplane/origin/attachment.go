@@ -56,6 +56,7 @@ type Attachment struct {
 
 	// Acknowledgements until they are stable.
 	keptAcks  deque.Deque[keptAck]
+	settled   uint64 // deliveries whose acknowledgements were ever kept
 	ackNumber uint64
 
 	// Dead letters (letters.go).

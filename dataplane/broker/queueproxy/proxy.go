@@ -26,6 +26,7 @@ type Proxy struct {
 	channels map[origin.Channel]*Channel
 	deleted  bool
 	replies  map[uint64]chan *origin.Reply
+	settling []settling // in the order of their counts
 }
 
 // ID is the queue's.
@@ -152,6 +153,9 @@ func (p *Proxy) carryOut() {
 		for i := range outs {
 			p.output(&outs[i])
 		}
+	}
+	if len(p.settling) > 0 {
+		p.reportSettled()
 	}
 }
 

@@ -29,9 +29,10 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
 		HeardAll: n.peers.HeardAll, Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
-		LowOnMemory:    func() bool { return n.Alarms.All()&alarms.Memory != 0 },
-		ReplaceLeader:  n.replaceLeader(),
-		Deaths:         &n.Traffic.Deaths,
+		LowOnMemory:   func() bool { return n.Alarms.All()&alarms.Memory != 0 },
+		ReplaceLeader: n.replaceLeader(),
+		Deaths:        &n.Traffic.Deaths,
+		RetainedLimit: n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {
@@ -69,6 +70,11 @@ func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
 // Route implements deadletter.Targets.
 func (c clientSide) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	return c.inc.routes.Route(vhost, m, s, each)
+}
+
+// Queue implements deadletter.Targets.
+func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
+	return c.inc.routes.Queue(vhost, name)
 }
 
 // Publish implements deadletter.Targets.
@@ -205,6 +211,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.WindowMessages, server.WindowBytes = int(consumerWindow.Count), consumerWindow.Bytes
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},
+		Devices:  inc.devices,
 		Accounts: n.Accounts, LoopbackUsers: n.cfg.LoopbackUsers, Go: inc.tasks.Go, Fail: inc.cancel,
 		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}

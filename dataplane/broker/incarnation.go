@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/gate"
 	"warren/dataplane/broker/membership"
@@ -49,6 +50,7 @@ type incarnation struct {
 	proxies  *queueproxy.Table // of all queues, for this node's clients and dead letters
 	routes   *routing.Table
 	sessions *session.Service // what this node's clients ask for
+	devices  *devices.Service
 	clients  *clients.Server
 	gate     *gate.Gate
 	tap      *tap.Publisher
@@ -74,6 +76,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		log: n.log, queueLog: events.Summarised(logcategory.Mirroring.Of(n.log)), ctx: ctx, cancel: cancel,
 	}
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
+	n.meta.LimitSessions(n.cfg.MQTT.SessionLimit)
 	inc.routes = routing.New(inc.log)
 	host := inc.hostConfig(again)
 	if n.cfg.Replication.KeepSlowMirrors {
@@ -83,6 +86,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
+	inc.devices = devices.New(ctx, inc.devicesConfig())
 	inc.gate = gate.New(inc.adoption)
 	inc.gate.Network = n.machine.Dial
 	inc.clients = clients.New(ctx, inc.clientsConfig())
@@ -101,6 +105,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
 	inc.tasks.Go(inc.runTap)
+	inc.tasks.Go(inc.devices.Run)
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
 	}

@@ -57,6 +57,8 @@ type Node struct {
 	Salvage *salvage.Salvager
 	// Clients lists and closes clients' connections on all nodes, and counts logins to this one.
 	Clients *clients.Cluster
+	// DroppedQoS0 counts the messages that MQTT's slow subscribers have lost.
+	DroppedQoS0 atomic.Uint64
 	// Accounts says who logs in.
 	Accounts *accounts.Checker
 	// Alarms knows which nodes are short of memory or disk space.

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/liveness"
 	"warren/dataplane/broker/maintenance"
@@ -193,6 +194,7 @@ func (n *Node) openParts() {
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Clients = newClients(n)
 	n.Clients.Register()
+	devices.Register(n.links.HandleCall, n.Devices)
 }
 
 // Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what

@@ -35,6 +35,8 @@ type Credentials struct {
 	Username  string
 	Password  string // not with EXTERNAL: the client's certificate proves who it is
 	Remote    net.Addr
+	// ClientID and VHost are known at the login only in MQTT.
+	ClientID, VHost string
 }
 
 // User is an authenticated user.
@@ -50,6 +52,8 @@ type User struct {
 	Address string
 	// Home is the node that the user's new queues count as declared at; "": this one. Only the HTTP API names another.
 	Home string
+	// ClientID is the identifier that a client of MQTT has chosen. Permissions may depend on it.
+	ClientID string
 	// Standing follows what becomes of the login; nil: nothing does.
 	Standing Standing
 }
@@ -91,6 +95,7 @@ type Question struct {
 	Name       string // of the queue or exchange
 	RoutingKey string // KindTopic
 	Address    string // KindVHost: the client's, without its port
+	ClientID   string // see User
 }
 
 // Kinds of questions.
@@ -274,6 +279,10 @@ const (
 type Publish struct {
 	Seq       uint64 // in confirm mode: 1, 2, 3, … of this channel; 0: no confirm wanted
 	Mandatory bool
+	// Retain: the message also becomes the retained one of its routing key; see Device.ProvideRetained.
+	Retain bool
+	// Deferred: the message is checked, counted and retained, but reaches its queues by DeviceMemory.Release.
+	Deferred bool
 	// Message is complete: properties validated and scanned (Expiry is arrival plus expiration). Its Exchange and
 	// RoutingKey say where it goes. Body and Properties are its own memory and may be kept.
 	Message message.Message

@@ -155,6 +155,7 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	if c.Info.User, err = c.door.backend.Authenticate(c.Context, cred); err != nil {
 		return err
 	}
+	c.Info.User.ClientID = cred.ClientID
 	return c.checkCertificate()
 }
 

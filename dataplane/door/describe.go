@@ -48,6 +48,9 @@ func (c *Client) describe() Description {
 		Properties: c.Info.ClientProperties.Describe(), Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
 		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol, Details: c.Info.Details.Describe(),
 	}}
+	if changing, ok := c.conn.(Detailer); ok {
+		d.Info.Details = changing.Details().Describe()
+	}
 	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
 	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)
 	d.Info.PeerHost, d.Info.Host = cmp.Or(c.Info.RemoteName, d.Info.PeerHost), cmp.Or(c.Info.LocalName, d.Info.Host)

@@ -36,6 +36,23 @@ type Error struct {
 	Text string
 
 	Cause uint32 // the request that caused it, as its protocol numbers them; 0 if unknown
+	// Kind tells apart what has one code in AMQP 0-9-1, and several in other protocols.
+	Kind ErrorKind
+}
+
+// ErrorKind is Error.Kind.
+type ErrorKind uint8
+
+// Kinds of errors.
+const (
+	NoSuchVHost ErrorKind = iota + 1
+	LimitReached
+)
+
+// OfKind sets the kind, and returns the error.
+func (e *Error) OfKind(k ErrorKind) *Error {
+	e.Kind = k
+	return e
 }
 
 // Errorf makes an Error.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"warren/dataplane/message"
 )
 
 // Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
@@ -71,6 +73,9 @@ func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err e
 	return ch.backend.Publish(a.publish)
 }
 
+// Message is the message as it was published, or will be.
+func (a *Accepted) Message() message.Message { return a.publish.Message }
+
 // maxTxEntries and maxTxBytes bound what the open transactions of a channel hold.
 const (
 	maxTxEntries = 65536
@@ -95,6 +100,9 @@ func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publi
 
 // Check returns the error that Publish would return now. It is asked when a message joins a transaction.
 func (ch *Channel) Check(a *Accepted) error { return ch.backend.Check(a.publish) }
+
+// MaxExpiration is maxExpiration, for protocols that can express longer times.
+const MaxExpiration = maxExpiration
 
 // maxExpiration is RabbitMQ's limit of an expiration in milliseconds (?MAX_EXPIRY_TIMER: ten years and a little).
 const maxExpiration = 315360000000

@@ -4,12 +4,15 @@ import (
 	"context"
 	"math"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
+	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
 )
 
 // backend is what the AMQP server serves.
@@ -63,7 +66,7 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 	c := &connection{Session: s, server: b.s}
 	if err := b.s.admit(ctx, c); err != nil {
 		s.Close(ctx)
-		return nil, err
+		return nil, limitReached(err)
 	}
 	if info.User.Ended() { // from here on it is among those that endLogins closes
 		b.s.open.remove(c)
@@ -78,11 +81,33 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 	return c, nil
 }
 
+// limitReached marks a refusal of admit for the protocols that have a code for it.
+func limitReached(err error) error {
+	e, _ := door.AsError(err)
+	return e.OfKind(door.LimitReached)
+}
+
 // connection is a client's connection that has opened a virtual host.
 type connection struct {
 	*session.Session
 	server *Server
 	ending *time.Timer // nil: the login does not expire
+	device atomic.Pointer[devices.Device]
+}
+
+// Device implements door.DeviceSession.
+func (c *connection) Device(sink door.DeviceSink) door.Device {
+	d := c.server.cfg.Devices.Device(c.Session, sink)
+	c.device.Store(d)
+	return d
+}
+
+// CheckConsumers is that of the session, and includes a device's subscriptions that have no queue.
+func (c *connection) CheckConsumers() {
+	c.Session.CheckConsumers()
+	if d := c.device.Load(); d != nil {
+		d.CheckListening()
+	}
 }
 
 // expire closes the connection if nobody has renewed its login.

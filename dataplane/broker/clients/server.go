@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -40,6 +41,7 @@ type Config struct {
 	AMQP      amqp.Config
 	Listeners *Listeners
 	Sessions  *session.Service
+	Devices   *devices.Service
 	Cluster   *Cluster
 	Node      Node
 	// Accounts says who logs in.

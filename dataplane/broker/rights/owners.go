@@ -14,6 +14,10 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 		return nil
 	}
 	queue := q.Name
+	if state.IsTable(queue) || strings.HasPrefix(queue, state.FanOutPrefix) { // they hold the messages of all topics
+		return amqp.Errorf(amqp.AccessRefused, "%s access to queue '%s' in vhost '%s' refused for user '%s': it is the broker's own",
+			q.Permission, queue, q.VHost, p.user.Name)
+	}
 	q.Kind = amqp.KindExchange
 	for _, prefix := range []string{state.HoldingQueue(""), state.HistoryQueue("")} {
 		if exchange, own := strings.CutPrefix(queue, prefix); own {

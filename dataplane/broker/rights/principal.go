@@ -51,6 +51,7 @@ func (p *Principal) Internal() bool { return p.user.Rights == nil && !p.user.Sys
 // Check decides whether the principal may use a virtual host, a queue, an exchange, or a routing key with a topic exchange. The error is an
 // *amqp.Error in RabbitMQ's words.
 func (p *Principal) Check(q amqp.Question) error {
+	q.ClientID = p.user.ClientID
 	switch {
 	case q.Kind == amqp.KindVHost:
 		q.Address = p.user.Address
@@ -102,7 +103,7 @@ func (p *Principal) storedIn(vhost string) *storedPermissions {
 		version = p.meta.Version.Load()
 	}
 	if p.stored == nil || p.stored.version != version || p.stored.vhost != vhost {
-		p.stored = loadPermissions(p.meta, p.user.Name, vhost, version)
+		p.stored = loadPermissions(p.meta, p.user, vhost, version)
 	}
 	return p.stored
 }

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 
 	"warren/dataplane/amqp"
@@ -35,7 +36,8 @@ type pattern struct {
 	invalid error
 }
 
-func loadPermissions(meta Metadata, user, vhost string, version uint64) *storedPermissions {
+func loadPermissions(meta Metadata, login amqp.User, vhost string, version uint64) *storedPermissions {
+	user := login.Name
 	s := &storedPermissions{version: version, vhost: vhost, answers: map[resource]bool{}}
 	var permission *state.Permission
 	var topics []*state.TopicPermission
@@ -48,7 +50,11 @@ func loadPermissions(meta Metadata, user, vhost string, version uint64) *storedP
 	}
 	if len(topics) > 0 {
 		s.topics = map[string]patterns{}
-		expand := strings.NewReplacer("{username}", user, "{vhost}", vhost).Replace
+		variables := []string{"{username}", user, "{vhost}", vhost}
+		if login.ClientID != "" { // the client chooses it, so it must not be a pattern
+			variables = append(variables, "{client_id}", regexp.QuoteMeta(login.ClientID))
+		}
+		expand := strings.NewReplacer(variables...).Replace
 		for _, t := range topics {
 			s.topics[t.Exchange] = patterns{Write: {text: expand(t.Write)}, Read: {text: expand(t.Read)}}
 		}

@@ -256,6 +256,9 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 	if p.Seq != 0 {
 		c.meters.all.Count(info.ToConfirm, 1)
 	}
+	if p.Retain || p.Deferred {
+		return c.publishForDevice(targets, &p)
+	}
 	if len(targets) == 0 {
 		return c.unrouted(&p), nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
@@ -49,8 +50,10 @@ func refusal(err error) error {
 	switch e.Code {
 	case state.CodeNotFound, state.CodeQueueDown:
 		return amqp.Errorf(amqp.NotFound, "%s", e.Error())
-	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern, state.CodeLimit:
+	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern:
 		return amqp.Errorf(amqp.PreconditionFailed, "%s", e.Error())
+	case state.CodeLimit:
+		return amqp.Errorf(amqp.PreconditionFailed, "%s", e.Error()).OfKind(door.LimitReached)
 	case state.CodeLocked:
 		return amqp.Errorf(amqp.ResourceLocked, "%s", e.Error())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -172,7 +173,7 @@ func (s *Service) Open(c amqp.ConnectionInfo) (*Session, error) {
 	var exists bool
 	s.cfg.Node.View(func(st *state.State) { _, exists = st.Vhost(c.VHost) })
 	if !exists {
-		return nil, amqp.Errorf(amqp.NotAllowed, "vhost %s not found", c.VHost)
+		return nil, amqp.Errorf(amqp.NotAllowed, "vhost %s not found", c.VHost).OfKind(door.NoSuchVHost)
 	}
 	principal := rights.New(c.User, nil, rights.Metadata{View: s.cfg.Node.View, Version: &s.users})
 	if err := principal.Check(amqp.Question{Kind: amqp.KindVHost, VHost: c.VHost}); err != nil {

@@ -1,0 +1,103 @@
+package devices
+
+import (
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
+)
+
+// Device implements door.Device for one connection.
+type Device struct {
+	service *Service
+	session *session.Session
+	sink    door.DeviceSink
+	id      identity
+	gone    chan struct{} // closed when it can change nothing any more
+
+	// Of the connection's goroutine.
+	hub  *hub
+	keys []string // of Listen
+
+	mu         sync.Mutex
+	listensAs  string // the queue whose rights stand for those of Listen
+	closed     bool
+	writes     int // changes of the table that are not answered yet
+	will       string
+	expiry     time.Duration
+	subscribed bool
+	remembered bool // the table has the session's row
+	renewal    *time.Timer
+}
+
+var _ door.Device = (*Device)(nil)
+
+// Device makes the device of a session whose user has a ClientID.
+func (s *Service) Device(of *session.Session, sink door.DeviceSink) *Device {
+	about := of.Info()
+	return &Device{
+		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, gone: make(chan struct{}),
+	}
+}
+
+// May implements door.Device.
+func (d *Device) May(q door.Question) error { return d.session.May(q) }
+
+// CheckListening ends the connection if its user has lost the right to what it listens to.
+func (d *Device) CheckListening() {
+	if err := d.mayListen(); err != nil {
+		d.sink.Fail(err)
+	}
+}
+
+func (d *Device) mayListen() error {
+	d.mu.Lock()
+	queue := d.listensAs
+	d.mu.Unlock()
+	if queue == "" {
+		return nil
+	}
+	return d.May(door.Question{Kind: door.KindQueue, Permission: rights.Read, Name: queue})
+}
+
+// WhenSettled implements door.Device.
+func (d *Device) WhenSettled(t door.Token, then func()) {
+	if from, queued := t.Ref.(*queueproxy.Proxy); queued {
+		from.WhenSettled(then)
+		return
+	}
+	then()
+}
+
+// Count implements door.Device.
+func (d *Device) Count(sent, dropped int) {
+	if sent > 0 {
+		d.session.CountUnqueued(sent)
+	}
+	if dropped > 0 {
+		d.service.cfg.Dropped.Add(uint64(dropped))
+	}
+}
+
+// Close implements door.Device.
+func (d *Device) Close() {
+	for len(d.keys) > 0 {
+		d.Unlisten(d.keys[len(d.keys)-1])
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.leaveMemory()
+	d.closed = true
+	d.endIfDone()
+}
+
+// endIfDone gives up the claim once the device can change nothing any more. The caller holds mu.
+func (d *Device) endIfDone() {
+	if d.closed && d.writes == 0 {
+		d.service.unclaim(d)
+		close(d.gone)
+	}
+}

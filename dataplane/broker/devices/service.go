@@ -1,0 +1,88 @@
+package devices
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/broker/routing"
+	"warren/dataplane/broker/session"
+	"warren/dataplane/link"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// Node is what a Service needs of its node.
+type Node interface {
+	View(func(*state.State))
+	// Propose, CatchUp and Up are those of session.Node.
+	Propose(context.Context, state.Command) (state.Result, error)
+	CatchUp(context.Context) error
+	Up(protocol.NodeID) bool
+	// AwaitEverywhere returns when every node that can be reached has applied what this one has.
+	AwaitEverywhere(context.Context)
+	// Time is in Unix milliseconds, the same on all nodes.
+	Time() int64
+}
+
+// Config of a Service. Nothing may be left out.
+type Config struct {
+	Log      *slog.Logger
+	Self     protocol.NodeID
+	Node     Node
+	Links    link.Caller
+	Routes   *routing.Table
+	Queues   *queueproxy.Table
+	Sessions *session.Service
+	// WillGrace is how long a client whose node has gone has to come back before its will is sent.
+	WillGrace time.Duration
+	// Dropped counts the messages with QoS 0 that slow subscribers have lost.
+	Dropped *atomic.Uint64
+	// Go runs a function on a goroutine that the owner waits for.
+	Go func(func())
+}
+
+// Service serves devices until its context ends. All methods may be called from any goroutine.
+type Service struct {
+	ctx    context.Context
+	cfg    Config
+	remote queuehost.Remote
+
+	mu      sync.Mutex
+	claims  map[identity][]*Device
+	hubs    map[hubKey]*hub
+	hubsYet uint64
+	writers map[tableKey]*writer
+	retries []func() // ends of wills that a table has refused
+}
+
+// identity is what the cluster has one connection of.
+type identity struct {
+	VHost    string `msgpack:"v"`
+	ClientID string `msgpack:"c"`
+}
+
+// New makes a service; Run does its background work.
+func New(ctx context.Context, cfg Config) *Service {
+	return &Service{
+		ctx: ctx, cfg: cfg, remote: queuehost.Remote{Caller: cfg.Links},
+		claims: map[identity][]*Device{}, hubs: map[hubKey]*hub{}, writers: map[tableKey]*writer{},
+	}
+}
+
+// retryPause is how long a question waits before it is asked again.
+const retryPause = 20 * time.Millisecond
+
+// pause waits for retryPause, and returns why it could not.
+func pause(ctx context.Context) error {
+	select {
+	case <-time.After(retryPause):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

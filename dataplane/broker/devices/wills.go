@@ -1,0 +1,224 @@
+package devices
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/tables"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// testament is what the key of a will says. Each connection's is another, so a late change of an old will cannot hit a new one.
+type testament struct {
+	Node        string `json:"node"`
+	Incarnation uint64 `json:"incarnation"`
+	Connection  uint64 `json:"connection"`
+	Delay       int64  `json:"delay,omitempty"` // milliseconds
+	// User is set if the cluster's metadata hold the user's permissions. Other services cannot be asked without the login.
+	User string `json:"user,omitempty"`
+}
+
+func readTestament(key string) (clientID string, t testament) {
+	clientID, text, _ := strings.Cut(key, willPart)
+	_ = json.Unmarshal([]byte(text), &t) // what cannot be read is of no node that is up
+	return clientID, t
+}
+
+// KeepWill implements door.Device.
+func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error {
+	self, user := d.service.cfg.Self, d.session.Info().User
+	t := testament{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
+	if user.Rights == nil {
+		t.User = user.Name
+	}
+	text, _ := json.Marshal(t) // numbers and strings always have an encoding
+	key := d.id.ClientID + willPart + string(text)
+	d.mu.Lock()
+	d.will = key
+	d.mu.Unlock()
+	return d.changeNow(ctx, tables.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
+}
+
+// SendWill implements door.Device.
+func (d *Device) SendWill(delay time.Duration, leaving bool) {
+	if leaving {
+		delay = max(delay, d.service.cfg.WillGrace)
+	}
+	d.endWill(d.service.releaseAfter(delay))
+}
+
+// DropWill implements door.Device.
+func (d *Device) DropWill() { d.endWill(tables.Change{Kind: queue.Delete}) }
+
+func (s *Service) releaseAfter(delay time.Duration) tables.Change {
+	c := tables.Change{Kind: queue.Release}
+	if delay > 0 {
+		c.Message.Expiry = s.cfg.Node.Time() + delay.Milliseconds()
+	}
+	return c
+}
+
+func (d *Device) endWill(c tables.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c.Key, d.will = d.will, ""
+	if c.Key != "" {
+		d.change(c, d.service.insist(d.id.VHost, c))
+	}
+}
+
+// insist returns what has a change repeated until it is stored: nobody else looks after the wills of a node that is up.
+func (s *Service) insist(vhost string, c tables.Change) func(ok bool) {
+	return func(ok bool) {
+		if ok {
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.retries = append(s.retries, func() { s.change(vhost, c, s.insist(vhost, c)) })
+	}
+}
+
+// endWills deletes the wills of a client that has come back. A clean start ends the session, and so the delay of its will.
+func (d *Device) endWills(ctx context.Context, keys []string, clean bool) (sent bool, err error) {
+	for _, key := range keys {
+		c := tables.Change{Key: key, Kind: queue.Delete}
+		if _, t := readTestament(key); clean && t.Delay > 0 {
+			c.Kind, sent = queue.Release, true
+		}
+		if err := d.changeNow(ctx, c); err != nil {
+			return sent, err
+		}
+	}
+	return sent, nil
+}
+
+const (
+	// sweepLook is how often a node looks whether others have gone.
+	sweepLook = 500 * time.Millisecond
+	// sweepRepeat is after how many looks it reads its tables anyway: a restore may have brought wills.
+	sweepRepeat = 60
+)
+
+// Run sends the wills of clients whose nodes have gone, until the service ends. The master of each table does that.
+func (s *Service) Run() {
+	tick := time.NewTicker(sweepLook)
+	defer tick.Stop()
+	var swept map[uint64]string // by table: under which nodes and which master
+	for looks := 1; ; looks++ {
+		select {
+		case <-tick.C:
+		case <-s.ctx.Done():
+			return
+		}
+		s.retry()
+		if looks%sweepRepeat == 0 {
+			swept = nil
+		}
+		swept = s.sweepAll(swept)
+	}
+}
+
+func (s *Service) retry() {
+	s.mu.Lock()
+	retries := s.retries
+	s.retries = nil
+	s.mu.Unlock()
+	for _, again := range retries {
+		again()
+	}
+}
+
+func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
+	var own []*state.Queue
+	var up []protocol.NodeID
+	s.cfg.Node.View(func(st *state.State) {
+		for _, v := range st.Vhosts() {
+			q, exists := st.Queue(v.Name, state.SessionTable)
+			if exists && q.Status == state.QueueRunning && q.Master == s.cfg.Self.Name {
+				own = append(own, q)
+			}
+		}
+		for _, n := range st.Nodes() {
+			if n.Status.Up() {
+				up = append(up, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
+			}
+		}
+	})
+	now := map[uint64]string{}
+	for _, q := range own {
+		situation := fmt.Sprint(q.Epoch, up)
+		if swept[q.ID] == situation || s.sweep(q.Vhost) {
+			now[q.ID] = situation
+		}
+	}
+	return now
+}
+
+// sweep sets the time of the wills whose nodes have gone. It reports whether it has seen all.
+func (s *Service) sweep(vhost string) bool {
+	var orphans []queuehost.Row
+	wills := queuehost.LookupRequest{Part: willPart}
+	_, err := s.walk(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
+		if !r.Releasing && s.orphaned(r.Key) {
+			orphans = append(orphans, *r)
+		}
+		return nil
+	})
+	if err == nil && len(orphans) > 0 {
+		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
+	}
+	for i := 0; i < len(orphans) && err == nil; i++ {
+		if key := orphans[i].Key; s.orphaned(key) {
+			err = s.execute(vhost, key)
+		}
+	}
+	if err != nil && s.ctx.Err() == nil {
+		s.cfg.Log.Warn("could not look for the wills of nodes that have gone; trying again", "vhost", vhost, "error", err)
+	}
+	return err == nil
+}
+
+func (s *Service) orphaned(key string) bool {
+	_, t := readTestament(key)
+	return !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
+}
+
+// execute has the will of a node that has gone sent in time, unless its user has lost the right to it.
+func (s *Service) execute(vhost, key string) error {
+	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
+	if err != nil || len(page.Rows) == 0 {
+		return err
+	}
+	clientID, t := readTestament(key)
+	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
+	if refusal := s.mayPublish(vhost, door.User{Name: t.User, ClientID: clientID}, &page.Rows[0]); refusal != nil {
+		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
+		c = tables.Change{Kind: queue.Delete}
+	}
+	c.Key = key
+	s.change(vhost, c, s.insist(vhost, c))
+	return nil
+}
+
+func (s *Service) mayPublish(vhost string, user door.User, will *queuehost.Row) error {
+	if user.Name == "" {
+		return nil
+	}
+	principal := rights.New(user, nil, rights.Metadata{View: s.cfg.Node.View})
+	q := door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
+	if err := principal.Check(q); err != nil {
+		return err
+	}
+	q.Kind, q.RoutingKey = door.KindTopic, will.RoutingKey
+	return principal.Check(q)
+}

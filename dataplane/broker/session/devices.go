@@ -1,0 +1,60 @@
+package session
+
+import (
+	"context"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// What package devices needs of a session.
+
+// publishForDevice ends the Publish of a message that is retained or deferred; targets are the queues that it is routed to.
+func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *amqp.Publish) (<-chan struct{}, error) {
+	if len(targets) == 0 && p.Mandatory {
+		c.meters.unroutable(info.Returned)
+		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
+	}
+	if p.Deferred {
+		targets = targets[:0]
+	}
+	if p.Retain {
+		table, exists := c.service.cfg.Routes.Queue(c.vhost, state.RetainedTable)
+		if !exists {
+			return nil, noQueue(state.RetainedTable, c.vhost)
+		}
+		targets = append(targets, c.service.proxy(table))
+	}
+	if len(targets) == 0 {
+		c.Confirm([]uint64{p.Seq}, true)
+	} else if wait := c.queues.Publish(targets, p.Seq, p.Message); wait != nil {
+		return wait, nil
+	}
+	return c.service.cfg.Node.Calm(), nil
+}
+
+// May refuses what the user may not do in the session's virtual host.
+func (s *Session) May(q amqp.Question) error {
+	if q.Kind == amqp.KindTopic {
+		return s.access.topic(q.Permission, q.Name, q.RoutingKey)
+	}
+	return s.access.check(q.Permission, state.Kind(q.Kind), q.Name)
+}
+
+// CountUnqueued counts deliveries without acknowledgement that came from no queue of the connection's own.
+func (s *Session) CountUnqueued(deliveries int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.channels {
+		c.meters.all.Count(info.DeliveredNoAck, deliveries)
+		return
+	}
+}
+
+// Propose has a command executed for the connection; a refusal is an *amqp.Error. The caller has asked for the rights.
+func (s *Session) Propose(ctx context.Context, cmd state.Command) error {
+	_, err := s.service.cfg.Node.Propose(ctx, cmd)
+	return refusal(err)
+}

@@ -1,0 +1,179 @@
+package mqtt
+
+import (
+	"slices"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/mqtt/packet"
+)
+
+// Which message is sent next, and how. Every method of the outbox here needs its lock.
+
+// batchSize is how many messages are prepared at a time.
+const batchSize = 64
+
+// outgoing is a message whose turn has come.
+type outgoing struct {
+	arrival
+	extras extras
+	terms
+	flight  *flight // nil with QoS 0
+	retain  bool
+	skipped bool // it only gives its consumer's window back
+}
+
+// retainedRun is the retained messages that a new subscription has yet to get.
+type retainedRun struct {
+	subscription *subscription
+	page         []message.Message
+	next         string
+	last         bool // page is
+}
+
+func (o *outbox) dropRetained(name string) {
+	o.retained = slices.DeleteFunc(o.retained, func(r retainedRun) bool { return r.subscription.name() == name })
+}
+
+func (o *outbox) sendsMessages() bool { return o.phase == connected && !o.paused }
+
+// hasWork reports whether the writer would do anything.
+func (o *outbox) hasWork() bool {
+	switch {
+	case len(o.control) > 0 || len(o.settlements) > 0 || o.phase == closing:
+		return true
+	case !o.sendsMessages():
+		return false
+	}
+	return o.headIsReady() || o.needsPage() || o.mayPrepare()
+}
+
+func (o *outbox) headIsReady() bool {
+	if o.ready.Len() == 0 {
+		return false
+	}
+	f := o.ready.At(0).flight
+	return f == nil || !f.noting
+}
+
+// needsPage reports whether the writer has to fetch retained messages.
+func (o *outbox) needsPage() bool {
+	return o.sendsMessages() && len(o.retained) > 0 && len(o.retained[0].page) == 0
+}
+
+func (o *outbox) mayPrepare() bool {
+	switch {
+	case o.ready.Len() >= batchSize:
+		return false
+	case len(o.retained) > 0: // a newer message of the same topic must not overtake them
+		run := &o.retained[0]
+		return len(run.page) > 0 && (run.subscription.qos == 0 || o.hasWindow())
+	}
+	return o.mailbox.Len() > 0 || o.arrivals.Len() > 0 && o.hasWindow()
+}
+
+// prepare moves messages into ready, as far as the client's window allows.
+func (o *outbox) prepare() {
+	for o.sendsMessages() && o.mayPrepare() {
+		if len(o.retained) > 0 {
+			o.prepareRetained()
+			continue
+		}
+		if o.mailbox.Len() > 0 {
+			a := o.mailbox.Pop()
+			o.mailboxBytes -= len(a.message.Body)
+			o.prepareArrival(a)
+		}
+		if o.arrivals.Len() > 0 && o.hasWindow() {
+			o.prepareArrival(o.arrivals.Pop())
+		}
+	}
+}
+
+// tookPage gives a run the page that the writer has fetched, unless the subscription has ended meanwhile.
+func (o *outbox) tookPage(of retainedRun, page []message.Message, next string) {
+	if len(o.retained) == 0 || o.retained[0].subscription != of.subscription {
+		return
+	}
+	o.retained[0] = retainedRun{of.subscription, page, next, next == ""}
+	o.endRunIfOver()
+}
+
+func (o *outbox) endRunIfOver() {
+	if run := &o.retained[0]; run.last && len(run.page) == 0 {
+		o.retained[0] = retainedRun{}
+		if o.retained = o.retained[1:]; len(o.retained) == 0 {
+			o.retained = nil
+		}
+	}
+}
+
+func (o *outbox) prepareRetained() {
+	run := &o.retained[0]
+	m, s := &run.page[0], run.subscription
+	run.page = run.page[1:]
+	o.endRunIfOver()
+	if s.hides(m, false) {
+		return
+	}
+	out := outgoing{arrival: arrival{message: m}, extras: extrasOf(m), retain: true}
+	out.qos = min(s.qos, out.extras.qos(m))
+	if s.id != 0 {
+		out.ids = []uint32{s.id}
+	}
+	if out.qos > 0 {
+		out.flight = o.newFlight(out.qos, "")
+		o.launch(out.flight, 0)
+	}
+	o.ready.Push(out)
+}
+
+func (o *outbox) prepareArrival(a arrival) {
+	out := outgoing{arrival: a, extras: extrasOf(a.message)}
+	var wanted bool
+	out.terms, wanted = o.subscriptions.termsOf(a.message, a.from, out.extras.publisher == o.conn.id)
+	if out.qos > 0 {
+		out.qos = min(out.qos, out.extras.qos(a.message))
+	}
+	out.retain = out.retainAsPublished && out.extras.retain
+	if len(o.flights.leftOver) > 0 && out.extras.identity != "" && a.delivery != 0 && a.from.own {
+		out.flight = o.takeLeftOver(out.extras.identity)
+	}
+	switch {
+	case out.flight != nil && out.flight.Received:
+		out.flight.delivery, out.skipped = a.delivery, true
+		o.settlements = append(o.settlements, o.settleFlight(out.flight, door.Acked))
+	case out.flight != nil:
+		out.qos, out.redelivered = 2, true
+		o.launch(out.flight, a.delivery)
+	case !wanted, a.redelivered && (a.delivery == 0 || out.extras.qos(a.message) == 0): // QoS 0 is at most once
+		o.skip(&out, door.Acked)
+	case !isTopic(a.message.RoutingKey):
+		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty, or not UTF-8")
+		o.skip(&out, door.Rejected)
+	case out.qos > 0:
+		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
+			o.giveUpLeftOver()
+		}
+		out.flight = o.newFlight(out.qos, out.extras.identity)
+		o.launch(out.flight, a.delivery)
+	}
+	o.ready.Push(out)
+}
+
+func isTopic(key string) bool { return key != "" && packet.IsText(key) }
+
+// skip settles a message that is not sent.
+func (o *outbox) skip(out *outgoing, outcome door.Outcome) {
+	out.skipped = true
+	if outcome == door.Rejected {
+		o.dropped++
+	}
+	switch {
+	case out.flight != nil:
+		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
+		o.completeFlight(out.flight)
+	case out.delivery != 0:
+		o.settlements = append(o.settlements, o.settlementOf(out.delivery, outcome))
+	}
+}

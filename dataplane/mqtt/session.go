@@ -1,0 +1,238 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/mqtt/packet"
+)
+
+// shortestExpiry is that of the queues of a resumed session that ends with its connection. It holds only if the node dies.
+const shortestExpiry = time.Second
+
+// session is what the reader knows of the client's session.
+type session struct {
+	expiry uint32 // seconds for which it outlasts the connection, or Forever
+	// lasting: it is in replicated queues and in the device's memory. So is one that was resumed, also if it has no expiry now.
+	lasting bool
+	queues  [2]*source // by QoS; nil where it has none
+}
+
+// life is the session's expiry as the device takes it.
+func (s *session) life() time.Duration {
+	if s.expiry == Forever {
+		return door.NeverExpires
+	}
+	return time.Duration(s.expiry) * time.Second
+}
+
+// queueExpiry is the session's expiry as a queue takes it.
+func (s *session) queueExpiry() time.Duration {
+	if s.expiry == Forever {
+		return 0
+	}
+	return max(s.life(), shortestExpiry)
+}
+
+func (s *session) hasQueues() bool { return s.queues != [2]*source{} }
+
+func (c *conn) mayQueue(permission, name string) error {
+	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
+}
+
+// beginSession takes the client's session from any other connection, and resumes or ends it.
+func (c *conn) beginSession(clean bool) (present bool, err error) {
+	if err := c.maySeize(clean); err != nil {
+		return false, err
+	}
+	if err := c.device.Claim(c.ctx); err != nil {
+		return false, err
+	}
+	if err := c.maySeize(clean); err != nil { // again: now this node knows all queues
+		return false, err
+	}
+	memory, err := c.device.Recall(c.ctx, clean)
+	if err != nil {
+		return false, err
+	}
+	var kept [2]*door.SessionQueue
+	for qos := range byte(len(kept)) {
+		name := sessionQueue(c.id, qos)
+		switch q, exists := c.device.SessionQueue(name); {
+		case exists && (clean || q.Exclusive):
+			if err := c.device.Discard(c.ctx, name); err != nil {
+				return false, err
+			}
+		case exists:
+			kept[qos], present = &q, true
+		}
+	}
+	// A session that has lost its queues must not seem to be present: its client would not subscribe again.
+	present = present || !clean && memory.Known && !memory.Subscribed
+	if memory.Known && !present {
+		c.device.Forget()
+		memory.Sent = nil
+	}
+	c.session.lasting = present || c.session.expiry > 0
+	c.device.Describe(c.session.life(), kept != [2]*door.SessionQueue{})
+	c.out.resume(c.session.lasting, memory.Sent)
+	for qos, q := range kept {
+		if q != nil && err == nil {
+			err = c.resumeQueue(byte(qos), q.Bindings)
+		}
+	}
+	return present, err
+}
+
+// maySeize refuses a user who may not resume or end the session, before its connection is disturbed.
+func (c *conn) maySeize(clean bool) error {
+	permission := "read"
+	if clean {
+		permission = "configure"
+	}
+	for qos := range byte(2) {
+		name := sessionQueue(c.id, qos)
+		if _, exists := c.device.SessionQueue(name); !exists {
+			continue
+		}
+		if err := c.mayQueue(permission, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resumeQueue takes up the subscriptions that are the bindings of a queue.
+func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
+	from := &source{queue: sessionQueue(c.id, qos), qos: qos, own: true}
+	if err := c.consume(from); err != nil {
+		return err
+	}
+	c.session.queues[qos] = from
+	if err := c.device.Provide(c.ctx, from.queue, false, c.session.queueExpiry()); err != nil {
+		return err
+	}
+	for _, b := range bindings {
+		if b.Source != c.cfg.Exchange {
+			continue
+		}
+		s := &subscription{key: b.RoutingKey, options: optionsOf(b.Arguments, qos), from: from, arguments: b.Arguments}
+		if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+			if err := c.resumeShared(s, shared); err != nil {
+				return err
+			}
+		}
+		if err := c.replace(s); err != nil { // a node that died within a SUBSCRIBE may have left two bindings
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conn) consume(from *source) error {
+	c.out.expect(from)
+	return c.ask(func(ch *door.Channel) error {
+		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.consumers()-1)
+	})
+}
+
+// ownQueue finds or makes the session's queue for a QoS.
+func (c *conn) ownQueue(qos byte) (*source, error) {
+	qos = min(qos, 1)
+	if from := c.session.queues[qos]; from != nil {
+		return from, nil
+	}
+	from := &source{queue: sessionQueue(c.id, qos), qos: qos, own: true}
+	var err error
+	if c.session.lasting {
+		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
+	} else {
+		err = c.ask(func(ch *door.Channel) error {
+			classic := door.Table{"x-queue-type": "classic"}
+			_, err := ch.QueueDeclare(c.ctx, door.QueueDeclare{Name: from.queue, Durable: true, Exclusive: true, Arguments: classic})
+			return err
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.session.queues[qos] = from
+	c.device.Describe(c.session.life(), true)
+	return from, c.consume(from)
+}
+
+// lastSteps bounds what has to be done although the connection ends.
+func (c *conn) lastSteps() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
+}
+
+// changeExpiry takes the expiry of a DISCONNECT.
+func (c *conn) changeExpiry(seconds uint32) (err error) {
+	s := &c.session
+	if s.expiry == 0 && seconds > 0 {
+		return packet.Errorf(packet.ProtocolError, "a session that began without an expiry cannot get one in DISCONNECT")
+	}
+	s.expiry = seconds
+	c.device.Describe(s.life(), s.hasQueues())
+	ctx, cancel := c.lastSteps()
+	defer cancel()
+	for _, from := range s.queues {
+		if from != nil && seconds > 0 {
+			err = errors.Join(err, c.device.Provide(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
+		}
+	}
+	return err
+}
+
+// endSession closes what openVHost has opened. The device's claim ends last, so the next connection finds everything in order.
+func (c *conn) endSession() {
+	if c.channel != nil {
+		c.settle(c.out.takeSettlements()...)
+		c.flush()
+		c.sendWill()
+		c.awaitSettled()
+		c.calls.Lock()
+		c.released = true
+		c.channel.Close()
+		c.calls.Unlock()
+		c.discardEnded()
+	}
+	c.client.Close()
+	if c.device != nil {
+		c.device.Close()
+	}
+}
+
+// settledWait is how long the end of a connection waits to forget its last deliveries with QoS 2.
+const settledWait = 200 * time.Millisecond
+
+func (c *conn) awaitSettled() {
+	late := time.NewTimer(settledWait)
+	defer late.Stop()
+	for !c.out.is((*outbox).allSettled) {
+		select {
+		case <-c.out.changed:
+		case <-late.C:
+			return
+		}
+	}
+}
+
+// discardEnded deletes the queues of a resumed session that ends with its connection.
+func (c *conn) discardEnded() {
+	if !c.open || !c.session.lasting || c.session.expiry > 0 {
+		return
+	}
+	ctx, cancel := c.lastSteps()
+	defer cancel()
+	for _, from := range c.session.queues {
+		if from == nil {
+			continue
+		}
+		if err := c.device.Discard(ctx, from.queue); err != nil {
+			c.client.Log.Info("queue of an ended session is left to expire", "queue", from.queue, "reason", err)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package mqtt
+
+import (
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/mqtt/packet"
+)
+
+// will is one that the device has stored.
+type will struct {
+	message door.Accepted
+	delay   time.Duration
+}
+
+// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose user may not publish it is let in.
+func (c *conn) keepWill(p *packet.Packet) error {
+	if p == nil {
+		return nil
+	}
+	key, err := c.cfg.publishKey(p.Topic)
+	if err != nil {
+		return err
+	}
+	w := &will{delay: time.Duration(p.Properties.Number(packet.WillDelay, 0)) * time.Second}
+	w.message, err = c.acceptMessage(p, key, true)
+	if err == nil {
+		err = c.mayPublish(w)
+	}
+	if err != nil && c.reasonOf(err).Reason == packet.NotAuthorized {
+		c.client.Log.Warn("will has no effect", "client_id", c.id, "error", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c.will = w
+	return c.device.KeepWill(c.ctx, w.message.Message(), p.Retain, c.willDelay())
+}
+
+// willDelay ends with the session at the latest.
+func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.life()) }
+
+func (c *conn) mayPublish(w *will) error {
+	return c.call(func(ch *door.Channel) error { return ch.Check(&w.message) })
+}
+
+func (c *conn) dropWill() {
+	if c.will != nil {
+		c.will = nil
+		c.device.DropWill()
+	}
+}
+
+// sendWill comes when a connection ends that has not withdrawn its will.
+func (c *conn) sendWill() {
+	if c.will == nil || !c.open {
+		c.dropWill()
+		return
+	}
+	if err := c.mayPublish(c.will); err != nil {
+		c.client.Log.Warn("will dropped", "client_id", c.id, "error", err)
+		c.dropWill()
+		return
+	}
+	c.device.SendWill(c.willDelay(), c.client.Leaving())
+}

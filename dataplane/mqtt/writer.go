@@ -1,0 +1,212 @@
+package mqtt
+
+import (
+	"net"
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/mqtt/packet"
+)
+
+const (
+	// writeSize is how many bytes are gathered before a write.
+	writeSize = 32 << 10
+	// directSize: payloads from here on are written from where they are, not copied.
+	directSize = 16 << 10
+)
+
+// writer owns the sending side of a connection while there is something to send.
+type writer struct {
+	*conn
+	buf   []byte
+	batch []outgoing
+	err   error
+}
+
+// writers have the buffers of those at work, so that an idle connection has none.
+var writers = sync.Pool{New: func() any { return &writer{buf: make([]byte, 0, writeSize+directSize)} }}
+
+// write sends what the outbox has, until that is nothing.
+func (c *conn) write() {
+	w := writers.Get().(*writer)
+	w.conn, w.err = c, nil
+	for w.step() {
+	}
+	w.conn = nil
+	if cap(w.buf) <= 4*writeSize {
+		writers.Put(w)
+	}
+}
+
+// step reports whether the writer goes on.
+func (w *writer) step() bool {
+	o := &w.out
+	o.mu.Lock()
+	o.prepare()
+	w.buf, o.control = append(w.buf, o.control...), nil
+	for o.sendsMessages() && o.headIsReady() {
+		w.batch = append(w.batch, o.ready.Pop())
+	}
+	last, fetches := o.phase == closing, o.needsPage()
+	var run retainedRun
+	if fetches {
+		run = o.retained[0]
+	}
+	o.writingSince = time.Now()
+	o.mu.Unlock()
+	signal(o.changed)
+
+	w.sendBatch()
+	if fetches && w.err == nil {
+		w.fetch(run)
+	}
+	if all := o.takeSettlements(); len(all) > 0 {
+		w.settle(all...)
+		w.flush()
+	}
+	if last || w.err != nil {
+		w.hangUp()
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.writingSince = time.Time{}
+	if last || w.err != nil {
+		o.phase = closed
+	}
+	o.running = o.phase != closed && o.hasWork()
+	return o.running
+}
+
+// hangUp ends the sending side, and wakes the reader.
+func (w *writer) hangUp() {
+	half, ok := w.client.Socket.Conn.(interface{ CloseWrite() error })
+	switch {
+	case w.err != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.failure == nil {
+			w.after(linger, w.abandon)
+		}
+	case w.err != nil || w.failed() == hungUp || !w.spoke || !ok || half.CloseWrite() != nil:
+		w.client.Cut()
+	default:
+		_ = w.client.Socket.SetReadDeadline(time.Now()) // a socket that is closed fails the read
+	}
+}
+
+func (w *writer) fetch(run retainedRun) {
+	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next)
+	if err != nil {
+		w.end(w.reasonOf(err))
+		return
+	}
+	w.out.mu.Lock()
+	defer w.out.mu.Unlock()
+	w.out.tookPage(run, page, next)
+}
+
+func (w *writer) sendBatch() {
+	for i := range w.batch {
+		if out := &w.batch[i]; !out.skipped {
+			w.publish(out)
+		}
+	}
+	w.writeOut()
+	if w.err == nil {
+		w.noteSent()
+	}
+	clear(w.batch)
+	w.batch = w.batch[:0]
+}
+
+// noteSent gives windows back, and settles what the client will not acknowledge.
+func (w *writer) noteSent() {
+	unqueued, run, bytes := 0, 0, int64(0)
+	for i := range w.batch {
+		out := &w.batch[i]
+		if out.from == nil {
+			if !out.skipped && out.qos == 0 {
+				unqueued++
+			}
+			continue
+		}
+		if out.delivery != 0 && out.flight == nil && !out.skipped {
+			w.out.change(func() { w.out.skip(out, door.Acked) })
+		}
+		run++
+		bytes += int64(len(out.message.Body))
+		if i+1 == len(w.batch) || w.batch[i+1].from != out.from {
+			w.channel.Drained(out.from.queue, run, bytes)
+			run, bytes = 0, 0
+		}
+	}
+	if unqueued > 0 {
+		w.device.Count(unqueued, 0)
+	}
+}
+
+// publish writes a message, or gathers it. One that is larger than the client takes is rejected, as the standard says.
+func (w *writer) publish(out *outgoing) {
+	m := out.message
+	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.topicOf(m.RoutingKey), Payload: m.Body, QoS: out.qos, Retain: out.retain}
+	if out.flight != nil {
+		p.ID, p.Dup = out.flight.ID, out.redelivered
+	}
+	topic, isNew := p.Topic, false
+	if w.version == packet.V5 {
+		p.Properties = w.cfg.propertiesOf(m, &out.extras, w.client.Limits().Now)
+		for _, id := range out.ids {
+			p.Properties = append(p.Properties, packet.Property{ID: packet.SubscriptionID, Number: id})
+		}
+		isNew = w.abbreviate(&p)
+	}
+	before := len(w.buf)
+	w.buf = packet.AppendHead(w.buf, &p, w.version)
+	if len(w.buf)-before+len(m.Body) > w.maxSize {
+		w.buf = w.buf[:before]
+		w.out.change(func() { w.out.skip(out, door.Rejected) })
+		return
+	}
+	if isNew {
+		w.ownAliases[topic] = uint16(len(w.ownAliases) + 1)
+	}
+	if len(m.Body) < directSize {
+		w.buf = append(w.buf, m.Body...)
+	} else {
+		if w.err == nil {
+			w.err = w.client.Socket.WriteParts(net.Buffers{w.buf, m.Body})
+		}
+		w.buf = w.buf[:0]
+	}
+	if len(w.buf) >= writeSize {
+		w.writeOut()
+	}
+}
+
+// abbreviate gives the first topics that a client gets an alias each, as RabbitMQ does. It reports whether the alias is new.
+func (w *writer) abbreviate(p *packet.Packet) (isNew bool) {
+	alias, known := w.ownAliases[p.Topic]
+	switch {
+	case known:
+		p.Topic = ""
+	case len(w.ownAliases) >= w.out.aliases || len(p.Topic) < 2:
+		return false
+	case w.ownAliases == nil:
+		w.ownAliases = map[string]uint16{}
+		fallthrough
+	default:
+		alias = uint16(len(w.ownAliases) + 1)
+	}
+	p.Properties = append(p.Properties, packet.Property{ID: packet.TopicAlias, Number: uint32(alias)})
+	return !known
+}
+
+func (w *writer) writeOut() {
+	if w.err == nil && len(w.buf) > 0 {
+		w.spoke = true
+		_, w.err = w.client.Socket.Write(w.buf)
+	}
+	w.buf = w.buf[:0]
+}

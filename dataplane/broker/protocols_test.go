@@ -19,6 +19,7 @@ import (
 
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/info"
+	"warren/dataplane/mqtt/mqtttest"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -28,6 +29,7 @@ type ruleTest struct {
 	*testing.T
 	*member
 	protocol string
+	q        string
 }
 
 var app = login{"app", "app", "/"}
@@ -70,13 +72,39 @@ func (r ruleTest) token(life time.Duration) string {
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: tokenKey}, nil)
 	check(r.T, err)
 	token, err := jwt.Signed(signer).Claims(map[string]any{
-		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/*",
+		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/* rabbitmq.write:*/*",
 	}).Serialize()
 	check(r.T, err)
 	return token
 }
 
-var toQ = letter{key: "q", body: "x"}
+func (r ruleTest) isMQTT() bool { return strings.HasPrefix(r.protocol, "mqtt") }
+
+// either chooses by the protocol.
+func (r ruleTest) either(usual, mqtt string) string {
+	if r.isMQTT() {
+		return mqtt
+	}
+	return usual
+}
+
+// provide declares a queue that the protocol can send to and consume from, and returns its name.
+func (r ruleTest) provide(name string, args rabbit.Table) string {
+	queue := r.either(name, mqttQueue(name))
+	check(r.T, r.client().declare(queue, args).QueueBind(queue, name, "amq.topic", false, nil))
+	return queue
+}
+
+func (r ruleTest) toQ() letter { return letter{key: r.q, body: "x"} }
+
+// fails wants an error with a text. Before version 5, MQTT can only close the connection.
+func (r ruleTest) fails(err error, want string) {
+	r.Helper()
+	if r.isMQTT() && r.protocol != "mqtt50" {
+		want = mqtttest.ErrClosed.Error()
+	}
+	fails(r.T, err, want)
+}
 
 // rules hold whichever protocol a client speaks.
 var rules = []struct {
@@ -93,39 +121,55 @@ var rules = []struct {
 		}
 	}},
 	{"rights", "", func(r ruleTest) {
-		r.permit("^$", "^$", "^$")
-		fails(r.T, r.connect().declare("new"), "configure access to queue 'new'")
-		fails(r.T, r.connect().send(toQ), "write access to exchange 'amq.default'")
-		fails(r.T, r.connect().consume("q"), "read access to queue 'q'")
+		r.permit("^$", ".*", ".*")
+		r.fails(r.connect().declare("new"), "configure access to queue '"+r.either("new'", state.SessionPrefix))
+		r.permit(".*", "^$", ".*")
+		r.fails(r.connect().send(r.toQ()), "write access to exchange '"+r.either("amq.default", "amq.topic"))
+		r.permit(".*", ".*", "^$")
+		r.fails(r.connect().consume(r.q), "read access to queue '"+r.q)
 	}},
 	{"topic rights", "", func(r ruleTest) {
 		r.do(&state.SetTopicPermission{Permission: state.TopicPermission{User: "app", Vhost: "/", Exchange: "amq.topic", Write: "^a", Read: "^a"}})
-		fails(r.T, r.connect().send(letter{exchange: "amq.topic", key: "b"}), "access to topic 'b'")
-		fails(r.T, r.connect().subscribe("b"), "access to topic 'b'")
+		r.fails(r.connect().send(letter{exchange: "amq.topic", key: "b"}), "access to topic 'b'")
+		r.fails(r.connect().subscribe("b"), "access to topic 'b'")
 		s := r.connect()
 		check(r.T, errors.Join(s.subscribe("a"), s.send(letter{exchange: "amq.topic", key: "a", body: "x"})))
 		r.gets(s, "x")
 	}},
 	{"a right is taken away", "", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, s.consume("q"))
+		check(r.T, s.consume(r.q))
 		r.permit(".*", ".*", "^$")
-		fails(r.T, s.ended(), "ACCESS_REFUSED")
+		r.fails(s.ended(), "ACCESS_REFUSED")
 	}},
 	{"messages", "max_message_size = 10", func(r ruleTest) {
-		fails(r.T, r.connect().send(letter{key: "q", user: "guest"}), "user_id property set to 'guest'")
-		fails(r.T, r.connect().send(letter{key: "q", expiration: "soon"}), "invalid expiration 'soon'")
-		fails(r.T, r.connect().send(letter{key: "q", body: "eleven byte"}), "larger than configured max size 10")
+		r.fails(r.connect().send(letter{key: r.q, body: "eleven byte"}), "larger than configured max size 10")
+		if r.isMQTT() { // it has no user_id, and its expiry is a number
+			return
+		}
+		r.fails(r.connect().send(letter{key: r.q, user: "guest"}), "user_id property set to 'guest'")
+		r.fails(r.connect().send(letter{key: r.q, expiration: "soon"}), "invalid expiration 'soon'")
 		s := r.connect()
-		check(r.T, errors.Join(s.send(letter{key: "q", body: "brief", expiration: "500"}), s.send(letter{key: "q", body: "x", user: "app"})))
+		check(r.T, errors.Join(s.send(letter{key: r.q, body: "brief", expiration: "500"}), s.send(letter{key: r.q, body: "x", user: "app"})))
 		time.Sleep(time.Second)
-		r.client().empties("q", "x")
+		r.client().empties(r.q, "x")
 	}},
 	{"a full queue", "", func(r ruleTest) {
-		r.client().declare("full", roomForOne).publish("full", "fits")
-		fails(r.T, r.connect().send(letter{key: "full"}), "refused")
+		full, want := r.provide("full", roomForOne), "refused"
+		r.client().publish(full, "fits")
+		if r.isMQTT() && r.protocol != "mqtt50" { // it cannot refuse a message
+			want = errNothing.Error()
+		}
+		fails(r.T, r.connect().send(letter{key: full}), want)
 	}},
-	{"reserved names", "", func(r ruleTest) { fails(r.T, r.connect().declare("amq.mine"), "reserved prefix") }},
+	{"reserved names", "", func(r ruleTest) {
+		if err := r.connect().declare("amq.mine"); !r.isMQTT() { // its queues have the broker's names
+			r.fails(err, "reserved prefix")
+		}
+		if r.queue("amq.mine") != nil {
+			r.Error("the queue exists")
+		}
+	}},
 	{"connection_max", "connection_max = 2", func(r ruleTest) {
 		r.connect() // the other one has declared q
 		r.keepsOut(app)
@@ -143,26 +187,26 @@ var rules = []struct {
 	}},
 	{"consumers of a channel", "consumer_max_per_channel = 1", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, s.consume("q"))
-		fails(r.T, s.consume("q"), "reached maximum (1) of consumers")
+		check(r.T, s.consume(r.q))
+		r.fails(s.subscribe("a"), "reached maximum (1) of consumers")
 	}},
-	{"default prefetch and consumer timeout", "warren.default_prefetch.count = 1\nconsumer_timeout = 20000", func(r ruleTest) {
-		r.client().publish("q", "1", "2")
+	{"default prefetch and consumer timeout", "warren.default_prefetch.count = 1\nmqtt.prefetch = 1\nconsumer_timeout = 20000", func(r ruleTest) {
+		r.client().publish(r.q, "1", "2")
 		s := r.connect()
-		check(r.T, s.consume("q"))
+		check(r.T, s.consume(r.q))
 		r.gets(s, "1")
 		_, err := s.receive()
-		fails(r.T, err, "delivery acknowledgement on channel 1 timed out")
-		r.client().empties("q", "1", "2")
+		r.fails(err, "delivery acknowledgement on channel 1 timed out")
+		r.client().empties(r.q, "1", "2")
 	}},
 	{"alarms", "", func(r ruleTest) {
-		r.client().publish("q", "before")
+		r.client().publish(r.q, "before")
 		reader, writer, sent := r.connect(), r.connect(), make(chan error, 1)
 		r.memory.Store(2 << 30)
 		until(r.T, "there is an alarm", func() bool { return r.Alarms.All() != 0 })
 		time.Sleep(time.Second)
-		go func() { sent <- writer.send(toQ) }()
-		check(r.T, reader.consume("q"))
+		go func() { sent <- writer.send(r.toQ()) }()
+		check(r.T, reader.consume(r.q))
 		r.gets(reader, "before")
 		time.Sleep(10 * time.Second)
 		blocked := func(c clients.Client) bool { return c.Connection.State == "blocked" }
@@ -175,7 +219,7 @@ var rules = []struct {
 	}},
 	{"listed, counted and closed", "", func(r ruleTest) {
 		s := r.connect()
-		check(r.T, errors.Join(s.send(toQ), s.consume("q")))
+		check(r.T, errors.Join(s.send(r.toQ()), s.consume(r.q)))
 		r.gets(s, "x")
 		if !slices.ContainsFunc(r.Clients.Server().Clients(), func(c clients.Client) bool {
 			return c.Connection.User == "app" && info.ProtocolLabel(c.Connection.Protocol) == r.protocol &&
@@ -189,45 +233,45 @@ var rules = []struct {
 			}
 		}
 		r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
-		fails(r.T, s.ended(), "go away")
-		r.client().empties("q", "x")
+		r.fails(s.ended(), "go away")
+		r.client().empties(r.q, "x")
 	}},
 	{"a user is deleted", "", func(r ruleTest) {
 		s := r.connect()
 		r.do(&state.DeleteUser{Name: "app"})
-		fails(r.T, s.ended(), "user 'app' is deleted")
+		r.fails(s.ended(), "user 'app' is deleted")
 	}},
 	{"a token expires", "auth_backends.1 = oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n" +
 		"auth_oauth2.algorithms.1 = EdDSA\nauth_oauth2.default_key = k\nauth_oauth2.signing_keys.k = KEYFILE", func(r ruleTest) {
 		s, err := r.try(login{"", r.token(time.Minute), "/"})
 		check(r.T, err)
-		check(r.T, s.consume("q"))
-		fails(r.T, s.ended(), "the access token has expired")
+		check(r.T, s.consume(r.q))
+		r.fails(s.ended(), "the access token has expired")
 	}},
 	{"maintenance", "", func(r ruleTest) {
 		s := r.connect()
 		check(r.T, r.Maintenance.Drain(r.Context()))
-		fails(r.T, s.ended(), "maintenance")
+		r.fails(s.ended(), "maintenance")
 		r.keepsOut(app)
 		check(r.T, r.Maintenance.Revive(r.Context()))
 		until(r.T, "the node serves", r.Serving)
 		s = r.connect()
 		r.Clients.Server().Suspend()
 		r.keepsOut(app)
-		check(r.T, errors.Join(s.send(toQ), r.ResumeListeners()))
+		check(r.T, errors.Join(s.send(r.toQ()), r.ResumeListeners()))
 		r.connect()
 	}},
 	{"the gate", "", func(r ruleTest) {
-		r.client().publish("q", "withheld")
+		r.client().publish(r.q, "withheld")
 		s := r.connect()
 		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Cutting})
-		fails(r.T, s.ended(), "is moving")
+		r.fails(s.ended(), "is moving")
 		r.keepsOut(app)
 		r.adopt(parameter.Adoption{Phase: parameter.Settled, URIs: []string{"amqp://nowhere"}})
 		r.keepsOut(app)
-		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Settled, Withheld: []string{"q"}})
+		r.adopt(parameter.Adoption{Here: true, Phase: parameter.Settled, Withheld: []string{r.q}})
 		s = r.connect()
-		check(r.T, s.consume("q"))
+		check(r.T, s.consume(r.q))
 		if body, err := s.receive(); !errors.Is(err, errNothing) {
 			r.Errorf("a withheld queue gives %q, %v", body, err)
 		}
@@ -245,10 +289,10 @@ func TestEveryProtocolMeetsTheRules(t *testing.T) {
 		for _, protocol := range info.ProtocolLabels() {
 			t.Run(rule.name+"/"+protocol, func(t *testing.T) {
 				inCluster(t, 1, allPorts+strings.ReplaceAll(rule.conf, "KEYFILE", keyFile), func(t *testing.T, n []*member) {
-					r := ruleTest{t, n[0], protocol}
+					r := ruleTest{T: t, member: n[0], protocol: protocol}
 					r.do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}})
 					r.permit(".*", ".*", ".*")
-					r.client().declare("q", rabbit.Table{})
+					r.q = r.provide("q", rabbit.Table{})
 					rule.test(r)
 				})
 			})

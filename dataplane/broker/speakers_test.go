@@ -10,11 +10,12 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/mqtt/packet"
 	"warren/dataplane/stomp/stomptest"
 )
 
 // allPorts has a node serve every protocol.
-const allPorts = "stomp.listeners.tcp.1 = 61613\nweb_stomp.tcp.port = 15674\n"
+const allPorts = "stomp.listeners.tcp.1 = 61613\nweb_stomp.tcp.port = 15674\nmqtt.listeners.tcp.1 = 1883\nweb_mqtt.tcp.port = 15675\n"
 
 // speaker is a client of some protocol, as far as the rules for all protocols need one. Errors have the broker's text.
 type speaker interface {
@@ -47,6 +48,9 @@ var speakers = map[string]func(*member, login) (speaker, error){
 	"amqp091":   speakAMQP,
 	"stomp":     func(m *member, l login) (speaker, error) { return speakSTOMP(m, false, l) },
 	"web_stomp": func(m *member, l login) (speaker, error) { return speakSTOMP(m, true, l) },
+	"mqtt310":   speakMQTT(packet.V31),
+	"mqtt311":   speakMQTT(packet.V311), // over a WebSocket
+	"mqtt50":    speakMQTT(packet.V5),
 }
 
 type amqpSpeaker struct {

@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"warren/dataplane/mqtt/packet"
+	"warren/metadata/state"
+)
+
+// eachEnd runs a test for each way in which the first of three nodes can go. Queues are declared there, and so have their masters there.
+func eachEnd(t *testing.T, conf string, test func(t *testing.T, n []*member, goes func())) {
+	for name, goes := range map[string]func(*member){
+		"crash": func(m *member) { crashAll(m) }, "silence": func(m *member) { m.cutOff() }, "stop": func(m *member) { stopAll(m) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMQTT(t, 3, conf, func(t *testing.T, n []*member) { test(t, n, func() { goes(n[0]) }) })
+		})
+	}
+}
+
+func TestMQTTSessionSurvivesItsNode(t *testing.T) {
+	for _, queueType := range []string{"classic", "quorum"} {
+		eachEnd(t, "mqtt.durable_queue_type = "+queueType, func(t *testing.T, n []*member, goes func()) {
+			d, writer := n[0].device(lasting("d")).on("a", 1), n[2].device(hello{})
+			n[0].device(hello{id: "clean"}).on("b", 1).on("c", 0).put(retained("kept", "old", 1))
+			writer.put(note("a", "1", 1), note("a", "2", 1))
+			d.peek("1")
+			if got := n[0].queue("mqtt-subscription-dqos1").Type.String(); got != queueType {
+				t.Fatalf("the queue is %s", got)
+			}
+			goes()
+			d = n[1].comeBack(lasting("d")).isPresent(true)
+			writer.put(note("a", "3", 1))
+			d.peek("1")
+			d.gets("2", "3")
+			n[1].comeBack(hello{id: "clean"}).on("b", 1).on("kept", 0).peek("old")
+		})
+	}
+}
+
+func TestMQTTQoS2FromAPublisherWhoseNodeGoes(t *testing.T) {
+	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
+		with := func(id uint16, body string) *packet.Packet {
+			p := note("a", body, 2)
+			p.ID = id
+			return p
+		}
+		release := func(id uint16) *packet.Packet { return &packet.Packet{Type: packet.PubRel, ID: id} }
+		n[0].device(lasting("reader")).on("a", 2).leave()
+		reader, writer := n[2].device(lasting("reader")), n[0].device(lasting("writer"))
+		writer.put(with(1, "complete"))
+		writer.must(with(2, "received"), packet.PubRec)
+		writer.must(with(3, "repeated"), packet.PubRec)
+		writer.must(with(4, "released"), packet.PubRec)
+		check(t, writer.Send(release(4)))
+		goes()
+		writer = n[1].comeBack(lasting("writer")).isPresent(true)
+		for _, id := range []uint16{1, 4, 2} {
+			writer.must(release(id), packet.PubComp)
+		}
+		writer.put(with(3, "repeated"), with(3, "new"))
+		reader.gets("complete", "released", "received", "repeated", "new")
+	})
+}
+
+func TestMQTTQoS2ToASubscriberWhoseNodeGoes(t *testing.T) {
+	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
+		reader, writer := n[0].device(lasting("reader")).on("a", 2), n[2].device(hello{})
+		writer.put(note("a", "complete", 2), note("a", "received", 2), note("a", "sent", 2))
+		check(t, reader.Acknowledge(t.Context(), reader.peek("complete")))
+		received, sent := reader.peek("received"), reader.peek("sent")
+		time.Sleep(time.Second)
+		reader.must(&packet.Packet{Type: packet.PubRec, ID: received.ID}, packet.PubRel)
+		goes()
+		reader = n[1].comeBack(lasting("reader")).isPresent(true)
+		if again := next(t, reader.Answers); again.Type != packet.PubRel || again.ID != received.ID {
+			t.Fatalf("got %+v, want the PUBREL of %d", again, received.ID)
+		}
+		check(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: received.ID}))
+		again := reader.peek("sent")
+		if again.ID != sent.ID || !again.Dup {
+			t.Fatalf("got %+v, which had the identifier %d", again, sent.ID)
+		}
+		check(t, reader.Acknowledge(t.Context(), again))
+		writer.put(note("a", "later", 2))
+		reader.gets("later")
+		reader.leave(packet.Property{ID: packet.SessionExpiry})
+		n[1].tableIsEmpty(state.SessionTable)
+	})
+}
+
+func (m *member) tableIsEmpty(name string) {
+	m.t.Helper()
+	until(m.t, name+" is empty", func() bool {
+		left, err := m.Masters.Peek(m.t.Context(), m.queue(name), 0, 1, 0)
+		return err == nil && len(left) == 0
+	})
+}
+
+// The client holds the identifier until it gets a PUBREL, and would take another message with it for a repeat.
+func TestMQTTQoS2WhoseMessageHasLeftTheQueue(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		reader, writer := n[0].device(lasting("reader")).on("a", 2), n[0].device(hello{})
+		writer.put(note("a", "purged", 2))
+		purged := reader.peek("purged")
+		reader.leave()
+		_, err := n[0].client().QueuePurge("mqtt-subscription-readerqos1", false)
+		check(t, err)
+		reader = n[0].device(lasting("reader"))
+		writer.put(note("a", "later", 2))
+		if later, release := reader.peek("later"), next(t, reader.Answers); later.ID == purged.ID || release.ID != purged.ID {
+			t.Errorf("after identifier %d came %+v and %+v", purged.ID, later, release)
+		}
+	})
+}
+
+func TestMQTTSessionThatEndsSendsWhatItHasReceived(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		reader := n[0].device(hello{}).on("a", 2)
+		for _, ends := range []func(){func() { time.Sleep(time.Minute) }, func() { n[0].device(hello{id: "d"}) }} {
+			writer := n[0].device(hello{id: "d", resume: true, expiry: 50}).isPresent(false)
+			writer.must(note("a", "x", 2), packet.PubRec)
+			time.Sleep(10 * time.Minute) // it does not expire while it is connected
+			writer.leave()
+			reader.gets()
+			ends()
+			reader.gets("x")
+			n[0].tableIsEmpty(state.SessionTable)
+		}
+	})
+}
+
+func TestMQTTWillsOfANodeThatGoes(t *testing.T) {
+	eachEnd(t, "warren.mqtt_will_grace = 20000", func(t *testing.T, n []*member, goes func()) {
+		n[0].do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}},
+			&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Write: ".*"}})
+		watcher := n[2].device(hello{}).on("will", 1)
+		for _, id := range []string{"returns", "stays away"} {
+			n[0].device(hello{id: id, will: note("will", id, 1)})
+		}
+		n[0].device(hello{id: "forbidden", user: "app", password: "app", will: note("will", "forbidden", 1)})
+		n[0].do(&state.ClearPermission{User: "app", Vhost: "/"})
+		n[1].device(hello{id: "elsewhere", will: note("will", "elsewhere", 1)})
+		goes()
+		time.Sleep(10 * time.Second)
+		n[1].comeBack(hello{id: "returns"})
+		watcher.gets()
+		time.Sleep(time.Minute)
+		watcher.gets("stays away")
+	})
+}
+
+func TestMQTTOutlastsARestartOfAll(t *testing.T) {
+	for name, ends := range map[string]func(...*member){"stop": stopAll, "crash": crashAll} {
+		t.Run(name, func(t *testing.T) {
+			withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+				n[0].device(lasting("reader")).on("a", 2).leave()
+				writer := n[1].device(lasting("writer"))
+				writer.put(retained("r/1", "old", 0), retained("r/1", "new", 0), retained("r/2", "gone", 1), retained("r/2", "", 1), note("a", "1", 1))
+				held := note("a", "2", 2)
+				writer.must(held, packet.PubRec)
+				ends(n...)
+				startAll(n...)
+				n[2].comeBack(lasting("writer")).isPresent(true).must(&packet.Packet{Type: packet.PubRel, ID: held.ID}, packet.PubComp)
+				n[2].comeBack(lasting("reader")).isPresent(true).gets("1", "2")
+				n[0].device(hello{}).on("r/#", 0).gets("new")
+			})
+		})
+	}
+}
+
+func TestMQTTClientIdentifierIsConnectedOnce(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		for range 10 {
+			tried := make(chan *device, len(n))
+			for _, m := range n {
+				go func() {
+					d, _ := m.tryDevice(hello{id: "d"})
+					tried <- d
+				}()
+			}
+			all, answering := []*device{<-tried, <-tried, <-tried}, 0
+			time.Sleep(time.Second)
+			for _, d := range all {
+				if _, err := d.ask(&packet.Packet{Type: packet.PingReq}, packet.PingResp); err == nil {
+					answering++
+				}
+			}
+			if answering > 1 {
+				t.Fatalf("%d connections have the identifier", answering)
+			}
+		}
+	})
+}

@@ -22,6 +22,7 @@ func clientCommands() []command {
 	return []command{
 		listChannelsCommand(), listConnectionsCommand(), listConsumersCommand(), closeAllConnectionsCommand(),
 		closeAllUserConnectionsCommand(), closeConnectionCommand(), listSTOMPCommand(),
+		listMQTTCommand(), listWebMQTTCommand(), decommissionMQTTCommand(),
 	}
 }
 
@@ -88,6 +89,9 @@ func connectionColumns() []column[info.Connection] {
 		fixed("channels", func(x x) any { return x.Channels }),
 		fixed("protocol", func(x x) any {
 			if name, version, ok := stompVersion(x); ok {
+				return format.Tuple{format.Atom(name), version}
+			}
+			if name, version, ok := mqttVersion(x); ok {
 				return format.Tuple{format.Atom(name), version}
 			}
 			if x.Protocol != "" {

@@ -51,36 +51,52 @@ func stompColumns() []column[info.Connection] {
 }
 
 func listSTOMPCommand() command {
-	return command{
-		name: "list_stomp_connections", tools: readOnly(), group: groupMonitoring,
+	return protocolListing{
+		name: "list_stomp_connections", protocol: info.ProtocolSTOMP, title: info.ProtocolSTOMP,
 		summary: "Shows the STOMP connections of the cluster, those over WebSocket included",
-		usage:   "[--no-table-headers] [--verbose] [<column> ...] [--timeout <timeout>]", flags: []flag{{"verbose", 'V', flagBool}},
-		details: []string{"<column>", columnNames(stompColumns())},
-		most:    anyNumber, running: true, check: checkColumns(stompColumns()),
-		banner: line(func(*call) string { return "Listing STOMP connections ..." }),
-		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			shown := []string{"session_id", "conn_name"}
-			if c.set["verbose"] {
-				c.args, shown = nil, headers(stompColumns())
-			}
-			return streamed(c, stompColumns(), shown, func(row func(info.Connection) error) error {
-				found := false
-				err := admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
-					if _, _, ok := stompVersion(conn); !ok {
-						return nil
-					}
-					found = true
-					return row(conn)
-				})
-				if err != nil || found {
-					return err
-				}
-				// A version without forecasts passes on the connections of upgraded nodes as those of AMQP 0-9-1.
-				if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.CodeOf(err) == admin.CodeUnsupported {
-					return errorf(exitUnavailable, "node %s runs a version without STOMP: ask a node that is upgraded", c.node)
-				}
-				return nil
-			})
-		}),
+		plugins: []string{info.PluginSTOMP, info.PluginWebSTOMP}, columns: stompColumns, standard: []string{"session_id", "conn_name"},
+	}.command()
+}
+
+// protocolListing is a command that lists the connections of some plugins.
+type protocolListing struct {
+	name, protocol, title, summary string
+	plugins, standard              []string
+	columns                        func() []column[info.Connection]
+}
+
+func (l protocolListing) command() command {
+	return command{
+		name: l.name, tools: readOnly(), group: groupMonitoring, summary: l.summary,
+		usage: "[--no-table-headers] [--verbose] [<column> ...] [--timeout <timeout>]", flags: []flag{{"verbose", 'V', flagBool}},
+		details: []string{"<column>", columnNames(l.columns())},
+		most:    anyNumber, running: true, check: checkColumns(l.columns()),
+		banner: line(func(*call) string { return "Listing " + l.title + " connections ..." }),
+		run:    withClient(l.run),
 	}
+}
+
+func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
+	shown := l.standard
+	if c.set["verbose"] {
+		c.args, shown = nil, headers(l.columns())
+	}
+	return streamed(c, l.columns(), shown, func(row func(info.Connection) error) error {
+		found := false
+		err := admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
+			if !slices.Contains(l.plugins, info.PluginOf(conn.Protocol)) {
+				return nil
+			}
+			found = true
+			return row(conn)
+		})
+		if err != nil || found {
+			return err
+		}
+		// A version without forecasts passes on the connections of upgraded nodes as those of AMQP 0-9-1.
+		if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.CodeOf(err) == admin.CodeUnsupported {
+			return errorf(exitUnavailable, "node %s runs a version without %s: ask a node that is upgraded", c.node, l.protocol)
+		}
+		return nil
+	})
 }

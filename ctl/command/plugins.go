@@ -50,7 +50,7 @@ func pluginCommands() []command {
 			},
 		},
 		changePlugins("enable", "Succeeds if the function of the plugins is built in", "Enabling"),
-		changePlugins("disable", "Turns off STOMP or the event exchange; other plugins keep working, as implicitly enabled", "Disabling"),
+		changePlugins("disable", "Turns off MQTT, STOMP or the event exchange; other plugins keep working, as implicitly enabled", "Disabling"),
 		changePlugins("set", "Enables plugins, and lists all others as implicitly enabled", "Enabling"),
 		absent("directories", group, "Not supported: Warren has no plugin files", "", 0, 0, nil,
 			"Warren has no plugin files; 'rabbitmq-plugins list' shows what is built in", toolPlugins).

@@ -28,7 +28,7 @@ var (
 	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
 )
 
-// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange and STOMP if they are among them,
+// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange, MQTT and STOMP if they are among them,
 // and returns a warning for each one whose function Warren lacks, and for each port that is open without its plugin. The error is a trust store whose
 // directory is not named.
 func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
@@ -36,7 +36,7 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	if err != nil {
 		warnings = append(warnings, config.Warning{File: source, Line: 1, Text: fmt.Sprintf("the enabled plugins are not known: %v", err)})
 	}
-	if slices.Contains(names, trustStorePlugin) && len(s.Config.SSLListeners)+len(s.Config.STOMP.SSLListeners) > 0 && s.Config.ClientTLS.TrustStore == "" {
+	if slices.Contains(names, trustStorePlugin) && s.Config.UsesClientTLS() && s.Config.ClientTLS.TrustStore == "" {
 		return nil, fmt.Errorf("%s: %s without trust_store.directory is not supported; name the directory with the trusted certificates",
 			source, trustStorePlugin)
 	}
@@ -124,10 +124,10 @@ func enabledPluginsFile(configFile string, env Env) string {
 
 func whyNoPlugin(name string) string {
 	for _, p := range []struct{ part, protocol string }{
-		{"mqtt", "MQTT"}, {"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
+		{"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
 	} {
 		if strings.Contains(name, p.part) {
-			return fmt.Sprintf("Warren speaks AMQP 0-9-1 and STOMP only, so clients of %s cannot connect", p.protocol)
+			return fmt.Sprintf("Warren speaks AMQP 0-9-1, MQTT and STOMP only, so clients of %s cannot connect", p.protocol)
 		}
 	}
 	return "Warren has no plugins, and this function is not built in"

@@ -27,9 +27,7 @@ func (c *call) enabledProtocols(ctx context.Context) (listed, on []string) {
 	_, names, _, _ := rabbitPlugins("", c.env) // the node reports a list that cannot be read
 	own, _ := c.explicitPlugins()              // and so does the caller
 	listed = protocolPlugins(slices.Concat(names, own))
-	if on = listed; slices.Contains(listed, info.PluginWebSTOMP) {
-		on = info.ProtocolPlugins()
-	}
+	on = info.WithNeededPlugins(listed)
 	if c.set["offline"] {
 		return listed, on
 	}
@@ -97,7 +95,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 		c.warn("the change lasts until the node stops, since the list of plugins cannot be written")
 	}
 	for _, name := range change.Disable {
-		if slices.Contains(on, name) && !slices.Contains(change.Enable, info.PluginWebSTOMP) {
+		if slices.Contains(on, name) && !slices.Contains(info.WithNeededPlugins(change.Enable), name) {
 			c.warn(name + " stays on: the node's configuration has a listener for it, or another plugin needs it")
 		}
 	}

@@ -33,11 +33,11 @@ func TestPlugins(t *testing.T) {
 		{[]string{"list", "prometheus"}, exitOK, "[E*] rabbitmq_prometheus " + Version + "\n", ""},
 		{[]string{"list", "("}, exitUsage, "", "not a regular expression"},
 		{[]string{"is_enabled", "rabbitmq_management"}, exitOK, "Plugin rabbitmq_management is enabled on node rmq1@localhost\n", ""},
-		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_mqtt"}, exitUnavailable, "", "plugin rabbitmq_mqtt is not enabled"},
+		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_amqp1_0"}, exitUnavailable, "", "plugin rabbitmq_amqp1_0 is not enabled"},
 		{[]string{"enable", "rabbitmq_management", "--offline"}, exitOK, "Plugin configuration unchanged.\n", ""},
-		{[]string{"enable", "rabbitmq_mqtt"}, exitSoftware, "", "the function of rabbitmq_mqtt is not built in"},
+		{[]string{"enable", "rabbitmq_amqp1_0"}, exitSoftware, "", "the function of rabbitmq_amqp1_0 is not built in"},
 		{[]string{"enable"}, exitUsage, "", "name a plugin"},
-		{[]string{"disable", "rabbitmq_mqtt"}, exitOK, "Plugin configuration unchanged.\n", ""},
+		{[]string{"disable", "rabbitmq_amqp1_0"}, exitOK, "Plugin configuration unchanged.\n", ""},
 	} {
 		s.run(append([]string{"rabbitmq-plugins", "-q"}, c.args...)...).want(t, c.status, c.stdout, c.stderr)
 	}
@@ -67,13 +67,13 @@ func TestExplicitPlugins(t *testing.T) {
 
 func TestEnabledPluginsFile(t *testing.T) {
 	dir := t.TempDir()
-	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_mqtt, 'rabbitmq_event_exchange']."
+	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_amqp1_0, 'rabbitmq_event_exchange']."
 	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	node := &launch.Config{ConfigFile: filepath.Join(dir, "rabbitmq.conf"), Config: config.Default()}
 	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
-	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of MQTT cannot connect") || !node.Config.EventExchange {
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of AMQP 1.0 cannot connect") || !node.Config.EventExchange {
 		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
 	}
 }

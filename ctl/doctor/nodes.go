@@ -374,8 +374,12 @@ func (e *examination) closedPorts(node string, status admin.NodeStatus) {
 		})
 	}
 	for _, why := range status.ClosedPorts {
+		protocol := info.ProtocolSTOMP
+		if strings.Contains(why, "port for "+info.ProtocolMQTT) {
+			protocol = info.ProtocolMQTT
+		}
 		e.add(admin.Finding{
-			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: "STOMP clients cannot connect to " + node,
+			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: protocol + " clients cannot connect to " + node,
 			Cause: "The node has failed to " + why + ".",
 			Cure:  "When the port is free, have the node try again.", Command: Command("rabbitmqctl", node, "resume_listeners"),
 		})

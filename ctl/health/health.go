@@ -47,6 +47,10 @@ var protocolAliases = map[string][]string{
 	"stomp/ssl":        {"stomps", "stomp/tls", "stomp+tls", "stomp+ssl"},
 	"http/web-stomp":   {"web-stomp", "web_stomp"},
 	"https/web-stomp":  {"web-stomp/tls", "web-stomp/ssl", "web-stomp+tls", "web-stomp+ssl", "web_stomp/tls", "web_stomp/ssl"},
+	"mqtt":             {"mqtt3.1", "mqtt3.1.1", "mqtt5", "mqtt5.0", "mqtt31", "mqtt311", "mqtt50"},
+	"mqtt/ssl":         {"mqtts", "mqtt/tls", "mqtt+tls", "mqtt+ssl"},
+	"http/web-mqtt":    {"web-mqtt", "web_mqtt"},
+	"https/web-mqtt":   {"web-mqtt/tls", "web-mqtt/ssl", "web-mqtt+tls", "web-mqtt+ssl", "web_mqtt/tls", "web_mqtt/ssl"},
 	"clustering":       {"cli", "distribution"},
 }
 

@@ -90,7 +90,7 @@ func (c *collector) global(f figures) {
 	}
 }
 
-// protocols sends what RabbitMQ's metrics do not tell apart: those count STOMP as amqp091.
+// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP and MQTT as amqp091.
 func (c *collector) protocols(f figures) {
 	connections := map[string]float64{}
 	for _, conn := range f.clients.Connections {

@@ -191,7 +191,10 @@ func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error
 
 func (p process) revocationLists(context.Context, admin.None) (all []admin.RevocationList, _ error) {
 	c := p.cfg.Config
-	modes := []string{c.Management.HTTP.TLS.Revocation, c.Prometheus.HTTP.TLS.Revocation, c.ClientTLS.Revocation, c.STOMP.Web.TLS.Revocation}
+	modes := []string{
+		c.Management.HTTP.TLS.Revocation, c.Prometheus.HTTP.TLS.Revocation, c.ClientTLS.Revocation,
+		c.STOMP.Web.TLS.Revocation, c.MQTT.Web.TLS.Revocation,
+	}
 	modes = slices.DeleteFunc(modes, func(mode string) bool { return mode == "" })
 	if len(modes) == 0 {
 		return nil, nil

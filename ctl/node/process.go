@@ -100,14 +100,15 @@ func (p process) certificates() (out []admin.Certificate) {
 		out = append(out, ownCertificates("clustering", in.Listen.Port, in.TLS.CertFile, in.TLS.KeyFile, "")...)
 		out = append(out, certificatesIn("clustering", in.Listen.Port, in.TLS.CACertFile, true)...)
 	}
-	for _, l := range c.SSLListeners {
-		out = append(out, ownCertificates("amqp/ssl", l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
-		out = append(out, certificatesIn("amqp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
+	overTLS := func(protocol string, listeners []config.Listener) {
+		for _, l := range listeners {
+			out = append(out, ownCertificates(protocol, l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
+			out = append(out, certificatesIn(protocol, l.Port, c.ClientTLS.CACertFile, true)...)
+		}
 	}
-	for _, l := range c.STOMP.SSLListeners {
-		out = append(out, ownCertificates("stomp/ssl", l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
-		out = append(out, certificatesIn("stomp/ssl", l.Port, c.ClientTLS.CACertFile, true)...)
-	}
+	overTLS("amqp/ssl", c.SSLListeners)
+	overTLS("stomp/ssl", c.STOMP.SSLListeners)
+	overTLS("mqtt/ssl", c.MQTT.SSLListeners)
 	overHTTP := func(protocol string, h config.HTTP) {
 		if h.SSL.Port != 0 {
 			out = append(out, ownCertificates(protocol, h.SSL.Port, h.TLS.CertFile, h.TLS.KeyFile, h.TLS.Password)...)
@@ -117,6 +118,7 @@ func (p process) certificates() (out []admin.Certificate) {
 	overHTTP("https", c.Management.HTTP)
 	overHTTP("https/prometheus", c.Prometheus.HTTP)
 	overHTTP("https/web-stomp", c.STOMP.Web.HTTP)
+	overHTTP("https/web-mqtt", c.MQTT.Web.HTTP)
 	return out
 }
 

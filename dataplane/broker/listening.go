@@ -41,12 +41,9 @@ func (n *Node) ResumeListeners() error {
 func (n *Node) Plugins() (on []string) {
 	on = slices.Clone(n.listeners.Plugins())
 	for _, p := range n.listeners.Ports() {
-		if on = append(on, info.PluginSTOMP); p.Web {
-			on = append(on, info.PluginWebSTOMP)
-		}
+		on = append(on, p.Plugin())
 	}
-	slices.Sort(on)
-	return slices.Compact(on)
+	return info.WithNeededPlugins(on)
 }
 
 // EnabledPlugins are those of info.ProtocolPlugins that were enabled by name, at the start or since.

@@ -40,7 +40,14 @@ const (
 	ProtocolWebSTOMP = "Web STOMP"
 )
 
-// ProtocolLabel is the name of a connection's protocol in metrics, without the version.
+// An MQTT connection's Protocol is one of these, a space, and "3-1", "3-1-1" or "5-0".
+const (
+	ProtocolMQTT    = "MQTT"
+	ProtocolWebMQTT = "Web MQTT"
+)
+
+// ProtocolLabel is the name of a connection's protocol in metrics. As in RabbitMQ, that of MQTT tells the version, and
+// not whether it comes over a WebSocket.
 func ProtocolLabel(protocol string) string {
 	switch {
 	case protocol == "":
@@ -50,11 +57,21 @@ func ProtocolLabel(protocol string) string {
 	case strings.HasPrefix(protocol, ProtocolWebSTOMP):
 		return "web_stomp"
 	}
+	switch strings.TrimPrefix(protocol, "Web ") {
+	case ProtocolMQTT + " 3-1":
+		return "mqtt310"
+	case ProtocolMQTT + " 3-1-1":
+		return "mqtt311"
+	case ProtocolMQTT + " 5-0":
+		return "mqtt50"
+	}
 	return strings.ToLower(protocol)
 }
 
 // ProtocolLabels are those of the protocols in which clients publish and consume.
-func ProtocolLabels() []string { return []string{"amqp091", "stomp", "web_stomp"} }
+func ProtocolLabels() []string {
+	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50"}
+}
 
 // ProtocolTraffic is what the clients of one protocol have done on a node.
 type ProtocolTraffic struct {

@@ -1,5 +1,10 @@
 package info
 
+import (
+	"slices"
+	"strings"
+)
+
 // Plugins returns the names of RabbitMQ's plugins whose function is built in.
 func Plugins() []string {
 	return []string{
@@ -15,7 +20,46 @@ func Plugins() []string {
 const (
 	PluginSTOMP    = "rabbitmq_stomp"
 	PluginWebSTOMP = "rabbitmq_web_stomp"
+	PluginMQTT     = "rabbitmq_mqtt"
+	PluginWebMQTT  = "rabbitmq_web_mqtt"
 )
 
 // ProtocolPlugins returns those names.
-func ProtocolPlugins() []string { return []string{PluginSTOMP, PluginWebSTOMP} }
+func ProtocolPlugins() []string {
+	return []string{PluginMQTT, PluginSTOMP, PluginWebMQTT, PluginWebSTOMP}
+}
+
+// WithNeededPlugins adds the plugins that others enable, and sorts them. As in RabbitMQ, a protocol's plugin for
+// WebSockets enables its other one.
+func WithNeededPlugins(plugins []string) []string {
+	all := slices.Clone(plugins)
+	if slices.Contains(plugins, PluginWebSTOMP) {
+		all = append(all, PluginSTOMP)
+	}
+	if slices.Contains(plugins, PluginWebMQTT) {
+		all = append(all, PluginMQTT)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// PluginOf is the one of ProtocolPlugins that serves a connection's Protocol; "" if none does.
+func PluginOf(protocol string) string {
+	switch {
+	case strings.HasPrefix(protocol, ProtocolSTOMP):
+		return PluginSTOMP
+	case strings.HasPrefix(protocol, ProtocolWebSTOMP):
+		return PluginWebSTOMP
+	case strings.HasPrefix(protocol, ProtocolMQTT):
+		return PluginMQTT
+	case strings.HasPrefix(protocol, ProtocolWebMQTT):
+		return PluginWebMQTT
+	}
+	return ""
+}
+
+// The global parameters that give MQTT clients their virtual hosts. Each is a JSON object of texts.
+const (
+	MQTTVHostsByPort        = "mqtt_port_to_vhost_mapping"
+	MQTTVHostsByCertificate = "mqtt_default_vhosts"
+)

@@ -35,6 +35,8 @@ func (c *Conn) Upgrade() error {
 		return w.refuse(http.StatusNotFound, "the path of the WebSocket is "+c.options.Path)
 	case !c.options.allows(request.Header.Get("Origin")):
 		return w.refuse(http.StatusForbidden, fmt.Sprintf("the origin %.200q is not allowed", request.Header.Get("Origin")))
+	case c.options.NeedSubprotocol && !c.options.agrees(request.Header.Values("Sec-WebSocket-Protocol")):
+		return w.refuse(http.StatusBadRequest, "the client must offer the subprotocol "+strings.Join(c.options.Subprotocols, " or "))
 	}
 	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin is checked
 	if c.options.Compress {
@@ -46,6 +48,16 @@ func (c *Conn) Upgrade() error {
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
 	c.authorization = request.Header.Get("Authorization")
 	return nil
+}
+
+// agrees says whether one of the subprotocols is among a client's offers.
+func (o *Options) agrees(offers []string) bool {
+	for offer := range strings.SplitSeq(strings.Join(offers, ","), ",") {
+		if slices.ContainsFunc(o.Subprotocols, func(own string) bool { return strings.EqualFold(own, strings.TrimSpace(offer)) }) {
+			return true
+		}
+	}
+	return false
 }
 
 func (o *Options) allows(origin string) bool {

@@ -6,6 +6,7 @@ package websocket
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -17,8 +18,12 @@ import (
 // Options of a listener.
 type Options struct {
 	Path string
-	// Subprotocols are those that a client may choose from, the best first. It need not name any.
+	// Subprotocols are those that a client may choose from, the best first.
 	Subprotocols []string
+	// NeedSubprotocol refuses a client that offers none of them.
+	NeedSubprotocol bool
+	// RefuseText ends the WebSocket of a client that sends a text message.
+	RefuseText bool
 	// Origins are the pages that may connect, such as https://*.example.com; empty: all. Clients that are not
 	// browsers name no origin, and are always let in.
 	Origins []string
@@ -63,11 +68,11 @@ func (c *Conn) BasicAuth() (user, password string, ok bool) {
 	return (&http.Request{Header: http.Header{"Authorization": {c.authorization}}}).BasicAuth()
 }
 
-// Read reads the client's messages, text and binary alike, as one stream.
+// Read reads the client's messages as one stream.
 func (c *Conn) Read(b []byte) (n int, err error) {
 	for n == 0 && err == nil && len(b) > 0 {
 		if c.message == nil {
-			if _, c.message, err = c.socket.Reader(context.Background()); err != nil {
+			if c.message, err = c.next(); err != nil {
 				break
 			}
 		}
@@ -79,6 +84,18 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 		err = io.EOF
 	}
 	return n, err
+}
+
+// ErrText: the client has sent a text message, and the listener has RefuseText.
+var ErrText = errors.New("the client has sent a text message, and this protocol has only binary ones")
+
+func (c *Conn) next() (io.Reader, error) {
+	kind, message, err := c.socket.Reader(context.Background())
+	if err != nil || kind != library.MessageText || !c.options.RefuseText {
+		return message, err
+	}
+	_ = c.socket.Close(library.StatusUnsupportedData, "only binary messages are allowed") // it ends either way
+	return nil, ErrText
 }
 
 // Write sends one message. A browser would end the connection for text that is not UTF-8.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,7 +146,8 @@ func (c *checker) global(d admin.Definition) error {
 	return c.replace(set, subject(d), exists, different(!same, "value"))
 }
 
-// Global is the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for a cluster's name that is no text.
+// Global is the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for a value
+// that does not fit a parameter with a meaning.
 func Global(name, value string) (*state.SetGlobalParameter, error) {
 	if err := bounds.JSON("the value", value); err != nil {
 		return nil, sized(err)
@@ -163,7 +165,29 @@ func Global(name, value string) (*state.SetGlobalParameter, error) {
 			return nil, admin.Errorf(admin.CodeValidation, "%s must be a whole number of bytes per second, or 0 for no limit, not %s", name, value)
 		}
 	}
+	if name == info.MQTTVHostsByPort || name == info.MQTTVHostsByCertificate {
+		if err := vhostMapping(name, value); err != nil {
+			return nil, err
+		}
+	}
 	return cmd, nil
+}
+
+// vhostMapping refuses what would send MQTT clients to the default virtual host without a word.
+func vhostMapping(name, value string) error {
+	var mapping map[string]any
+	if json.Unmarshal([]byte(value), &mapping) != nil || mapping == nil {
+		return admin.Errorf(admin.CodeValidation, "%s must be a JSON object whose values are names of virtual hosts", name)
+	}
+	for _, key := range slices.Sorted(maps.Keys(mapping)) {
+		if _, ok := mapping[key].(string); !ok {
+			return admin.Errorf(admin.CodeValidation, "%s: the value of %.200q must be the name of a virtual host, in quotes", name, key)
+		}
+		if _, err := strconv.ParseUint(key, 10, 16); err != nil && name == info.MQTTVHostsByPort {
+			return admin.Errorf(admin.CodeValidation, "%s: %.200q is not the number of a port", name, key)
+		}
+	}
+	return nil
 }
 
 // Policy checks a policy, or an operator policy, and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.

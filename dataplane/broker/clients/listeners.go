@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
+	"warren/dataplane/info"
 )
 
 // Listeners are the addresses where a node serves clients.
@@ -27,13 +28,21 @@ type Listeners struct {
 	log     *slog.Logger
 
 	cfg      *config.Config
-	webFiles *clienttls.Files // nil: no WebSocket has TLS
+	web      map[string]*webPorts // by plugin
+	mappings mappings
 	plugins  atomic.Pointer[[]string]
+}
+
+// webPorts is what the ports of one protocol over WebSockets share.
+type webPorts struct {
+	files *clienttls.Files // nil: none has TLS
+	open  atomic.Int64     // connections, counted only under a limit
 }
 
 // NewListeners reads the certificates of the listeners that have TLS. A witness serves clients nowhere.
 func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Listeners, error) {
 	l := &Listeners{machine: on, tcp: cfg.TCP, log: log, cfg: cfg}
+	l.web = map[string]*webPorts{info.PluginWebSTOMP: {}, info.PluginWebMQTT: {}}
 	l.plugins.Store(&cfg.Plugins)
 	if cfg.ProxyProtocol {
 		l.proxied = cfg.HandshakeTimeout
@@ -42,14 +51,18 @@ func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Li
 		return l, nil
 	}
 	l.plain, l.secure = cfg.Listeners, cfg.SSLListeners
-	var ofNode, ofWeb error
-	if len(l.secure)+len(cfg.STOMP.SSLListeners) > 0 {
-		l.files, ofNode = clienttls.Open(cfg.ClientTLS, log)
+	var faults error
+	if cfg.UsesClientTLS() {
+		l.files, faults = clienttls.Open(cfg.ClientTLS, log)
 	}
-	if cfg.STOMP.Web.SSL.Port != 0 {
-		l.webFiles, ofWeb = clienttls.Open(cfg.STOMP.Web.TLS, log)
+	for _, p := range cfg.Ports(nil) {
+		if p.Web && p.Secure {
+			files, err := clienttls.Open(cfg.ServingAt(p).Web.TLS, log)
+			l.web[p.Plugin()].files = files
+			faults = errors.Join(faults, err)
+		}
 	}
-	return l, errors.Join(ofNode, ofWeb)
+	return l, faults
 }
 
 // Addresses are the first of the listeners without and with TLS, as other nodes are told; "" if there is none.

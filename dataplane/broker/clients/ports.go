@@ -2,18 +2,22 @@ package clients
 
 import (
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/mqtt"
 	"warren/dataplane/stomp"
 	"warren/dataplane/websocket"
+	"warren/metadata/state"
 )
 
 // The ports of other protocols than AMQP 0-9-1 come and go with their plugins. A node serves without one that it cannot
@@ -34,10 +38,10 @@ func (l *Listeners) Plugins() []string { return *l.plugins.Load() }
 func (l *Listeners) Ports() []config.Port { return l.cfg.Ports(l.Plugins()) }
 
 func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
-	s := &l.cfg.STOMP
+	s := l.cfg.ServingAt(p)
 	tcp, behindProxy, files := s.TCP, s.ProxyProtocol, l.files
 	if p.Web {
-		tcp, behindProxy, files = config.TCP{NoDelay: true, KeepAlive: true, Backlog: s.Web.Backlog}, s.Web.ProxyProtocol, l.webFiles
+		tcp, behindProxy, files = config.TCP{NoDelay: true, KeepAlive: true, Backlog: s.Web.Backlog}, s.Web.ProxyProtocol, l.web[p.Plugin()].files
 	}
 	var proxied time.Duration
 	if behindProxy {
@@ -51,24 +55,46 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 		ln = tls.NewListener(ln, files.ServerConfig())
 	}
 	if p.Web {
-		ln = websocket.NewListener(ln, websocket.Options{
+		options := websocket.Options{
 			Path: s.Web.Path, Subprotocols: stomp.Subprotocols(), Origins: s.Web.Origins, Binary: s.Web.Binary,
 			Compress: s.Web.Compress, MaxMessage: s.Web.MaxMessage,
-		})
+		}
+		if p.MQTT {
+			options.Subprotocols, options.NeedSubprotocol, options.RefuseText = mqtt.Subprotocols(), true, true
+		}
+		ln = websocket.NewListener(ln, options)
 	}
 	return ln, nil
 }
 
-// CheckCertificate is door.Config.CheckCertificate.
-func (l *Listeners) CheckCertificate(s *tls.ConnectionState, web bool) error {
-	if web {
-		return l.webFiles.Check(s)
+// CheckCertificate is door.Config.CheckCertificate. The door does not say of which protocol a WebSocket is, so its
+// certificate has to pass the checks of each.
+func (l *Listeners) CheckCertificate(s *tls.ConnectionState, web bool) (err error) {
+	if !web {
+		return l.files.Check(s)
 	}
-	return l.files.Check(s)
+	for _, ports := range l.web {
+		if ports.files != nil && err == nil {
+			err = ports.files.Check(s)
+		}
+	}
+	return err
 }
 
 // protocolAt is what a port speaks.
 func (s *Server) protocolAt(p config.Port, v *serving) door.Protocol {
+	l := s.cfg.Listeners
+	var protocol door.Protocol = s.stompConfig(v)
+	if p.MQTT {
+		protocol = s.mqttConfig()
+	}
+	if most := l.cfg.ServingAt(p).Web.MaxConnections; p.Web && most > 0 {
+		return limited{protocol, p.Group() + ".max_connections", int64(most), &l.web[p.Plugin()].open}
+	}
+	return protocol
+}
+
+func (s *Server) stompConfig(v *serving) *stomp.Config {
 	c := &s.cfg.Listeners.cfg.STOMP
 	protocol := &stomp.Config{
 		DefaultUser: c.DefaultUser, DefaultPassword: string(c.DefaultPassword), DefaultVHost: c.DefaultVHost,
@@ -78,15 +104,64 @@ func (s *Server) protocolAt(p config.Port, v *serving) door.Protocol {
 	if product := v.amqp.Product(); !c.HideServer {
 		protocol.Server = product.Name + "/" + product.Version
 	}
-	if p.Web && c.Web.MaxConnections > 0 {
-		return limited{protocol, int64(c.Web.MaxConnections), &v.webSockets}
-	}
 	return protocol
+}
+
+func (s *Server) mqttConfig() *mqtt.Config {
+	c := &s.cfg.Listeners.cfg.MQTT
+	return &mqtt.Config{
+		Anonymous: c.Anonymous, DefaultUser: c.DefaultUser, DefaultPassword: string(c.DefaultPassword),
+		CertLogin: c.CertLogin, IgnoreColons: c.IgnoreColons, VHost: c.VHost, Exchange: c.Exchange, Sparkplug: c.Sparkplug,
+		LoginTimeout: c.LoginTimeout, Prefetch: c.Prefetch, MaxSessionExpiry: c.MaxSessionExpiry,
+		MaxKeepAlive: c.MaxKeepAlive, Quorum: c.Quorum, MailboxLimit: c.MailboxLimit, TopicAliases: c.TopicAliases,
+		MaxConnect: c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost,
+	}
+}
+
+// mappedVHost is mqtt.Config.Mapping.
+func (s *Server) mappedVHost(parameter, key string) (vhost string, ok bool) {
+	var value string
+	s.cfg.Node.View(func(st *state.State) {
+		for _, g := range st.Globals() {
+			if g.Name == parameter {
+				value = g.Value
+			}
+		}
+	})
+	vhost, ok = s.cfg.Listeners.mappings.of(parameter, value)[key].(string)
+	return vhost, ok
+}
+
+// mappings keeps global parameters decoded: one may name thousands of devices, which all connect at once.
+type mappings struct {
+	mu     sync.Mutex
+	byName map[string]mapping
+}
+
+type mapping struct {
+	value   string
+	decoded map[string]any
+}
+
+func (m *mappings) of(parameter, value string) map[string]any {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if known := m.byName[parameter]; known.value == value {
+		return known.decoded
+	}
+	var decoded map[string]any
+	_ = json.Unmarshal([]byte(value), &decoded) // what is no object maps nothing; an earlier release has stored any value
+	if m.byName == nil {
+		m.byName = map[string]mapping{}
+	}
+	m.byName[parameter] = mapping{value, decoded}
+	return decoded
 }
 
 // limited is a protocol with a limit of its own on connections.
 type limited struct {
 	door.Protocol
+	key  string // that sets it
 	most int64
 	open *atomic.Int64
 }
@@ -104,7 +179,7 @@ func (l limited) Attach(c *door.Client) door.Conn { return limitedConn{l.Protoco
 func (c limitedConn) Serve() {
 	defer c.limited.open.Add(-1)
 	if c.limited.open.Add(1) > c.limited.most {
-		c.client.Log.Warn("connection refused", "reason", "web_stomp.max_connections is reached")
+		c.client.Log.Warn("connection refused", "reason", c.limited.key+" is reached")
 		return
 	}
 	c.Conn.Serve()
@@ -146,7 +221,7 @@ func (s *Server) logPort(p config.Port) {
 	if !slices.Contains(s.cfg.Listeners.cfg.Ports(nil), p) {
 		about = append(about, "reason", "its plugin is enabled; "+p.Key()+" sets another address")
 	}
-	s.cfg.Log.Info("serving STOMP clients", about...)
+	s.cfg.Log.Info("serving "+p.Speaks()+" clients", about...)
 }
 
 // Ports are those of other protocols that the node wants open now.
@@ -171,8 +246,8 @@ func (s *Server) SetPlugins(plugins []string) error {
 		err = s.setPorts(v, wanted)
 	}
 	for _, c := range v.amqp.Connections() {
-		web := info.ProtocolLabel(c.Protocol) == info.ProtocolLabel(info.ProtocolWebSTOMP)
-		if c.Protocol != "" && !slices.ContainsFunc(wanted, func(p config.Port) bool { return p.Web == web }) {
+		plugin := info.PluginOf(c.Protocol)
+		if plugin != "" && !slices.ContainsFunc(wanted, func(p config.Port) bool { return p.Plugin() == plugin }) {
 			v.amqp.CloseConnection(c.ID, "an operator has disabled the plugin of this protocol")
 		}
 	}

@@ -127,8 +127,8 @@ func (c *termConverter) rabbit(t term) {
 // plugin converts the settings of a plugin whose function is built in.
 func (c *termConverter) plugin(group string, t term) {
 	for _, setting := range t.list {
-		if name, value, ok := pair(setting); ok && group == "stomp" {
-			c.stomp(name, value)
+		if name, value, ok := pair(setting); ok && (group == "stomp" || group == "mqtt") {
+			c.serving(group, name, value)
 		} else if ok {
 			c.flatten(group+"."+escape(name), value)
 		} else {
@@ -174,7 +174,7 @@ func (c *termConverter) special(key string, t term) bool {
 	switch {
 	case key == "auth_cache.cached_backend":
 		c.backend(key, t)
-	case key == "tcp_listen_options.linger" && isPair:
+	case strings.HasSuffix(key, "tcp_listen_options.linger") && isPair:
 		c.add(key+".on", t, first)
 		c.add(key+".timeout", t, second.text)
 	case key == "log.syslog.protocol" && t.kind == tupleTerm && len(t.list) >= 2: // options of TLS may follow
@@ -189,7 +189,7 @@ func (c *termConverter) special(key string, t term) bool {
 		c.add(key, t, formatters[first])
 	case (strings.HasSuffix(key, ".ip") || key == "log.syslog.host") && hostOf(t) != "":
 		c.add(key, t, hostOf(t))
-	case key == "web_stomp.tcp" && empty:
+	case (key == "web_stomp.tcp" || key == "web_mqtt.tcp") && empty:
 		c.add(key+".listener", t, "none")
 	case key == "management.cors.allow_origins" && empty:
 		c.replace(key)

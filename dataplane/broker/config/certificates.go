@@ -117,7 +117,9 @@ func (p *parser) warnOfUnusedLists() {
 	}
 	check("management", p.c.Management.HTTP)
 	check("prometheus", p.c.Prometheus.HTTP)
-	check("web_stomp", p.c.STOMP.Web.HTTP)
+	for _, f := range families() {
+		check("web_"+f.group, f.of(p.c).Web.HTTP)
+	}
 }
 
 // finishCertificates comes before the groups of TLS keys are finished. A trust store has every client show a certificate, whatever
@@ -127,8 +129,8 @@ func (p *parser) finishCertificates() {
 	t := &p.c.ClientTLS
 	switch {
 	case !p.certificates.trustStore:
-	case len(p.c.SSLListeners) == 0 && (p.stomp.noSSL || len(p.stomp.sslListeners) == 0):
-		p.warn("trust_store has no effect: there is no listeners.ssl and no stomp.listeners.ssl")
+	case len(p.c.SSLListeners) == 0 && !p.stomp.hasSSL() && !p.mqtt.hasSSL():
+		p.warn("trust_store has no effect: there is no listeners.ssl, stomp.listeners.ssl or mqtt.listeners.ssl")
 		t.TrustStore = ""
 	case p.certificates.trustURL:
 		p.fail(errors.New("trust_store.providers: a provider other than file is not supported; put the certificates into trust_store.directory"))
@@ -136,9 +138,11 @@ func (p *parser) finishCertificates() {
 		p.fail(errors.New("a trust store without trust_store.directory is not supported; name the directory with the trusted certificates"))
 	default:
 		t.VerifyPeer, t.FailIfNoPeerCert = true, true
-		if web := p.c.STOMP.Web; web.SSL.Port != 0 && !web.TLS.FailIfNoPeerCert {
-			p.warn("trust_store does not apply to web_stomp.ssl.port, whose clients need no certificate; " +
-				"set web_stomp.ssl.verify, web_stomp.ssl.cacertfile and web_stomp.ssl.fail_if_no_peer_cert to ask for one")
+		for _, f := range families() {
+			if web := f.of(p.c).Web; web.SSL.Port != 0 && !web.TLS.FailIfNoPeerCert {
+				p.warn("trust_store does not apply to web_%s.ssl.port, whose clients need no certificate; set web_%[1]s.ssl.verify, "+
+					"web_%[1]s.ssl.cacertfile and web_%[1]s.ssl.fail_if_no_peer_cert to ask for one", f.group)
+			}
 		}
 	}
 }

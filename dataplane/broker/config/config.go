@@ -103,6 +103,7 @@ type Config struct {
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit
 
 	STOMP STOMP
+	MQTT  MQTT
 	// Plugins are those of info.ProtocolPlugins that are enabled at the start. Not a key: the list of enabled plugins says it.
 	Plugins []string
 
@@ -252,6 +253,7 @@ func Default() *Config {
 		SyncBatchSize:       4096,
 		Internode:           Internode{Listen: Listener{Host: "0.0.0.0", Port: DefaultInternodePort}},
 		STOMP:               defaultSTOMP(),
+		MQTT:                defaultMQTT(),
 		Management:          defaultManagement(),
 		Prometheus:          defaultPrometheus(),
 		Timing: Timing{

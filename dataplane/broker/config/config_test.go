@@ -271,7 +271,7 @@ func TestParseTakesRabbitMQsFile(t *testing.T) {
 		"listeners.tcp.default = 5672", "management.rates_mode = basic", "management_agent.disable_metrics_collector = false", "prometheus.return_per_object_metrics = true",
 		"log.file = rabbit.log", "log.file.level = info", "log.dir = /var/log/rabbitmq", "log.queue.level = info",
 		"auth_backends.1 = internal", "num_acceptors.tcp = 10", "net_ticktime = 60", "collect_statistics_interval = 10000",
-		"tcp_listen_options.backlog = 4096", "queue_index_embed_msgs_below = 4096", "mqtt.vhost = /", "vm_memory_high_watermark_paging_ratio = 0.5",
+		"tcp_listen_options.backlog = 4096", "queue_index_embed_msgs_below = 4096", "mqtt.num_acceptors.tcp = 1", "vm_memory_high_watermark_paging_ratio = 0.5",
 		"cluster_formation.randomized_startup_delay_range.min = 5", "deprecated_features.permit.classic_queue_mirroring = true",
 	}, "\n")))
 	if err != nil {

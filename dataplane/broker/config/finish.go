@@ -20,6 +20,7 @@ func (p *parser) finish() {
 	p.finishSSL()
 	p.finishHTTP()
 	p.finishSTOMP()
+	p.finishMQTT()
 	p.finishLog()
 	p.finishAuth()
 	p.warnOfUnusedLists()

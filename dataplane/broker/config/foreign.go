@@ -34,6 +34,9 @@ const (
 	byListener  = "listeners.tcp and listeners.ssl say where the node listens"
 	byOrigins   = "each origin has a numbered key, such as web_stomp.allow_origins.1"
 	notThere    = "Warren has no such setting"
+	webRequest  = "the request for a WebSocket has 64 KiB and handshake_timeout"
+
+	byMQTTOrigins = "each origin has a numbered key, such as web_mqtt.allow_origins.1"
 )
 
 // foreign is the table of RabbitMQ's keys (3.7 to 3.13) that have no effect here.
@@ -76,18 +79,27 @@ func foreign() []foreignKey {
 		{"management.**", noSuchAPI, nil},
 		{"management_agent.**", noSuchAPI, nil},
 		{"prometheus.**", noSuchAPI, nil},
-		{"mqtt.**", noPlugins, nil},
-		{"web_mqtt.**", noPlugins, nil},
 		{"stomp.tcp_listen_options.ip", "stomp.listeners say where the node listens", never},
 		{"stomp.tcp_listen_options.*", kernelsWork, nil},
 		{"stomp.**", notThere, nil},
 		{"web_stomp.ssl.*", goTLS, nil},
-		{"web_stomp.cowboy_opts.*", "the request for a WebSocket has 64 KiB and handshake_timeout", nil},
+		{"web_stomp.cowboy_opts.*", webRequest, nil},
 		{"web_stomp.ws_opts.idle_timeout", "heart-beats and TCP's keep-alive find dead clients", nil},
 		{"web_stomp.allow_origins", byOrigins, never},
 		{"web_stomp.allow_origin", byOrigins, never},
 		{"web_stomp.allow_origin.**", byOrigins, never},
 		{"web_stomp.**", notThere, nil},
+		{"mqtt.tcp_listen_options.ip", "mqtt.listeners say where the node listens", never},
+		{"mqtt.tcp_listen_options.*", kernelsWork, nil},
+		{"mqtt.retained_message_store_dets_sync_interval", "retained messages are always replicated, and on disk", nil},
+		{"mqtt.**", notThere, nil},
+		{"web_mqtt.ssl.*", goTLS, nil},
+		{"web_mqtt.cowboy_opts.*", webRequest, nil},
+		{"web_mqtt.ws_opts.idle_timeout", "the keep-alive of MQTT and that of TCP find dead clients", nil},
+		{"web_mqtt.allow_origins", byMQTTOrigins, never},
+		{"web_mqtt.allow_origin", byMQTTOrigins, never},
+		{"web_mqtt.allow_origin.**", byMQTTOrigins, never},
+		{"web_mqtt.**", notThere, nil},
 		{"web_dispatch.**", noPlugins, nil},
 		{"stream.**", noPlugins, nil},
 		{"amqp1_0.**", noPlugins, nil},

@@ -10,7 +10,8 @@ import (
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
-		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(), stompKeys(),
+		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
+		stompKeys(), mqttKeys(),
 		queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), signOnKeys(), logKeys(), warrenKeys())
 }
 

@@ -61,7 +61,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 	}
 	follows := map[string]string{"auth_oauth2.resource_server_id": "auth_oauth2.scope_prefix"}
 	exempt := []string{"default_pass", "auth_oauth2.scope_prefix", "cluster_partition_handling"} // hidden; shown with another; fixed
-	exempt = append(exempt, "web_stomp.tcp.listener")                                            // shown as an address and a port
+	exempt = append(exempt, "web_stomp.tcp.listener", "web_mqtt.tcp.listener")                   // shown as an address and a port
 	for _, k := range keys() {
 		set := func(value string) ([]Setting, error) {
 			p := &parser{c: Default(), httpSet: map[*HTTP]bool{}}

@@ -9,6 +9,8 @@ var pluginGroups = map[string]string{
 	"rabbitmq_prometheus":          "prometheus",
 	"rabbitmq_stomp":               "stomp",
 	"rabbitmq_web_stomp":           "web_stomp",
+	"rabbitmq_mqtt":                "mqtt",
+	"rabbitmq_web_mqtt":            "web_mqtt",
 	"rabbitmq_auth_backend_ldap":   "auth_ldap",
 	"rabbitmq_auth_backend_http":   "auth_http",
 	"rabbitmq_auth_backend_cache":  "auth_cache",
@@ -26,6 +28,10 @@ var confNames = map[string]string{
 
 	"web_stomp.tcp_config": "web_stomp.tcp",
 	"web_stomp.ssl_config": "web_stomp.ssl",
+
+	"web_mqtt.tcp_config":     "web_mqtt.tcp",
+	"web_mqtt.ssl_config":     "web_mqtt.ssl",
+	"web_mqtt.cowboy_ws_opts": "web_mqtt.ws_opts",
 
 	"log_root":             "log.dir",
 	"log.console.enabled":  "log.console",

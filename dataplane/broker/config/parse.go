@@ -65,7 +65,8 @@ type parser struct {
 	addresses    []entry[string]
 	certificates certificateState
 	restrictions restrictionState
-	stomp        stompState
+	stomp        servingState
+	mqtt         mqttState
 }
 
 // entry is one value of a numbered list.

@@ -23,6 +23,7 @@ prometheus.ssl.certfile = c
 prometheus.ssl.keyfile = k
 prometheus.ssl.cacertfile = a
 web_stomp.ssl.cacertfile = a
+web_mqtt.ssl.cacertfile = a
 warren.internode.tls.certfile = c
 warren.internode.tls.keyfile = k
 warren.internode.tls.cacertfile = a

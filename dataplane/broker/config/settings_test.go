@@ -26,6 +26,7 @@ func checkSettings(t *testing.T, c *Config) {
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
 		x.STOMP.DefaultPassword, x.STOMP.Web.TLS.Password = "", ""
+		x.MQTT.DefaultPassword, x.MQTT.Web.TLS.Password = "", ""
 		on := &x.Management.SignOn
 		on.Secret, on.Servers = "", slices.Clone(on.Servers)
 		for i := range on.Servers {

@@ -44,6 +44,16 @@ webStomp:
   # The pages that may connect, such as https://shop.example.com. Without any, all may.
   allowOrigins: []
 
+# MQTT on port 1883, and with tls.secret on 8883.
+mqtt:
+  enabled: false
+
+# MQTT over WebSocket on port 15675, and with tls.secret on 15676.
+webMqtt:
+  enabled: false
+  # The pages that may connect, such as https://shop.example.com. Without any, all may.
+  allowOrigins: []
+
 persistence:
   size: 10Gi
   storageClass: "" # the cluster's default

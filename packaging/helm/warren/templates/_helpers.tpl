@@ -16,8 +16,8 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{ .Values.auth.existingSecret | default (include "warren.name" .) }}
 {{- end }}
 
-{{/* The ports of STOMP that are open, as a map of their names. */}}
-{{- define "warren.stompPorts" -}}
+{{/* The ports of STOMP and MQTT that are open, as a map of their names. */}}
+{{- define "warren.protocolPorts" -}}
 {{- if (.Values.stomp).enabled }}
 {{- if not .Values.tls.only }}
 stomp: 61613
@@ -32,6 +32,22 @@ web-stomp: 15674
 {{- end }}
 {{- if .Values.tls.secret }}
 web-stomp-tls: 15673
+{{- end }}
+{{- end }}
+{{- if (.Values.mqtt).enabled }}
+{{- if not .Values.tls.only }}
+mqtt: 1883
+{{- end }}
+{{- if .Values.tls.secret }}
+mqtts: 8883
+{{- end }}
+{{- end }}
+{{- if (.Values.webMqtt).enabled }}
+{{- if not .Values.tls.only }}
+web-mqtt: 15675
+{{- end }}
+{{- if .Values.tls.secret }}
+web-mqtt-tls: 15676
 {{- end }}
 {{- end }}
 {{- end }}

@@ -23,11 +23,15 @@ data:
     {{- end }}
     {{- end }}
     {{- $keys := dict "stomp" "stomp.listeners.tcp.1" "stomps" "stomp.listeners.ssl.1" "web-stomp" "web_stomp.tcp.port" "web-stomp-tls" "web_stomp.ssl.port" }}
-    {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+    {{- $keys = merge $keys (dict "mqtt" "mqtt.listeners.tcp.1" "mqtts" "mqtt.listeners.ssl.1" "web-mqtt" "web_mqtt.tcp.port" "web-mqtt-tls" "web_mqtt.ssl.port") }}
+    {{- range $name, $port := include "warren.protocolPorts" . | fromYaml }}
     {{ get $keys $name }} = {{ $port }}
     {{- end }}
     {{- range $i, $origin := (.Values.webStomp).allowOrigins }}
     web_stomp.allow_origins.{{ add1 $i }} = {{ $origin }}
+    {{- end }}
+    {{- range $i, $origin := (.Values.webMqtt).allowOrigins }}
+    web_mqtt.allow_origins.{{ add1 $i }} = {{ $origin }}
     {{- end }}
     {{- with .Values.config }}
     {{- . | trim | nindent 4 }}

@@ -26,7 +26,7 @@ spec:
       targetPort: amqps
       appProtocol: amqps
     {{- end }}
-    {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+    {{- range $name, $port := include "warren.protocolPorts" . | fromYaml }}
     - name: {{ $name }}
       port: {{ $port }}
       targetPort: {{ $name }}

@@ -130,7 +130,7 @@ spec:
             - name: amqps
               containerPort: 5671
             {{- end }}
-            {{- range $name, $port := include "warren.stompPorts" . | fromYaml }}
+            {{- range $name, $port := include "warren.protocolPorts" . | fromYaml }}
             - name: {{ $name }}
               containerPort: {{ $port }}
             {{- end }}

@@ -55,7 +55,7 @@ test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -timeout 20m ./...
 
 ci-test: ## run the slower tests with real processes (build tag ci)
-	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp promtool=prometheus
+	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus
 	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.

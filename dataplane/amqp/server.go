@@ -56,7 +56,7 @@ type Config struct {
 	// AwaitAwake is door.Config.AwaitAwake.
 	AwaitAwake func(context.Context)
 	// CheckCertificate is door.Config.CheckCertificate.
-	CheckCertificate func(s *tls.ConnectionState, web bool) error
+	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
 
 // Product is what clients are told that they talk to. Several choose by it what they do: kombu (and so Celery) and SimpleAmqpClient ask

@@ -8,10 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
-// eachEnd runs a test for each way in which the first of three nodes can go. Queues are declared there, and so have their masters there.
+// eachEnd runs a test in which the first of three nodes goes; the simulation has the crashes. Queues are declared there, and so have
+// their masters there.
 func eachEnd(t *testing.T, conf string, test func(t *testing.T, n []*member, goes func())) {
 	for name, goes := range map[string]func(*member){
-		"crash": func(m *member) { crashAll(m) }, "silence": func(m *member) { m.cutOff() }, "stop": func(m *member) { stopAll(m) },
+		"silence": func(m *member) { m.cutOff() }, "stop": func(m *member) { stopAll(m) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMQTT(t, 3, conf, func(t *testing.T, n []*member) { test(t, n, func() { goes(n[0]) }) })
@@ -132,7 +133,7 @@ func TestMQTTSessionThatEndsSendsWhatItHasReceived(t *testing.T) {
 }
 
 func TestMQTTWillsOfANodeThatGoes(t *testing.T) {
-	eachEnd(t, "warren.mqtt_will_grace = 20000", func(t *testing.T, n []*member, goes func()) {
+	eachEnd(t, "warren.mqtt_will_grace = 20s", func(t *testing.T, n []*member, goes func()) {
 		n[0].do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}},
 			&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Write: ".*"}})
 		watcher := n[2].device(hello{}).on("will", 1)

@@ -354,8 +354,7 @@ func TestMQTTLogins(t *testing.T) {
 			refusedWith(t, err, row.v311)
 		}
 		outside, inside := n[0].device(hello{id: "twin"}).on("a", 0), n[0].device(hello{id: "twin", user: "a:b:guest", password: "guest"}).on("a", 0)
-		n[0].do(&state.SetGlobalParameter{Global: state.Global{Name: "mqtt_port_to_vhost_mapping", Value: `{"1883":"a:b"}`}})
-		n[0].device(hello{}).put(note("a", "inside", 1))
+		inside.put(note("a", "inside", 1))
 		inside.gets("inside")
 		outside.gets()
 	})

@@ -72,7 +72,7 @@ func (r ruleTest) token(life time.Duration) string {
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: tokenKey}, nil)
 	check(r.T, err)
 	token, err := jwt.Signed(signer).Claims(map[string]any{
-		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/* rabbitmq.write:*/*",
+		"aud": "rabbitmq", "sub": "visitor", "exp": time.Now().Add(life).Unix(), "scope": "rabbitmq.read:*/*/* rabbitmq.write:*/*",
 	}).Serialize()
 	check(r.T, err)
 	return token
@@ -113,7 +113,7 @@ var rules = []struct {
 }{
 	{"logins", "", func(r ruleTest) {
 		r.do(&state.AddVhost{Name: "other"})
-		for _, l := range []login{{"app", "wrong", "/"}, {"nobody", "", "/"}, {"app", "app", "other"}, {"app", "app", "missing"}} {
+		for _, l := range []login{{"app", "wrong", "/"}, {"nobody", "x", "/"}, {"app", "app", "other"}, {"app", "app", "missing"}} {
 			r.keepsOut(l)
 		}
 		if sum, _ := r.Clients.Logins.Counts(); sum.Failed != 2 {

@@ -166,8 +166,7 @@ func (c *Client) checkCertificate() error {
 	if check == nil || secure == nil || len(secure.PeerCertificates) == 0 {
 		return nil
 	}
-	_, web := c.Socket.Conn.(upgrader)
-	if err := check(secure, web); err != nil {
+	if err := check(secure, c.Info.Protocol); err != nil {
 		return Errorf(AccessRefused, "the client's certificate is refused: %v", err)
 	}
 	return nil

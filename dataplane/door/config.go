@@ -40,8 +40,9 @@ type Config struct {
 	CertUser func(*x509.Certificate) (string, error)
 	// AwaitAwake, if not nil, is called after each read from a client, and holds it while the node may not act on it.
 	AwaitAwake func(context.Context)
-	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. web: on a port for WebSockets.
-	CheckCertificate func(s *tls.ConnectionState, web bool) error
+	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is
+	// ConnectionInfo.Protocol: WebSockets have certificates of their own.
+	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
 
 // orDefault gives a setting that is not positive its default.

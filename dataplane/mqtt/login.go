@@ -87,6 +87,7 @@ func (c *conn) identify(p *packet.Packet) error {
 }
 
 func (c *conn) logIn(l *packet.Login) error {
+	c.client.Info.Protocol = c.protocol() + " " + versionNames[c.version]
 	cred, err := c.credentials(l)
 	if err == nil {
 		err = c.client.LogIn(cred)
@@ -140,8 +141,7 @@ func (c *conn) credentials(l *packet.Login) (cred door.Credentials, err error) {
 // openVHost opens the door's session, its channel and its device.
 func (c *conn) openVHost(p *packet.Packet) error {
 	about := &c.client.Info
-	about.Protocol, about.ChannelMax = c.protocol()+" "+versionNames[c.version], 1
-	about.HeartbeatSeconds = c.keepAlive(p.Login)
+	about.ChannelMax, about.HeartbeatSeconds = 1, c.keepAlive(p.Login)
 	about.ClientProperties = door.Table{"client_id": c.id}
 	if e := c.client.Open(about.VHost, nil); e != nil {
 		return e

@@ -47,13 +47,13 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	if err != nil {
 		return nil, err
 	}
+	about := &c.client.Info
+	about.Protocol, about.ChannelMax = c.protocol()+" "+c.version, 1
 	source, err := c.authenticate(f)
 	if err != nil {
 		return nil, err
 	}
 	c.session = "session-" + door.RandomName()
-	about := &c.client.Info
-	about.Protocol, about.ChannelMax = c.protocol()+" "+c.version, 1
 	about.HeartbeatSeconds = uint16(min(receive/time.Second, math.MaxUint16))
 	about.ClientProperties = door.Table{"product": "STOMP client"}
 	about.Details = door.Table{"session_id": c.session, "auth_mechanism": source, "implicit_connect": c.cfg.ImplicitConnect}

@@ -105,12 +105,23 @@ func StartConfigured(t testing.TB, n int, lines string) *Cluster {
 // StartConfiguredWith is StartConfigured with nodes that run another binary.
 func StartConfiguredWith(t testing.TB, n int, lines, binary string) *Cluster {
 	t.Helper()
+	return startEach(t, n, func(int) string { return lines }, binary)
+}
+
+// StartEachConfigured is StartConfigured with other lines for each node.
+func StartEachConfigured(t testing.TB, n int, lines func(node int) string) *Cluster {
+	t.Helper()
+	return startEach(t, n, lines, Binary(t))
+}
+
+func startEach(t testing.TB, n int, lines func(node int) string, binary string) *Cluster {
+	t.Helper()
 	c := Prepare(t, n)
 	for i := 1; i <= n; i++ {
 		if err := os.MkdirAll(c.nodeDir(i), 0o700); err != nil {
 			t.Fatalf("directory of %s: %v", c.Name(i), err)
 		}
-		c.Configure(i, lines)
+		c.Configure(i, lines(i))
 	}
 	c.startAll(binary)
 	return c

@@ -6,7 +6,7 @@
 //
 //	server.go      when listeners are open, and when publishers are blocked
 //	listeners.go   addresses, TLS and socket options
-//	ports.go       the ports of STOMP, which come and go with their plugins
+//	ports.go       the ports of STOMP and MQTT, which come and go with their plugins
 //	backend.go     who may log in and open a virtual host
 //	limits.go      limits on connections and channels of virtual hosts and users
 //	logins.go      counts of logins

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,18 +68,15 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	return ln, nil
 }
 
-// CheckCertificate is door.Config.CheckCertificate. The door does not say of which protocol a WebSocket is, so its
-// certificate has to pass the checks of each.
-func (l *Listeners) CheckCertificate(s *tls.ConnectionState, web bool) (err error) {
-	if !web {
-		return l.files.Check(s)
+// CheckCertificate is door.Config.CheckCertificate.
+func (l *Listeners) CheckCertificate(s *tls.ConnectionState, protocol string) error {
+	switch {
+	case strings.HasPrefix(protocol, info.ProtocolWebSTOMP):
+		return l.web[info.PluginWebSTOMP].files.Check(s)
+	case strings.HasPrefix(protocol, info.ProtocolWebMQTT):
+		return l.web[info.PluginWebMQTT].files.Check(s)
 	}
-	for _, ports := range l.web {
-		if ports.files != nil && err == nil {
-			err = ports.files.Check(s)
-		}
-	}
-	return err
+	return l.files.Check(s)
 }
 
 // protocolAt is what a port speaks.
@@ -174,6 +172,14 @@ type limitedConn struct {
 
 // Attach implements door.Protocol.
 func (l limited) Attach(c *door.Client) door.Conn { return limitedConn{l.Protocol.Attach(c), l, c} }
+
+// Details implements door.Detailer.
+func (c limitedConn) Details() door.Table {
+	if changing, ok := c.Conn.(door.Detailer); ok {
+		return changing.Details()
+	}
+	return c.client.Info.Details
+}
 
 // Serve implements door.Conn.
 func (c limitedConn) Serve() {

@@ -84,8 +84,7 @@ type serving struct {
 	closing   atomic.Bool // nobody is let in any more, but slow clients are still waited for
 	accepting sync.WaitGroup
 
-	ports      atomic.Pointer[[]Port] // of other protocols
-	webSockets atomic.Int64           // counted only under a limit
+	ports atomic.Pointer[[]Port] // of other protocols
 }
 
 // New makes a server that serves nobody before Start, and nobody new once ctx has ended.

@@ -1,0 +1,58 @@
+//go:build ci
+
+package integration
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// mqttExample is a block of docs/mqtt.md.
+func mqttExample(t *testing.T, block int) string {
+	t.Helper()
+	page, err := os.ReadFile("../docs/mqtt.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(page), -1)[block][1]
+}
+
+// TestMQTTPage runs the first example of docs/mqtt.md with Debian's Mosquitto clients.
+func TestMQTTPage(t *testing.T) {
+	t.Parallel()
+	var hosts []string
+	c := cluster.StartEachConfigured(t, 3, func(node int) string {
+		port := freePort(t)
+		hosts = append(hosts, fmt.Sprint("-h host", node), fmt.Sprint("-h 127.0.0.1 -p ", port))
+		return strings.Replace(mqttExample(t, 0), "1883", strconv.Itoa(port), 1)
+	})
+	run := func(lines string) string {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), hang)
+		defer cancel()
+		out, err := exec.CommandContext(ctx, "sh", "-ec", strings.NewReplacer(hosts...).Replace(lines)).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v:\n%s", lines, err, out)
+		}
+		return string(out)
+	}
+	run(mqttExample(t, 1))
+	c.Kill(1)
+	if out := run(mqttExample(t, 2)); out != "close the valve\n" {
+		t.Fatalf("the device prints %q", out)
+	}
+
+	c.Ctl(2, "add_vhost", "mapped")
+	c.Ctl(2, "set_permissions", "-p", "mapped", "guest", ".*", ".*", ".*")
+	c.Ctl(2, "set_global_parameter", "mqtt_port_to_vhost_mapping", `{"`+strings.Fields(hosts[3])[3]+`":"mapped"}`)
+	run("mosquitto_sub -h host2 -i other -c -q 1 -t a -E")
+	hasAll(t, c.Ctl(2, "list_queues", "-p", "mapped", "name"), "mqtt-subscription-otherqos1")
+}

@@ -32,6 +32,7 @@ var laterFields = map[string]bool{
 var laterCommands = map[string]string{
 	"*state.NoteProgress":  "commands-warren_0_3.txt",
 	"*state.MarkDeparting": "commands-warren_0_3.txt",
+	"*state.SetArguments":  "commands-warren_0_3.txt",
 }
 
 // fill sets every field of v to something that is not zero.

@@ -35,10 +35,13 @@ func (a *Account) User() amqp.User {
 	}
 }
 
+// Device is what a client of MQTT has said besides name and password. It is empty for other clients.
+type Device struct{ ClientID, VHost string }
+
 // service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error
 // is a refusal. An empty password means that a certificate has proved the name.
 type service interface {
-	logIn(ctx context.Context, name, password string) (*Account, error)
+	logIn(ctx context.Context, name, password string, from Device) (*Account, error)
 	// probe tries the service without a client. One call runs at a time.
 	probe(ctx context.Context, clients history) (Reach, error)
 }

@@ -30,8 +30,8 @@ func (a *asked) turn(ctx context.Context) (done func(), ok bool) {
 }
 
 // logIn asks the service, unless it has accepted the same login a moment ago; nil: refused.
-func (a *asked) logIn(ctx context.Context, name, password string) *Account {
-	key := a.memory.key(a.name, name, password)
+func (a *asked) logIn(ctx context.Context, name, password string, from Device) *Account {
+	key := a.memory.key(a.name, name, password, from.ClientID, from.VHost)
 	if known, _ := a.memory.get(key); known != nil {
 		return known
 	}
@@ -42,7 +42,7 @@ func (a *asked) logIn(ctx context.Context, name, password string) *Account {
 	}
 	defer done()
 	era := a.memory.presentEra()
-	who, err := a.service.logIn(ctx, name, password)
+	who, err := a.service.logIn(ctx, name, password, from)
 	a.note(err)
 	if err != nil {
 		a.log.Warn("login refused by the authentication service", "service", a.name, "user", name, "error", err)

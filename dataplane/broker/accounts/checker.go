@@ -59,23 +59,28 @@ func newService(name string, cfg config.Auth, a *asked) (service, error) {
 // LogIn returns the user whose password it is; nil: nobody's. An access token names the user itself. The log says why a service refused a
 // login, if it is not just a wrong password. LogIn returns within ten seconds.
 func (c *Checker) LogIn(ctx context.Context, name, password string) *Account {
+	return c.LogInFrom(ctx, name, password, Device{})
+}
+
+// LogInFrom is LogIn for a client that may be a device.
+func (c *Checker) LogInFrom(ctx context.Context, name, password string, from Device) *Account {
 	if password == "" { // directories take an empty password for an anonymous login
 		return nil
 	}
-	return c.firstAccepting(ctx, name, password)
+	return c.firstAccepting(ctx, name, password, from)
 }
 
 // Certified is LogIn for the user whom a client's certificate names. The services are asked without a password.
 func (c *Checker) Certified(ctx context.Context, name string) *Account {
-	return c.firstAccepting(ctx, name, "")
+	return c.firstAccepting(ctx, name, "", Device{})
 }
 
-func (c *Checker) firstAccepting(ctx context.Context, name, password string) *Account {
+func (c *Checker) firstAccepting(ctx context.Context, name, password string, from Device) *Account {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	mark := c.endings.mark()
 	for _, b := range c.backends {
-		if a := c.try(ctx, b, name, password); a != nil {
+		if a := c.try(ctx, b, name, password, from); a != nil {
 			l := &login{endings: &c.endings, user: a.Name, mark: mark, tags: a.sources}
 			if ignoresSpelling(b) {
 				l.inDirectory = directoryName(a.Name)
@@ -89,15 +94,15 @@ func (c *Checker) firstAccepting(ctx context.Context, name, password string) *Ac
 
 // try logs a user in with one entry of auth_backends. If another service than the one that knows the password says what the user may do,
 // the user has the tags of both; but as in RabbitMQ, an HTTP service that only authorises gives none.
-func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password string) *Account {
-	who := c.ask(ctx, b.Authn, name, password)
+func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password string, from Device) *Account {
+	who := c.ask(ctx, b.Authn, name, password, from)
 	if who == nil || b.Authz == b.Authn {
 		return who
 	}
 	if b.Authz == config.BackendInternal {
 		password = ""
 	}
-	granted := c.ask(ctx, b.Authz, who.Name, password)
+	granted := c.ask(ctx, b.Authz, who.Name, password, from)
 	if granted == nil {
 		if b.Authz == config.BackendInternal {
 			c.log.Warn("login refused: the password is right, but the cluster has no such user; add the user with add_user and set_permissions",
@@ -114,9 +119,9 @@ func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password 
 }
 
 // ask asks one back end.
-func (c *Checker) ask(ctx context.Context, backend, name, password string) *Account {
+func (c *Checker) ask(ctx context.Context, backend, name, password string, from Device) *Account {
 	if backend != config.BackendInternal {
-		shared := c.services[backend].logIn(ctx, name, password) // with other logins, through the cache
+		shared := c.services[backend].logIn(ctx, name, password, from) // with other logins, through the cache
 		if shared == nil {
 			return nil
 		}

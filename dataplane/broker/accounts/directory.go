@@ -38,7 +38,7 @@ func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
 	return &directory{cfg: cfg, secure: secure, asked: a}, err
 }
 
-func (d *directory) logIn(ctx context.Context, name, password string) (*Account, error) {
+func (d *directory) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
 	s := &ldapSession{directory: d, ctx: ctx}
 	defer s.close()
 	user := directoryUser{name: name, queries: d.cfg.OtherBind}
@@ -57,8 +57,12 @@ func (d *directory) logIn(ctx context.Context, name, password string) (*Account,
 		user.queries = s.userBind
 	}
 	account := &Account{Name: name, Rights: &serviceRights{asked: d.asked, name: name, identity: user.dn, decide: d.decider(user)}}
+	vars := userVariables(name, user.dn)
+	if from.ClientID != "" {
+		vars["vhost"] = from.VHost
+	}
 	for _, t := range d.cfg.TagQueries {
-		has, err := evaluate(s, user, userVariables(name, user.dn), t.Query)
+		has, err := evaluate(s, user, vars, t.Query)
 		if err != nil {
 			return nil, fmt.Errorf("query of the tag %s: %w", t.Tag, err)
 		}
@@ -116,6 +120,9 @@ func (d *directory) decider(user directoryUser) func(context.Context, amqp.Quest
 	return func(ctx context.Context, q amqp.Question) (bool, error) {
 		vars := userVariables(user.name, user.dn)
 		vars["vhost"] = q.VHost
+		if q.ClientID != "" {
+			vars[clientIDVariable(q)] = q.ClientID
+		}
 		query := d.cfg.VHostQuery
 		if q.Kind != amqp.KindVHost {
 			vars["resource"], vars["name"], vars["permission"] = q.Kind, q.Name, q.Permission

@@ -21,7 +21,7 @@ func newIssuer(cfg config.OAuth2, log *slog.Logger) (*issuer, error) {
 	return &issuer{v}, err
 }
 
-func (i *issuer) logIn(ctx context.Context, _, password string) (*Account, error) {
+func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Account, error) {
 	if !tokens.IsToken(password) {
 		return nil, nil
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,6 +37,17 @@ func (v variables) fill(pattern string) string { return v.replace(pattern, false
 // ${username} and ${username}@example.com are none: Active Directory expects DOMAIN\name there as it was typed.
 func (v variables) fillDN(pattern string) string {
 	return v.replace(pattern, strings.Contains(pattern, "="))
+}
+
+// forPattern quotes the client identifier: the client chooses it, so it must not be a pattern.
+func (v variables) forPattern() variables {
+	out := maps.Clone(v)
+	for name, value := range v {
+		if strings.HasSuffix(name, "client_id") {
+			out[name] = regexp.QuoteMeta(value)
+		}
+	}
+	return out
 }
 
 func (v variables) replace(pattern string, escape bool) string {
@@ -151,6 +164,9 @@ func sameDN(a, b string) bool {
 func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 	var sides [2][]string
 	for i, part := range q.Parts {
+		if q.Kind == config.QueryMatch && i == 1 && part.Kind == config.QueryString {
+			e.vars = e.vars.forPattern()
+		}
 		var err error
 		if sides[i], err = e.texts(part); err != nil && !errors.Is(err, errNoValue) {
 			return false, err

@@ -22,7 +22,8 @@ func (r *serviceRights) Allows(q amqp.Question) bool {
 		return true
 	}
 	a := r.asked
-	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey, q.Address)
+	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
+		q.Address, q.ClientID)
 	known, until := a.memory.get(key)
 	if known == nil {
 		era := a.memory.presentEra()
@@ -52,4 +53,12 @@ func (r *serviceRights) ask(q amqp.Question) bool {
 		r.asked.log.Warn("permission refused: the authorisation service is unavailable", append(about, "error", err)...)
 	}
 	return ok && err == nil
+}
+
+// clientIDVariable is the name under which RabbitMQ gives a service the client identifier of a question.
+func clientIDVariable(q amqp.Question) string {
+	if q.Kind == amqp.KindTopic {
+		return "variable_map.client_id"
+	}
+	return "client_id"
 }

@@ -46,10 +46,14 @@ func newWeb(auth config.Auth, a *asked) (*web, error) {
 	}}, nil
 }
 
-func (w *web) logIn(ctx context.Context, name, password string) (*Account, error) {
+func (w *web) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
 	values := url.Values{"username": {name}}
 	if password != "" {
 		values.Set("password", password)
+	}
+	if from.ClientID != "" {
+		values.Set("client_id", from.ClientID)
+		values.Set("vhost", from.VHost)
 	}
 	tags, ok, err := w.ask(ctx, w.cfg.UserPath, values)
 	if err != nil || !ok {
@@ -115,6 +119,9 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 // question is where and how the service is asked.
 func (w *web) question(name, tags string, q amqp.Question) (path string, values url.Values) {
 	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
+	if q.ClientID != "" {
+		values.Set(clientIDVariable(q), q.ClientID)
+	}
 	if q.Kind == amqp.KindVHost {
 		values.Set("ip", q.Address)
 		return w.cfg.VHostPath, values

@@ -35,7 +35,7 @@ func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 	if c.Mechanism == "EXTERNAL" {
 		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
 	} else {
-		user = b.s.cfg.Accounts.LogIn(ctx, c.Username, c.Password)
+		user = b.s.cfg.Accounts.LogInFrom(ctx, c.Username, c.Password, accounts.Device{ClientID: c.ClientID, VHost: c.VHost})
 	}
 	if user == nil {
 		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)

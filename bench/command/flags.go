@@ -52,6 +52,7 @@ type options struct {
 	chain      bool
 	fillOnce   bool
 	inputs     []string
+	loads      []measure.Load
 }
 
 // ownClient is the name of [load.Wire] on the command line.
@@ -67,6 +68,7 @@ var usage = `usage: warren-bench MEASUREMENT [flags]
   failover     kill (--failure kill), stop (stop) or suspend (partition) the master's node under load, or suspend a mirror's
   sync         synchronise a queue's mirrors under load
   rolling      stop and start every node in turn under load
+  everyday     connect, declare, subscribe, poll, … with the public client; takes names of loads
   growth       measure clusters with more and more queues, connections, …, and print a page; takes names of curves
   chain        measure bare processes that pass messages on, sync them and acknowledge: what is possible on this machine
   ring         measure the ring alone, without AMQP and storage; takes a pattern of benchmark names
@@ -205,6 +207,12 @@ func parse(measurement string, args []string, stderr io.Writer) (*options, error
 	if o.peerRuns == 0 {
 		o.peerRuns = o.runs
 	}
+	if measurement == "everyday" {
+		var err error
+		if o.loads, err = everydayLoads(o.inputs); err != nil {
+			return nil, err
+		}
+	}
 	return o, o.check()
 }
 
@@ -247,7 +255,7 @@ func (o *options) check() error {
 		{o.runs >= 1, "--runs must be at least 1"},
 		{o.nodes >= 1, "--nodes must be at least 1"},
 		{p.AckEvery == 1 || o.measurement == "throughput", "-A applies only to throughput"},
-		{len(o.inputs) == 0 || slices.Contains([]string{"report", "ring", "growth"}, o.measurement), "this measurement takes only flags"},
+		{len(o.inputs) == 0 || slices.Contains([]string{"report", "ring", "growth", "everyday"}, o.measurement), "this measurement takes only flags"},
 	} {
 		if !c.ok {
 			return fmt.Errorf("%w: %s", errUsage, c.what)

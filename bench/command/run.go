@@ -63,7 +63,7 @@ func dispatch(ctx context.Context, p *pool, measurement string, args []string, s
 		return runSuite(ctx, args, stdout, stderr)
 	case chainNode:
 		return serveChain(args, stdout, stderr)
-	case "report", "ring", "chain", "growth":
+	case "report", "ring", "chain", "growth", "everyday":
 	case "help", "-h", "--help":
 		fmt.Fprint(stdout, usage)
 		return nil
@@ -125,7 +125,11 @@ func (s *session) measure(ctx context.Context) (err error) {
 	if s.o.fillOnce {
 		s.run = filled.run
 	}
-	runErr := errors.Join(s.turns(ctx, s.targets(clusters)), filled.finish(ctx, s.progress))
+	turns := s.turns
+	if s.o.measurement == "everyday" {
+		turns = s.everyday
+	}
+	runErr := errors.Join(turns(ctx, s.targets(clusters)), filled.finish(ctx, s.progress))
 	if len(s.results) == 0 {
 		return runErr
 	}

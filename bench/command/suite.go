@@ -25,11 +25,15 @@ const loads = ordinary + " --connect split"
 // shortSet is what `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not needed is stopped.
 var shortSet = []string{
 	"throughput -q 500 -z 3 --chain" + loads,
+	"throughput -c 100 -q 500 -z 2" + loads,
 	"throughput --queues 100 -c 1 -q 500 -z 2" + loads,
 	"throughput -q 10 -z 2" + loads,
 	"throughput -s 10240 -q 500 -z 2 --chain" + loads,
+	"throughput -s 10240 -c 100 -q 500 -z 2" + loads,
 	"throughput -s 1048576 -c 50 -q 50 -z 3 --chain" + loads,
+	"throughput -s 1048576 -c 5 -q 50 -z 2" + loads,
 	"latency -c 1 --rate 0 -q 500 -z 2 --chain" + loads,
+	"everyday --kinds mirrored --runs 3 --warmup 0.3 -z 1.2",
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
 	"failover --victim follower,leader -z 1" + ordinary,
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,

@@ -49,14 +49,17 @@ func declare(uri, name string, kind Kind) error {
 	if _, err := ch.QueueDelete(name, false, false, false); err != nil {
 		return fmt.Errorf("delete queue %q: %w", name, err)
 	}
-	args := amqp.Table{"x-queue-version": int32(2)} // the faster storage of RabbitMQ's classic queues
-	if kind == Quorum {
-		args = amqp.Table{"x-queue-type": "quorum"}
-	}
-	if _, err := ch.QueueDeclare(name, true, false, false, false, args); err != nil {
+	if _, err := ch.QueueDeclare(name, true, false, false, false, argumentsOf(kind)); err != nil {
 		return fmt.Errorf("declare queue %q: %w", name, err)
 	}
 	return nil
+}
+
+func argumentsOf(kind Kind) amqp.Table {
+	if kind == Quorum {
+		return amqp.Table{"x-queue-type": "quorum"}
+	}
+	return amqp.Table{"x-queue-version": int32(2)} // the faster storage of RabbitMQ's classic queues
 }
 
 func remove(uri string, queues []queue) error {
@@ -81,11 +84,8 @@ func prepare(ctx context.Context, t Target, what string, n int) ([]queue, error)
 // prepareFrom is prepare with the first queue on that node.
 func prepareFrom(ctx context.Context, t Target, what string, n, first int) ([]queue, error) {
 	nodes := t.Cluster.Nodes()
-	if t.Kind == Mirrored {
-		err := t.Cluster.SetPolicy(ctx, policyName, `^bench\.mirrored\.`, automaticMirrors)
-		if err != nil {
-			return nil, err
-		}
+	if err := Mirror(ctx, t); err != nil {
+		return nil, err
 	}
 	var out []queue
 	for i := range n {

@@ -71,6 +71,8 @@ type Params struct {
 	// Idle is how long nothing may arrive before what is missing counts as lost.
 	Idle time.Duration `json:"-"`
 
+	Load string `json:"load,omitempty"` // everyday
+
 	Failure string `json:"failure,omitempty"` // failover: kill, stop, partition or silent-mirror
 	Victim  string `json:"victim,omitempty"`  // failover: leader or follower of the metadata's Raft group; empty: any
 
@@ -148,6 +150,7 @@ type Result struct {
 
 	Failover *Failover `json:"failover,omitempty"`
 	Sync     *Sync     `json:"sync,omitempty"`
+	Everyday *Everyday `json:"everyday,omitempty"`
 	Ring     *Ring     `json:"ring,omitempty"`
 
 	ConfirmSeries []Point `json:"confirm_series,omitempty"`

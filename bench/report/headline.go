@@ -33,19 +33,25 @@ type shape struct {
 	rate                           float64
 }
 
+// anyWindow selects the runs with every window above 1. The row shows each cluster with the one that suits it best.
+const anyWindow = 0
+
 // selects reports whether r measured that load, with the consumers on another node than the master's.
 func (s shape) selects(r *measure.Result) bool {
 	p := r.Params
+	if s.window == anyWindow && p.Window > 1 {
+		p.Window = anyWindow
+	}
 	return (r.Measurement == "throughput" || r.Measurement == "latency") && p.Connect == measure.ConnectSplit && p.Persistent &&
 		p.Publishers == 1 && p.Consumers == 1 && s == shape{p.Queues, p.Size, p.Window, p.Prefetch, p.Rate}
 }
 
 var (
-	streaming  = shape{queues: 1, size: kib, window: 1000, prefetch: 500}.selects
+	streaming  = shape{queues: 1, size: kib, window: anyWindow, prefetch: 500}.selects
 	manyQueues = shape{queues: 100, size: kib, window: 1, prefetch: 500}.selects
 	flood      = shape{queues: 1, size: kib, window: 1000, prefetch: 10}.selects
-	medium     = shape{queues: 1, size: 10 * kib, window: 1000, prefetch: 500}.selects
-	large      = shape{queues: 1, size: kib * kib, window: 50, prefetch: 50}.selects
+	medium     = shape{queues: 1, size: 10 * kib, window: anyWindow, prefetch: 500}.selects
+	large      = shape{queues: 1, size: kib * kib, window: anyWindow, prefetch: 50}.selects
 	single     = shape{queues: 1, size: kib, window: 1, prefetch: 500}.selects
 	trickle    = shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: 100}.selects
 )
@@ -100,7 +106,7 @@ func syncRows(depth int) (rows []row) {
 }
 
 var headlineRows = slices.Concat([]row{
-	{"1 KiB, window 1,000, prefetch 500: messages per second", 0, streaming, passed},
+	{"1 KiB, prefetch 500: messages per second", 0, streaming, passed},
 	{"… processor time of all nodes per message, µs", 0, streaming, cpu},
 	{"… memory of all nodes, MB", 0, streaming, func(r *measure.Result) float64 { return r.MB }},
 	{"100 queues, each with one publish under way: messages per second", 0, manyQueues, passed},
@@ -108,7 +114,7 @@ var headlineRows = slices.Concat([]row{
 	{"prefetch 10 beside a flood of publishes: deliveries per second", 0, flood, func(r *measure.Result) float64 { return r.DeliveredPerSec }},
 	{"… confirms per second", 0, flood, func(r *measure.Result) float64 { return r.ConfirmedPerSec }},
 	{"10 KiB: messages per second", 0, medium, passed},
-	{"1 MiB, window 50: messages per second", 0, large, passed},
+	{"1 MiB: messages per second", 0, large, passed},
 	{"one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, func(r *measure.Result) float64 { return r.Confirm.P99 }},
 	{"100 messages per second: disk writes per message and node", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskWrites }},
@@ -153,7 +159,8 @@ func Headline(w io.Writer, results []*measure.Result) error {
 	}
 	out += `
 Each figure is the median of three runs, unless it says otherwise, with the smallest and the largest in brackets. A dash was not measured, or
-the broker has no such operation. Messages per second are the lower of confirms and deliveries. The bare chain is three processes without
+the broker has no such operation. Messages per second are the lower of confirms and deliveries. A window is how many publishes may be
+unconfirmed; where one is named, it is the best for that broker among those of the row's commands. The bare chain is three processes without
 protocol, queue or consumer: they pass bytes on, sync them in groups and acknowledge them.
 `
 	if _, err := io.WriteString(w, out); err != nil {
@@ -179,9 +186,25 @@ func (a *row) line(results []*measure.Result) string {
 	}
 	out := "| " + a.what
 	for _, of := range runs {
-		out += " | " + a.cell(of)
+		best, window := atBestWindow(of)
+		out += " | " + a.cell(best) + window
 	}
 	return out + " | " + strings.Join(numbers, ", ") + " |\n"
+}
+
+// atBestWindow keeps the runs of the window with which most messages passed. The note names it, if the row leaves
+// the window open.
+func atBestWindow(runs []*measure.Result) (best []*measure.Result, note string) {
+	if len(runs) == 0 || !streaming(runs[0]) && !medium(runs[0]) && !large(runs[0]) {
+		return runs, ""
+	}
+	most := -1.0
+	for _, same := range Rows(runs) {
+		if rate, _, _ := median(same.Runs, passed); rate > most {
+			best, most = same.Runs, rate
+		}
+	}
+	return best, ", window " + grouped(float64(best[0].Params.Window), 0)
 }
 
 func (a *row) cell(runs []*measure.Result) string {

@@ -54,8 +54,10 @@ func TestHeadline(t *testing.T) {
 	ownClient.Params.Library = load.Wire
 	got := headline(t, rate("warren", measure.Mirrored, 50000), rate("warren", measure.Mirrored, 90000), rate("warren", measure.Mirrored, 58000),
 		rate("rabbitmq", measure.Mirrored, 7000), rate("rabbitmq", measure.Quorum, 1), rate("bare", measure.Bare, 100_000), ownClient,
-	)["1 KiB, window 1,000, prefetch 500: messages per second"]
-	if want := []string{"58,000 (50,000–70,000)", "7,000, 1 run", notMeasured, "100,000, 1 run", "1"}; !slices.Equal(got, want) {
+	)["1 KiB, prefetch 500: messages per second"]
+	if want := []string{
+		"58,000 (50,000–70,000), window 1,000", "7,000, 1 run, window 1,000", notMeasured, "100,000, 1 run, window 1,000", "1",
+	}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -88,5 +90,43 @@ func TestHeadlineTakesWhatItNames(t *testing.T) {
 	}
 	if got, ok := rows["one at a time: messages per second"]; ok {
 		t.Errorf("a row that was not measured: %q", got)
+	}
+}
+
+func TestHeadlineHasEachBrokerAtItsBestWindow(t *testing.T) {
+	at := func(peer string, window int, perSec float64) *measure.Result {
+		r := rate(peer, measure.Mirrored, perSec)
+		r.Params.Window, r.CPU = window, float64(window)
+		return r
+	}
+	rows := headline(t, at("warren", 1000, 900), at("warren", 100, 800), at("rabbitmq", 1000, 70), at("rabbitmq", 100, 160))
+	for what, want := range map[string][]string{
+		"1 KiB, prefetch 500: messages per second":      {"900, 1 run, window 1,000", "160, 1 run, window 100"},
+		"… processor time of all nodes per message, µs": {"1,000, 1 run, window 1,000", "100, 1 run, window 100"},
+	} {
+		if got := rows[what]; len(got) < 2 || !slices.Equal(got[:2], want) {
+			t.Errorf("%s: %q, want %q", what, got, want)
+		}
+	}
+}
+
+func TestEverydayTableNamesTheWeakestLoad(t *testing.T) {
+	of := func(peer, name string, perSec float64) *measure.Result {
+		return &measure.Result{
+			Measurement: "everyday", Peer: peer, Queue: measure.Mirrored, CPU: 5,
+			Params: measure.Params{Load: name, Library: load.AMQP091}, Everyday: &measure.Everyday{PerSec: perSec},
+		}
+	}
+	var page bytes.Buffer
+	all := []*measure.Result{
+		of("warren", "connect", 30), of("rabbitmq", "connect", 10), of("warren", "get", 40), of("rabbitmq", "get", 80), of("warren", "rpc", 1),
+	}
+	if err := Summary(&page, t.TempDir(), all, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{"| 30, 1 run | 10, 1 run | – | 3.00; – | 5, 1 run |", "weakest at `get`", "`rpc`"} {
+		if strings.Count(page.String(), text) != 1 {
+			t.Errorf("%q is not there once:\n%s", text, &page)
+		}
 	}
 }

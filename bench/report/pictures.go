@@ -190,7 +190,8 @@ Hardware: %s.
 The nodes of all clusters and the client share that machine and its disk, and the clusters take turns. Each has three nodes, with a copy of
 every queue on each; RabbitMQ's mirrored queues have `+"`x-queue-version`"+` 2. Messages are persistent, confirmed and acknowledged one by one, and
 have 1 KiB unless noted. The client is the unmodified amqp091-go. Under the loads, publishers use the master's node and consumers another one.
-Every run checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's messages are counted.
+Every run of the first table checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's
+messages are counted.
 `, len(results), strings.Join(versions, ", "), strings.Join(machines, "; "))
 	if err != nil {
 		return fmt.Errorf("write the heading: %w", err)
@@ -210,7 +211,8 @@ func Document(w io.Writer, dir string, results []*measure.Result, failures []str
 // Summary is Document with each measurement shown once: the tables have only the results that the headline lacks, and there are
 // few pictures.
 func Summary(w io.Writer, dir string, results []*measure.Result, failures []string) error {
-	return document(w, dir, summaryPictures(Rows(results)), results, slices.DeleteFunc(slices.Clone(results), inHeadline), failures)
+	rest := slices.DeleteFunc(slices.Clone(results), func(r *measure.Result) bool { return inHeadline(r) || inEveryday(r) })
+	return document(w, dir, summaryPictures(Rows(results)), results, rest, failures)
 }
 
 func document(w io.Writer, dir string, pictures []picture, results, detailed []*measure.Result, failures []string) error {
@@ -222,6 +224,9 @@ func document(w io.Writer, dir string, pictures []picture, results, detailed []*
 		return err
 	}
 	if err := Headline(w, results); err != nil {
+		return err
+	}
+	if err := Everyday(w, results); err != nil {
 		return err
 	}
 	if err := Markdown(w, detailed); err != nil {

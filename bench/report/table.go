@@ -64,6 +64,8 @@ func work(r *measure.Result) string {
 	switch r.Measurement {
 	case "ring":
 		return r.Ring.Name
+	case "everyday":
+		return p.Load
 	case "rolling":
 		return fmt.Sprintf("rolling restart, %.0f/s × %d B", p.Rate, p.Size)
 	case "failover":
@@ -179,6 +181,8 @@ func columnsFor(measurement string) []column {
 		return syncColumns()
 	case "ring":
 		return ringColumns()
+	case "everyday":
+		return everydayColumns()
 	default:
 		return loadColumns()
 	}
@@ -222,7 +226,7 @@ func Markdown(w io.Writer, results []*measure.Result) error {
 
 func tables(results []*measure.Result, write func(measurement string, header []string, lines [][]string) error) error {
 	rows := Rows(results)
-	for _, m := range []string{"throughput", "latency", "failover", "rolling", "sync", "ring"} {
+	for _, m := range []string{"throughput", "latency", "everyday", "failover", "rolling", "sync", "ring"} {
 		columns := columnsFor(m)
 		header := []string{"target", "work", "runs"}
 		for _, c := range columns {

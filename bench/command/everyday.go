@@ -1,0 +1,75 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/bench/measure"
+)
+
+// everydayLoads are the loads of those names, or all if none is named.
+func everydayLoads(names []string) (loads []measure.Load, err error) {
+	if len(names) == 0 {
+		return measure.Loads, nil
+	}
+	var known []string
+	for _, l := range measure.Loads {
+		known = append(known, l.Name)
+	}
+	for _, name := range names {
+		i := slices.Index(known, name)
+		if i < 0 {
+			return nil, fmt.Errorf("%w: no load %q; there are %s", errUsage, name, strings.Join(known, ", "))
+		}
+		loads = append(loads, measure.Loads[i])
+	}
+	return loads, nil
+}
+
+// everyday measures one load after the other. One that fails on a target does not stop the others.
+func (s *session) everyday(ctx context.Context, targets []measure.Target) (failed error) {
+	for _, t := range targets {
+		if err := measure.Mirror(ctx, t); err != nil {
+			return err
+		}
+	}
+	for _, l := range s.o.loads {
+		if failed = errors.Join(failed, s.everydayTurns(ctx, l, targets)); ctx.Err() != nil {
+			break
+		}
+	}
+	return failed
+}
+
+// everydayTurns prepares a load once on each target, since that may take longer than its runs.
+func (s *session) everydayTurns(ctx context.Context, l measure.Load, targets []measure.Target) error {
+	prepared, errs := make([]*measure.Prepared, len(targets)), make([]error, len(targets))
+	s.progress.say("everyday %s", l.Name)
+	for i, t := range targets {
+		prepared[i], errs[i] = l.Prepare(ctx, t)
+	}
+	for run := range s.o.runs {
+		for i, t := range targets {
+			if _, takesPart := s.workOf(t, s.o.p, run); errs[i] != nil || !takesPart {
+				continue
+			}
+			var r *measure.Result
+			if r, errs[i] = prepared[i].Run(s.o.p.Warmup, s.o.p.Duration); errs[i] == nil {
+				errs[i] = s.record(r, run+1)
+			}
+		}
+	}
+	for i, t := range targets {
+		if prepared[i] != nil {
+			errs[i] = errors.Join(errs[i], prepared[i].Close())
+		}
+		if errs[i] != nil {
+			errs[i] = fmt.Errorf("%s on %s %s: %w", l.Name, t.Cluster.Name(), t.Kind, errs[i])
+			s.progress.say("%v", errs[i])
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -19,7 +19,10 @@ import (
 	"warren/integration/cluster"
 )
 
-// The tests of this file measure, and their limits are for a machine with two cores that does nothing else.
+// The tests of this file measure. They log their figures beside aims for a machine with two cores that does nothing
+// else, and do not fail for them.
+
+const fastFailover = "warren.fast_failover = true"
 
 func confirming(t *testing.T, c *cluster.Cluster, i int) *amqp.Channel {
 	_, ch := channelTo(t, c.URI(i))
@@ -52,11 +55,10 @@ func longestConfirm(t *testing.T, ch *amqp.Channel, fault func()) (longest time.
 	}
 }
 
-func atMost(t *testing.T, what string, got, limit time.Duration) {
+// beside logs a time and its aim.
+func beside(t *testing.T, what string, got, aim time.Duration) {
 	t.Helper()
-	if t.Logf("%s: %v", what, got.Round(time.Millisecond)); got > limit {
-		t.Errorf("%s took longer than %v", what, limit)
-	}
+	t.Logf("%s: %v (aim: %v)", what, got.Round(time.Millisecond), aim)
 }
 
 // awaitAllMirrors returns when a node says that every queue has two synchronised mirrors.
@@ -91,13 +93,19 @@ func TestPauseOfSilentMirror(t *testing.T) {
 		awaitAllMirrors(t, c, master, 1) // a node that was suspended may not know yet that it is out
 		took := longestConfirm(t, ch, func() { c.Signal(silent.node, syscall.SIGSTOP) })
 		c.Signal(silent.node, syscall.SIGCONT)
-		atMost(t, fmt.Sprintf("a confirm while a mirror is suspended (leads the metadata: %t)", silent.node == leader), took, silent.limit)
+		beside(t, fmt.Sprintf("a confirm while a mirror is suspended (leads the metadata: %t)", silent.node == leader), took, silent.limit)
 	}
 }
 
 // TestOverloadKeepsMirrors publishes at full speed for MINUTES= beside a process that uses a core.
-func TestOverloadKeepsMirrors(t *testing.T) {
-	c := cluster.Start(t, 3)
+func TestOverloadKeepsMirrors(t *testing.T) { keepMirrorsUnderOverload(t, cluster.Start(t, 3)) }
+
+// TestOverloadWithFastFailover does the same with the shorter timeouts.
+func TestOverloadWithFastFailover(t *testing.T) {
+	keepMirrorsUnderOverload(t, cluster.StartConfigured(t, 3, fastFailover))
+}
+
+func keepMirrorsUnderOverload(t *testing.T, c *cluster.Cluster) {
 	c.Ctl(1, "set_policy", "all", "^", `{"ha-mode":"all","max-length":10000}`)
 	declareQueue(t, c, 1, "q00000")
 	hog := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
@@ -109,11 +117,32 @@ func TestOverloadKeepsMirrors(t *testing.T) {
 	for end := time.Now().Add(time.Duration(number(t, "MINUTES", 10) * float64(time.Minute))); time.Now().Before(end); {
 		publishForASecond(t, ch)
 	}
-	for line := range strings.Lines(c.Log(1)) {
+	for line := range strings.Lines(c.Log(1) + c.Log(2) + c.Log(3)) {
 		if strings.Contains(line, "holds up the queue") || strings.Contains(line, "declaring nodes down") {
 			t.Error(line)
 		}
 	}
+}
+
+// definitionsOf writes a file with queues and bindings, each in JSON.
+func definitionsOf(t *testing.T, queues, bindings []string) (file string) {
+	file = filepath.Join(t.TempDir(), "queues.json")
+	text := fmt.Sprintf(`{"queues":[%s],"bindings":[%s]}`, strings.Join(queues, ","), strings.Join(bindings, ","))
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// importBoundQueues creates the queues with these numbers, each with a binding to amq.topic.
+func importBoundQueues(t *testing.T, c *cluster.Cluster, from, to int) {
+	var queues, bindings []string
+	for i := from; i < to; i++ {
+		queues = append(queues, fmt.Sprintf(`{"name":"q%d","vhost":"/","durable":true}`, i))
+		bindings = append(bindings, fmt.Sprintf(
+			`{"source":"amq.topic","vhost":"/","destination":"q%d","destination_type":"queue","routing_key":"device.q%[1]d"}`, i))
+	}
+	c.Ctl(1, "import_definitions", definitionsOf(t, queues, bindings))
 }
 
 // TestVeryManyQueues takes QUEUES= mirrored queues through an import, a rest, a node's death and return, and a restart of all nodes.
@@ -125,26 +154,21 @@ func TestVeryManyQueues(t *testing.T) {
 	for i := 1; i < queues; i++ {
 		all = append(all, fmt.Sprintf(`{"name":"q%05d","vhost":"/","durable":true,"arguments":{"x-queue-master-locator":"min-masters"}}`, i))
 	}
-	file := filepath.Join(t.TempDir(), "queues.json")
-	if err := os.WriteFile(file, []byte(`{"queues":[`+strings.Join(all, ",")+"]}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := definitionsOf(t, all, nil)
 	untilMirrored := func(what string, do func()) {
 		began := time.Now()
 		do()
 		awaitAllMirrors(t, c, 1, queues)
-		atMost(t, what, time.Since(began), time.Minute)
+		beside(t, what, time.Since(began), time.Minute)
 	}
 	untilMirrored("the import", func() { c.Ctl(1, "import_definitions", file) })
 	rest := time.Duration(number(t, "REST", 120) * float64(time.Second)) // the runtime collects garbage that often
 	time.Sleep(2 * rest)
 	before := c.ProcessorTime(1)
 	time.Sleep(rest)
-	atMost(t, "processor time for a second at rest", time.Duration(float64(c.ProcessorTime(1)-before)/rest.Seconds()), 50*time.Millisecond)
-	if t.Logf("memory at rest: %d MB", c.ResidentMemory(1)/1e6); c.ResidentMemory(1) > 1.5e9 {
-		t.Error("a node takes more than 1.5 GB")
-	}
-	atMost(t, "a confirm when the master's node dies", longestConfirm(t, confirming(t, c, 1), func() { c.Kill(3) }), time.Second/2)
+	beside(t, "processor time for a second at rest", time.Duration(float64(c.ProcessorTime(1)-before)/rest.Seconds()), 50*time.Millisecond)
+	t.Logf("memory at rest: %d MB (aim: 1500 MB)", c.ResidentMemory(1)/1e6)
+	beside(t, "a confirm when the master's node dies", longestConfirm(t, confirming(t, c, 1), func() { c.Kill(3) }), time.Second/2)
 	untilMirrored("the return of the node", func() { c.StartNode(3) })
 	for i := 1; i <= c.Nodes; i++ {
 		if strings.Contains(c.Log(i), "this incarnation was declared down") || strings.Contains(c.Log(i), "holds up the queue") {

@@ -95,6 +95,13 @@ func TestParseAccepts(t *testing.T) {
 			func(c *Config) { c.Internode.TLS = TLS{"/ca.pem", "/c.pem", "/k.pem"} },
 		},
 		{
+			"fast failover gives way to a key of its own, wherever that stands",
+			"warren.lease = 3s\nwarren.fast_failover = true",
+			func(c *Config) {
+				c.Timing.FastFailover, c.Timing.HeartbeatInterval, c.Timing.UnreachableAfter = true, 200*time.Millisecond, time.Second
+			},
+		},
+		{
 			"timing",
 			"warren.heartbeat_interval = 200ms\nwarren.lease = 1s\nwarren.unreachable_after = 1500ms\n" +
 				"warren.mirror_replacement_delay = 2m\nwarren.recovery_wait = 0",

@@ -196,3 +196,13 @@ func TestCancelledImport(t *testing.T) {
 		t.Errorf("%v; %d commands were applied", err, c.Applied()-before)
 	}
 }
+
+// A node is not asked again for what it has confirmed.
+func TestAnswersOfNodesAreRemembered(t *testing.T) {
+	p, c := newProposer(t, t.Context, "b")
+	p.AwaitEverywhere(t.Context())
+	p.AwaitEverywhere(t.Context())
+	if got := c.called(); len(got) != 1 {
+		t.Errorf("asked %v", got)
+	}
+}

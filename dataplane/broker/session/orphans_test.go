@@ -118,3 +118,25 @@ func TestGlobalPrefetchWithoutAcks(t *testing.T) {
 		}
 	})
 }
+
+// A declaration that has failed for its client may be executed after the connection has ended.
+func TestLateExclusiveQueueIsDeleted(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		c := r.client()
+		r.meta.Fail(func(state.Command) error { return errors.New("no answer") })
+		if _, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
+			t.Fatal("it was declared")
+		}
+		r.meta.Fail(nil)
+		c.sess.Close(t.Context())
+		owner := c.sess.owner()
+		r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "late", Exclusive: true, Owner: owner, Node: owner.Node})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*orphanInterval)
+		defer cancel()
+		c.sess.service.DeleteOrphans(ctx)
+		if left := c.sess.service.orphans(); len(left) > 0 {
+			t.Errorf("%s is still there", left[0].Name)
+		}
+	})
+}

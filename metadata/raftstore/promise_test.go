@@ -1,0 +1,67 @@
+package raftstore
+
+import (
+	"testing"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// promisingCluster has clocks that stand still, so that a promise ends only when it is withdrawn.
+func promisingCluster(t *testing.T, features []string) *cluster {
+	c := newCluster(t, "a", "b", "c")
+	c.tune = func(cfg *Config) {
+		cfg.Init.Features = features
+		cfg.Clock = func() time.Duration { return time.Second }
+	}
+	c.start("a", "b", "c")
+	for name := range c.nodes {
+		c.propose(name, &state.NodeUp{Node: name, Incarnation: 1, Versions: state.Versions{Features: features}})
+	}
+	return c
+}
+
+func (s *Store) trusts() bool { return s.fresh(^uint64(0)) }
+
+func (c *cluster) refresh(at string) {
+	c.t.Helper()
+	if err := c.at(at).Refresh(c.t.Context()); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// A leader of the last release would not keep its predecessor's promises.
+func TestNoPromiseDuringAnUpgrade(t *testing.T) {
+	c := promisingCluster(t, nil)
+	follower := c.follower()
+	if c.refresh(follower); c.at(follower).trusts() {
+		t.Error("it got a promise")
+	}
+}
+
+func TestNewLeaderWithdrawsOldPromises(t *testing.T) {
+	c := promisingCluster(t, state.SupportedFeatures())
+	for name := range c.nodes {
+		c.eventually("a promise", func() bool {
+			c.refresh(name)
+			return c.at(name).trusts()
+		})
+	}
+	c.kill(c.leader())
+	next := c.leader()
+	c.propose(next, &state.DeleteVhost{Name: "/"})
+	if c.at(next).trusts() {
+		t.Error("it trusts the old leader's promise after a removal")
+	}
+}
+
+func TestNoPromiseDuringARemoval(t *testing.T) {
+	c := promisingCluster(t, state.SupportedFeatures())
+	leader := c.at(c.leader())
+	resume := leader.withdraw(&state.DeleteVhost{})
+	if leader.promise("a") {
+		t.Error("a promise during the removal")
+	}
+	resume()
+	c.eventually("a promise afterwards", func() bool { return leader.promise("a") })
+}

@@ -116,6 +116,7 @@ func (c *Cluster) build(prefix string, rng *rand.Rand) {
 		conf := config.Default()
 		conf.MemoryLimit, conf.Peers, conf.LoopbackUsers = config.Limit{Absolute: memoryLimit}, peers, nil
 		conf.STOMP.Listeners = []config.Listener{{Port: stompPort}}
+		conf.MQTT.Listeners = []config.Listener{{Port: mqttPort}}
 		if o.Configure != nil {
 			o.Configure(conf)
 		}

@@ -97,6 +97,24 @@ func TestMQTTSubscriptionsChangeAndLeaveNothing(t *testing.T) {
 	})
 }
 
+func TestMQTTMessageLetsASubscriptionUnderWayGoFirst(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		reader, writer := n[0].device(hello{}), n[0].device(hello{})
+		heal := n[2].cutOff() // a declaration waits for it
+		check(t, reader.Send(&packet.Packet{Type: packet.Subscribe, Filters: []packet.Filter{{Text: "a", QoS: 1}}}))
+		time.Sleep(10 * time.Millisecond)
+		began := time.Now()
+		if writer.put(note("b", "", 1)); time.Since(began) > 0 {
+			t.Error("a message waits for a subscription that it does not match")
+		}
+		writer.put(note("a", "", 1), note("a", "", 1))
+		if waited := time.Since(began); waited != 100*time.Millisecond {
+			t.Errorf("two messages have waited for %v", waited)
+		}
+		heal()
+	})
+}
+
 func TestMQTTSubscriptionOptionsOutlastTheConnection(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d := n[0].device(lasting("d"))

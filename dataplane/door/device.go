@@ -52,6 +52,10 @@ type DeviceQueues interface {
 	// The caller has asked for the rights; the device fails when the right to read that queue ends.
 	Listen(ctx context.Context, b Binding) error
 	Unlisten(key string)
+	// Subscribing announces a subscription with a binding key until done. AwaitSubscribers waits a moment for those that are
+	// announced on this node and match a routing key.
+	Subscribing(pattern string) (done func())
+	AwaitSubscribers(ctx context.Context, key string)
 }
 
 // SessionQueue is a queue of a session.

@@ -29,6 +29,7 @@ func (c *conn) publish(p *packet.Packet) error {
 			return err
 		}
 	}
+	c.device.AwaitSubscribers(c.ctx, key)
 	// Only a session that can be resumed needs the message to wait for its PUBREL.
 	held := p.QoS == 2 && c.session.lasting
 	accepted, err := c.acceptMessage(p, key, held)

@@ -43,6 +43,7 @@ func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew b
 	if err := c.parse(s, f.Text); err != nil {
 		return nil, false, err
 	}
+	defer c.device.Subscribing(s.key)()
 	old, count := c.out.subscription(s.name())
 	if old == nil && count >= maxSubscriptions {
 		return nil, false, packet.Errorf(packet.QuotaExceeded, "the session has %d subscriptions, which is the limit", count)

@@ -19,8 +19,9 @@ type Device struct {
 	gone    chan struct{} // closed when it can change nothing any more
 
 	// Of the connection's goroutine.
-	hub  *hub
-	keys []string // of Listen
+	hub    *hub
+	keys   []string  // of Listen
+	waited time.Time // last, for a subscriber
 
 	mu         sync.Mutex
 	listensAs  string // the queue whose rights stand for those of Listen

@@ -52,6 +52,8 @@ type Service struct {
 	cfg    Config
 	remote queuehost.Remote
 
+	announced announcements
+
 	mu      sync.Mutex
 	claims  map[identity][]*Device
 	hubs    map[hubKey]*hub

@@ -18,7 +18,7 @@ export GO
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
-	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-parts console-test \
+	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-mqtt bench-parts console-test \
 	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
@@ -187,6 +187,10 @@ compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under l
 
 compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration
+
+bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
+	.ci/need /usr/sbin/mosquitto=mosquitto
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTFigures ./integration
 
 compare-adopt-large: build ## the same with QUEUES (3,000) queues and MESSAGES (a million) messages, and measure the pauses
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run TestAdoptLarge ./integration

@@ -57,7 +57,7 @@ func TestNodeWithoutClientListenerIsNotInService(t *testing.T) {
 	outOfServiceWithoutTCP(t, "", "no listener")
 }
 
-func outOfServiceWithoutTCP(t *testing.T, keys, reason string) {
+func outOfServiceWithoutTCP(t *testing.T, keys, reason string) *cluster.Hosts {
 	t.Helper()
 	h := cluster.PrepareHosts(t, 1)
 	h.SetConfig(1, keys)
@@ -74,6 +74,7 @@ func outOfServiceWithoutTCP(t *testing.T, keys, reason string) {
 	if status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", ""); status != 503 || !strings.Contains(text, reason) {
 		t.Errorf("is-in-service answers %d %s", status, text)
 	}
+	return h
 }
 
 func TestCheckConfigOfADataDirectoryThatCannotStart(t *testing.T) {
@@ -119,5 +120,24 @@ func TestNodeWithOnlyAnExpiredCertificateIsNotInService(t *testing.T) {
 	}
 	expired := ours.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: ours.cert.NotBefore, NotAfter: time.Now().Add(-time.Minute)}, key)
 	files.Cert, files.Key = ours.write("old.pem", "CERTIFICATE", expired), ours.write("old.key", "PRIVATE KEY", secret)
-	outOfServiceWithoutTCP(t, certificateLoginKeys(freeAddress(t), files), "certificate is not valid")
+	h := outOfServiceWithoutTCP(t, certificateLoginKeys(freeAddress(t), files), "certificate is not valid")
+
+	// Half of a renewal leaves the listener with the old certificate, whatever the file says.
+	renewed := ours.issue("new")
+	install := func(from, to string) {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	inService := func() bool {
+		status, _ := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+		return status == 200
+	}
+	install(renewed.Cert, files.Cert)
+	said, _ := h.Command(1, "warren doctor").CombinedOutput()
+	if inService() || !strings.Contains(string(said), "has expired") || !strings.Contains(string(said), "still uses this certificate") {
+		t.Errorf("after half of a renewal the node is in service, or the doctor misses the old certificate:\n%s", said)
+	}
+	install(renewed.Key, files.Key)
+	cluster.Eventually(t, hang, "the node is in service with the new pair", inService)
 }

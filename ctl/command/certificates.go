@@ -29,6 +29,9 @@ func certificatesCommand() command {
 				if x.Authority {
 					kind = "authority"
 				}
+				if x.Replaced {
+					kind += " that is still in use, but no longer"
+				}
 				lines := []string{
 					c.tool.bold(fmt.Sprintf("Listener %s on port %d: %s in %s", x.Protocol, x.Port, kind, x.File)), "",
 					"Subject: " + x.Subject, "Issuer: " + x.Issuer,
@@ -48,6 +51,7 @@ func certificateDocument(x admin.Certificate) map[string]any {
 	return map[string]any{
 		"protocol": x.Protocol, "port": x.Port, "file": x.File, "subject": x.Subject, "issuer": x.Issuer, "authority": x.Authority,
 		"not_before": x.NotBefore.UTC().Format(time.RFC3339), "not_after": x.NotAfter.UTC().Format(time.RFC3339), "pem": x.PEM,
+		"replaced": x.Replaced,
 	}
 }
 

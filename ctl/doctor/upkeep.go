@@ -22,15 +22,15 @@ const (
 
 func (e *examination) certificates() {
 	for _, n := range e.Cluster.Nodes {
-		seen := map[[2]string]bool{} // several listeners may share a file
+		seen := map[[3]string]bool{} // several listeners may share a file
 		for _, c := range health.Expiring(e.Reports[n.Name].Certificates, e.Now.Add(certificateNotice)) {
-			if key := [2]string{c.File, c.Subject}; !seen[key] {
+			if key := [3]string{c.File, c.Subject, c.PEM}; !seen[key] {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
 			}
 		}
 		for _, c := range e.Reports[n.Name].Certificates {
-			if key := [2]string{c.File, c.Subject}; !seen[key] && !c.Authority && c.NotBefore.After(e.Now) {
+			if key := [3]string{c.File, c.Subject, c.PEM}; !seen[key] && !c.Authority && c.NotBefore.After(e.Now) {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
 			}
@@ -61,6 +61,13 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 		f.Summary = "A certificate of " + node + " has expired"
 		if !c.Authority { // a bundle of authorities often has an old one that nobody uses
 			f.Severity = admin.SeverityCritical
+		}
+	}
+	if c.Replaced {
+		f.Cause += " The file has changed, but the node still uses this certificate."
+		f.Cure = "Mend the listener's certificate, key and authorities. The log says which file cannot be used."
+		if c.Protocol == "clustering" {
+			f.Cure = "Restart the node, which reads the file only at its start."
 		}
 	}
 	return f

@@ -15,7 +15,7 @@ import (
 func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := launch.Config{Node: "here"}
-		a := &adapter{process{cfg}, &broker.Node{Events: events.New("here", traffic.NewRegister())}, newWeb(cfg)}
+		a := &adapter{process{cfg: cfg}, &broker.Node{Events: events.New("here", traffic.NewRegister())}, newWeb(cfg)}
 		defer a.web.close()
 		a.web.wg.Go(a.followEvents)
 		synctest.Wait()

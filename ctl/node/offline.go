@@ -60,10 +60,10 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 		faults = append(faults, checkWritable("cookie file", cookieFile))
 	}
 	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
-		_, err := httpsConfig(h, settings.Log)
+		_, err := httpsFiles(h, settings.Log)
 		faults = append(faults, err)
 	}
-	p := process{launch.Config{Config: settings.Config}}
+	p := process{cfg: launch.Config{Config: settings.Config}}
 	certificates := p.certificates()
 	invalid := checkValidity(certificates, time.Now())
 	if fault := p.handshakeFault(ctx); invalid == nil && fault != "" && !settings.Witness {

@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net"
 	"os"
@@ -18,8 +16,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/redact"
-	"warren/dataplane/broker/clienttls"
-	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
 
@@ -90,74 +86,6 @@ func resolver() []info.NodeText {
 	return []info.NodeText{
 		{Node: "Lookup order", Text: order}, {Node: "Hosts file", Text: "/etc/hosts"},
 		{Node: "Resolver conf file", Text: "/etc/resolv.conf"}, {Node: "Cache size", Text: "0 (nothing is cached)"},
-	}
-}
-
-// certificates are those of the listeners that have TLS.
-func (p process) certificates() (out []admin.Certificate) {
-	c := p.cfg.Config
-	if in := c.Internode; in.TLS.On() {
-		out = append(out, ownCertificates("clustering", in.Listen.Port, in.TLS.CertFile, in.TLS.KeyFile, "")...)
-		out = append(out, certificatesIn("clustering", in.Listen.Port, in.TLS.CACertFile, true)...)
-	}
-	overTLS := func(protocol string, listeners []config.Listener) {
-		for _, l := range listeners {
-			out = append(out, ownCertificates(protocol, l.Port, c.ClientTLS.CertFile, c.ClientTLS.KeyFile, c.ClientTLS.Password)...)
-			out = append(out, certificatesIn(protocol, l.Port, c.ClientTLS.CACertFile, true)...)
-		}
-	}
-	overTLS("amqp/ssl", c.SSLListeners)
-	overTLS("stomp/ssl", c.STOMP.SSLListeners)
-	overTLS("mqtt/ssl", c.MQTT.SSLListeners)
-	overHTTP := func(protocol string, h config.HTTP) {
-		if h.SSL.Port != 0 {
-			out = append(out, ownCertificates(protocol, h.SSL.Port, h.TLS.CertFile, h.TLS.KeyFile, h.TLS.Password)...)
-			out = append(out, certificatesIn(protocol, h.SSL.Port, h.TLS.CACertFile, true)...)
-		}
-	}
-	overHTTP("https", c.Management.HTTP)
-	overHTTP("https/prometheus", c.Prometheus.HTTP)
-	overHTTP("https/web-stomp", c.STOMP.Web.HTTP)
-	overHTTP("https/web-mqtt", c.MQTT.Web.HTTP)
-	return out
-}
-
-// ownCertificates is certificatesIn for the chain that a listener presents, which must fit its key.
-func ownCertificates(protocol string, port uint16, file, keyFile string, password config.Secret) []admin.Certificate {
-	chain := certificatesIn(protocol, port, file, false)
-	if _, err := clienttls.LoadKeyPair(file, keyFile, string(password)); err != nil && file != "" {
-		if len(chain) == 0 {
-			chain = []admin.Certificate{{Protocol: protocol, Port: port, File: file}}
-		}
-		chain[0].Fault = err.Error()
-	}
-	return chain
-}
-
-// certificatesIn reads a file. One that cannot be read or understood is a certificate without a subject, which is not valid.
-func certificatesIn(protocol string, port uint16, file string, authority bool) (out []admin.Certificate) {
-	if file == "" {
-		return nil
-	}
-	plain := admin.Certificate{Protocol: protocol, Port: port, File: file, Authority: authority}
-	rest, err := os.ReadFile(file)
-	if err != nil {
-		return []admin.Certificate{plain}
-	}
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return out
-		}
-		if block.Type != "CERTIFICATE" {
-			continue // such as a key: it is nobody's business
-		}
-		one := plain
-		one.PEM = string(pem.EncodeToMemory(block))
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			one.Subject, one.Issuer, one.NotBefore, one.NotAfter = c.Subject.String(), c.Issuer.String(), c.NotBefore, c.NotAfter
-		}
-		out = append(out, one)
 	}
 }
 

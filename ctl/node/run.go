@@ -70,7 +70,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 				settings.Config = cfg.Config
 			}
 			w := newWeb(cfg)
-			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg}, n, w} }
+			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg, certificatesInUse(n, w)}, n, w} }
 			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p) }
 			settings.Observe = w.observe
 			settings.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, adapt(n).node()) }
@@ -79,7 +79,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			}
 			next, err = runNode(ctx, &settings, anchor, func(n *broker.Node) *adapter { last = n; return adapt(n) }, definitions)
 		case broker.NextStopped:
-			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg}, s}).node()) })
+			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg: cfg}, s}).node()) })
 		default:
 			return nil
 		}

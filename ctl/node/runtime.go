@@ -14,13 +14,18 @@ import (
 	"warren/ctl/logtail"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/events"
 	"warren/metadata/policy"
 )
 
 // process is what operators ask of the process itself, whether its application runs or not.
-type process struct{ cfg launch.Config }
+type process struct {
+	cfg launch.Config
+	// inUse says what the listener of a protocol works with; nil while the application does not run.
+	inUse func(protocol string) clienttls.InUse
+}
 
 func (p process) handlers() []admin.Handler {
 	return []admin.Handler{

@@ -86,15 +86,14 @@ func (p process) handshakeFault(ctx context.Context) string {
 		return ""
 	}
 	tls, port := c.ClientTLS, c.SSLListeners[0].Port
-	chain := ownCertificates("amqp/ssl", port, tls.CertFile, tls.KeyFile, tls.Password)
-	// After a Fault, the listener goes on with another pair than that in the files.
-	if len(chain) > 0 && chain[0].Fault == "" && checkValidity(chain, now) != nil {
+	chain, trusted := p.certificatesOf(tlsOfAMQP, port, tls)
+	if checkValidity(chain.effective(), now) != nil {
 		return "its certificate is not valid now"
 	}
 	if !tls.VerifyPeer || !tls.FailIfNoPeerCert || tls.TrustStore != "" {
 		return ""
 	}
-	authorities := certificatesIn("amqp/ssl", port, tls.CACertFile, true)
+	authorities := trusted.effective()
 	mayBeValid := func(c admin.Certificate) bool { return c.NotAfter.IsZero() || c.NotAfter.After(now) }
 	if len(authorities) > 0 && !slices.ContainsFunc(authorities, mayBeValid) {
 		return "all authorities of its clients have expired"

@@ -54,14 +54,16 @@ type web struct {
 	failures failures // of logins, to the API and to the metrics
 
 	mu        sync.Mutex
-	listeners []info.Listener         // that are open
-	failed    map[info.Listener]error // that cannot be opened
+	listeners []info.Listener             // that are open
+	failed    map[info.Listener]error     // that cannot be opened
+	files     map[string]*clienttls.Files // by protocol
 }
 
 func newWeb(cfg launch.Config) *web {
 	w := &web{cfg: cfg, tally: history.NewTally(), began: time.Now(), failed: map[info.Listener]error{}}
 	w.past = past.New(cfg.Node, w.began, seriesKinds())
 	w.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: w.began.UnixMilli()}, nil, clientSeriesBytes)
+	w.files = map[string]*clienttls.Files{}
 	w.failures = newFailures()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
@@ -83,16 +85,19 @@ func (w *web) open() []info.Listener {
 	return append([]info.Listener(nil), w.listeners...)
 }
 
-// httpsConfig reads the certificates of an HTTP server; nil: it has no listener with TLS.
-func httpsConfig(h config.HTTP, log *slog.Logger) (*tls.Config, error) {
+// filesOf returns the certificates of a listener with TLS; nil if there is none.
+func (w *web) filesOf(protocol string) *clienttls.Files {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.files[protocol]
+}
+
+// httpsFiles reads the certificates of an HTTP server; nil: it has no listener with TLS.
+func httpsFiles(h config.HTTP, log *slog.Logger) (*clienttls.Files, error) {
 	if h.SSL.Port == 0 {
 		return nil, nil
 	}
-	files, err := clienttls.Open(h.TLS, log)
-	if err != nil {
-		return nil, err
-	}
-	return files.ServerConfig(), nil
+	return clienttls.Open(h.TLS, log)
 }
 
 // withCertificateCheck checks a client's certificate at each request. Each request is a login, and a connection that is
@@ -116,9 +121,16 @@ func withCertificateCheck(secure *tls.Config, next http.Handler) http.Handler {
 
 // serve serves handler on the configured listeners until close. names are those of the protocol without and with TLS.
 func (w *web) serve(h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
-	secure, err := httpsConfig(h, w.cfg.Log)
+	files, err := httpsFiles(h, w.cfg.Log)
 	if err != nil {
 		return err
+	}
+	var secure *tls.Config
+	if files != nil {
+		secure = files.ServerConfig()
+		w.mu.Lock()
+		w.files[names[1]] = files
+		w.mu.Unlock()
 	}
 	handler = withCertificateCheck(secure, handler)
 	for i, l := range []config.Listener{h.TCP, h.SSL} {

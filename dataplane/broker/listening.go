@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/info"
 )
 
@@ -45,6 +46,12 @@ func (n *Node) Plugins() (on []string) {
 	}
 	return info.WithNeededPlugins(on)
 }
+
+// ClientCertificates is clients.Listeners.InUse.
+func (n *Node) ClientCertificates(plugin string) clienttls.InUse { return n.listeners.InUse(plugin) }
+
+// LinkCertificates are those that the node shows to other nodes and to tools.
+func (n *Node) LinkCertificates() clienttls.InUse { return clienttls.InUse{Chain: n.linkChain} }
 
 // EnabledPlugins are those of info.ProtocolPlugins that were enabled by name, at the start or since.
 func (n *Node) EnabledPlugins() []string { return n.listeners.Plugins() }

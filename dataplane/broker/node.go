@@ -81,6 +81,9 @@ type Node struct {
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
 	transfers *amqp.Budget
 
+	// linkChain is the certificate that links show. It is read only at the start.
+	linkChain [][]byte
+
 	links     *link.Transport
 	meta      *raftstore.Store
 	storage   *storage.Storage

@@ -54,6 +54,9 @@ func (n *Node) open() (err error) {
 	if err != nil {
 		return err
 	}
+	if links.ServerTLS != nil {
+		n.linkChain = links.ServerTLS.Certificates[0].Certificate
+	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
 	links.Called = func(h link.Hello) { n.members.Called(h) }
 	if n.links, err = link.New(links); err != nil {

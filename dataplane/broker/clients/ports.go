@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
@@ -66,6 +67,14 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 		ln = websocket.NewListener(ln, options)
 	}
 	return ln, nil
+}
+
+// InUse is what the listeners of a plugin for WebSockets work with, or those of ssl_options for any other name.
+func (l *Listeners) InUse(plugin string) clienttls.InUse {
+	if web, ok := l.web[plugin]; ok {
+		return web.files.InUse()
+	}
+	return l.files.InUse()
 }
 
 // CheckCertificate is door.Config.CheckCertificate.

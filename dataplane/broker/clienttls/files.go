@@ -30,6 +30,7 @@ type Files struct {
 
 	mu      sync.Mutex
 	current *tls.Config
+	inPool  []*x509.Certificate // the authorities of current
 	looked  time.Time
 	seen    [3]stamp // of the files that current was read from, or that could not be used
 }
@@ -78,6 +79,24 @@ func (f *Files) ServerConfig() *tls.Config {
 
 // Check repeats the checks of a finished handshake with the files and lists of now.
 func (f *Files) Check(s *tls.ConnectionState) error { return f.newest(time.Now()).VerifyConnection(*s) }
+
+// InUse is what a listener works with, as DER. It is not what the files hold while those cannot be used.
+type InUse struct{ Chain, Authorities [][]byte }
+
+// InUse is empty for nil, which stands for a listener without TLS.
+func (f *Files) InUse() (u InUse) {
+	if f == nil {
+		return u
+	}
+	f.newest(time.Now())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	u.Chain = f.current.Certificates[0].Certificate
+	for _, c := range f.inPool {
+		u.Authorities = append(u.Authorities, c.Raw)
+	}
+	return u
+}
 
 // newest reads the files again if they have changed.
 func (f *Files) newest(now time.Time) *tls.Config {
@@ -137,6 +156,7 @@ func (f *Files) load() (*tls.Config, error) {
 	}
 	reportMisplacedLists(o.CACertFile, f.log)
 	inPool := authorityCertificates(o.CACertFile)
+	f.inPool = inPool
 	c.VerifyConnection = func(s tls.ConnectionState) error { return f.verify(s, pool, inPool) }
 	return c, nil
 }

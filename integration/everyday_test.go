@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/bench/measure"
-	"warren/bench/peer"
+	benchpeer "warren/bench/peer"
 	"warren/integration/cluster"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestLoadsOfTheBenchmarks(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, mirrorAll...)
-	named, err := peer.Named("warren", []string{c.URI(1), c.URI(2), c.URI(3)}, nil, nil)
+	named, err := benchpeer.Named("warren", []string{c.URI(1), c.URI(2), c.URI(3)}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

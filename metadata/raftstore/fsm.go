@@ -28,26 +28,11 @@ type fsm struct {
 	mu sync.RWMutex
 	st *state.State
 
-	changed  atomic.Int64             // changes since the last snapshot
-	progress atomic.Pointer[progress] // heartbeats read it, so it is behind no lock
+	changed  atomic.Int64 // changes since the last snapshot
+	progress progress     // a command counts only once the subscribers, the failure detector among them, know of it
 }
 
-type progress struct {
-	told  uint64        // the newest command that the subscribers have been told of
-	moved chan struct{} // closed when there is a newer one
-}
-
-func newFSM() *fsm {
-	f := &fsm{st: state.New()}
-	f.progress.Store(&progress{moved: make(chan struct{})})
-	return f
-}
-
-// announced ends an apply: only now does the command count as applied here, so that who waited for it finds the subscribers (the
-// failure detector among them) to know of it.
-func (f *fsm) announced(index uint64) {
-	close(f.progress.Swap(&progress{index, make(chan struct{})}).moved)
-}
+func newFSM() *fsm { return &fsm{st: state.New()} }
 
 // execute applies a command; notify is held. A lengthy one is applied to a copy, because the links' readers look at the state, and
 // heartbeats wait behind them.
@@ -79,7 +64,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 			fn(l.Index, l.AppendedAt, changes)
 		}
 	}
-	f.announced(l.Index)
+	f.progress.advance(l.Index)
 	return r
 }
 
@@ -110,7 +95,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	for _, fn := range f.subs {
 		fn(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}})
 	}
-	f.announced(st.Index())
+	f.progress.advance(st.Index())
 	return nil
 }
 

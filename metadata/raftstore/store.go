@@ -278,23 +278,23 @@ func (s *Store) View(fn func(*state.State)) { s.fsm.view(fn) }
 func (s *Store) Subscribe(fn Subscriber) { s.fsm.subscribe(fn) }
 
 // Applied is the index of the newest command that is applied here and that all subscribers have been told of.
-func (s *Store) Applied() (index uint64) { return s.fsm.progress.Load().told }
+func (s *Store) Applied() (index uint64) { return s.fsm.progress.applied.Load() }
 
 // WaitApplied waits until the command at index, as found in a Result, has been applied here and all subscribers have been told.
 func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
-	for {
-		p := s.fsm.progress.Load()
-		have, moved := p.told, p.moved
-		if have >= index {
-			return nil
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for metadata entry %d (at %d): %w", index, have, ctx.Err())
-		case <-s.ctx.Done():
-			return ErrClosed
-		}
+	w := s.fsm.progress.expect(index)
+	if w == nil {
+		return nil
+	}
+	select {
+	case <-w.reached:
+		return nil
+	case <-ctx.Done():
+		s.fsm.progress.abandon(w)
+		return fmt.Errorf("wait for metadata entry %d (at %d): %w", index, s.Applied(), ctx.Err())
+	case <-s.ctx.Done():
+		s.fsm.progress.abandon(w)
+		return ErrClosed
 	}
 }
 

@@ -12,13 +12,17 @@ import (
 	"warren/dataplane/door"
 )
 
-// readSize is the reader's buffer: small, since there may be very many connections that say little.
-const readSize = 8 << 10
+// The reader's buffer has quietReadSize until the client fills it, since there may be very many connections that say
+// little, and readSize from then on.
+const (
+	quietReadSize = 512
+	readSize      = 8 << 10
+)
 
 // errClosed: the client sent connection.close.
 var errClosed = errors.New("closed by the client")
 
-// conn is one connection. Its goroutine, Serve, does the handshake and then reads.
+// conn is one connection. Its goroutine, Serve, waits for the handshake and then reads.
 type conn struct {
 	srv    *Server
 	client *door.Client
@@ -45,7 +49,9 @@ type conn struct {
 	channelID uint64
 	timeout   time.Duration // for a read, 0: none
 	gathering gathering
-	refused   bool // its login was refused
+	refused   bool   // its login was refused
+	filled    bool   // the last read took all the room that it had
+	unread    []byte // what the small buffer held when it was replaced
 
 	mu       sync.Mutex
 	passing  bool          // pass has the connection
@@ -77,13 +83,36 @@ func newConn(s *Server, client *door.Client) *conn {
 
 // Read feeds the frame reader; it limits the wait for the peer, but not the time in which the reader is held back.
 func (c *conn) Read(b []byte) (int, error) {
+	if len(c.unread) > 0 {
+		n := copy(b, c.unread)
+		c.unread = c.unread[n:]
+		return n, nil
+	}
 	c.gather()
 	if c.timeout > 0 {
 		if err := c.nc.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
 			return 0, err
 		}
 	}
-	return c.client.Read(b)
+	n, err := c.client.Read(b)
+	c.filled = n == len(b)
+	return n, err
+}
+
+// enlargeBuffer gives the reader its full buffer, unless it has that.
+func (c *conn) enlargeBuffer() {
+	if small := c.fr.br; small.Size() < readSize {
+		c.unread, _ = small.Peek(small.Buffered()) // cannot fail: it reads nothing
+		c.fr.br = bufio.NewReaderSize(c, readSize)
+	}
+}
+
+// handshakeAside spares the reader, which lives as long as the connection, the large stack that a login needs.
+func (c *conn) handshakeAside() (err error) {
+	var shaking sync.WaitGroup
+	shaking.Go(func() { err = c.handshake() })
+	shaking.Wait()
+	return err
 }
 
 // Fail closes the connection with an exception: the client is told, channels end, and the reader discards what comes until
@@ -144,14 +173,15 @@ func (c *conn) Serve() {
 		}
 		c.mu.Unlock()
 	}()
-	c.fr = frameReader{br: bufio.NewReaderSize(c, readSize), max: c.srv.cfg.InitialFrameMax}
-	if err := c.handshake(); err != nil {
+	c.fr = frameReader{br: bufio.NewReaderSize(c, quietReadSize), max: c.srv.cfg.InitialFrameMax}
+	if err := c.handshakeAside(); err != nil {
 		c.client.ReturnTicket()
 		c.refuse(err)
 		return
 	}
 	if c.far != nil {
 		defer c.closeSession()
+		c.enlargeBuffer()
 		c.pass()
 		return
 	}

@@ -30,7 +30,11 @@ type assembly struct {
 // read handles frames until the client closes the connection (errClosed) or it breaks. After a failure it discards all
 // until close-ok.
 func (c *conn) read() error {
+	c.filled = false // by the login
 	for {
+		if c.filled {
+			c.enlargeBuffer()
+		}
 		f, err := c.fr.next()
 		if err == nil {
 			err = c.frame(f)

@@ -106,5 +106,7 @@ func (s *Stream) Apply(c state.Change) {
 	if d, ok := queueDeed(c, s.self); ok {
 		s.traffic.Node.Count(d, 1)
 	}
-	describe(c, s.PublishShared)
+	if s.wanted(true) { // a node's death may delete thousands of queues, and a failover waits for this
+		describe(c, s.PublishShared)
+	}
 }

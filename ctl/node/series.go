@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/series"
+	"warren/dataplane/broker/clients"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -182,13 +183,13 @@ func (a *adapter) recordNow(now int64, sampler *queueSampler) {
 		add(admin.SeriesVHost, "", vhost, info.Messages{}, l.figures()...)
 	}
 	if s := a.n.Clients.Server(); s != nil {
-		for _, c := range s.Clients() {
+		s.Briefs(func(c clients.Client) {
 			add(admin.SeriesConnection, "", c.Connection.Name(), info.Messages{}, int64(c.Connection.Received), int64(c.Connection.Sent))
 			for _, ch := range c.Channels {
 				ch.Connection = c.Connection
 				add(admin.SeriesChannel, "", ch.Name(), ch.MessageStats)
 			}
-		}
+		})
 	}
 	if s, err := a.status(a.web.ctx, admin.None{}); err == nil && s.DiskUnmeasured == "" { // what is unknown gives no sample
 		add(admin.SeriesNode, "", a.cfg.Node, a.n.Traffic.Messages(a.n.Traffic.Node),

@@ -40,17 +40,33 @@ func (d *Door) describe(wanted func(*Client) bool) []Description {
 	return all
 }
 
+// Briefs is Describe without the clients' properties and details, which make most of its cost, and one at a time.
+func (d *Door) Briefs(each func(Description)) {
+	for _, c := range d.snapshot() {
+		if c.open.Load() && c.Local == nil {
+			each(c.brief())
+		}
+	}
+}
+
 func (c *Client) describe() Description {
+	d := c.brief()
+	d.Info.Properties = c.Info.ClientProperties.Describe()
+	d.Info.Details = c.Info.Details.Describe()
+	if changing, ok := c.conn.(Detailer); ok {
+		d.Info.Details = changing.Details().Describe()
+	}
+	return d
+}
+
+func (c *Client) brief() Description {
 	traffic := c.Socket.traffic()
 	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
 		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
 		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: c.began.UnixMilli(),
-		Properties: c.Info.ClientProperties.Describe(), Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
-		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol, Details: c.Info.Details.Describe(),
+		Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
+		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol,
 	}}
-	if changing, ok := c.conn.(Detailer); ok {
-		d.Info.Details = changing.Details().Describe()
-	}
 	d.Info.PeerHost, d.Info.PeerPort = hostPort(c.Info.Remote)
 	d.Info.Host, d.Info.Port = hostPort(c.Info.Local)
 	d.Info.PeerHost, d.Info.Host = cmp.Or(c.Info.RemoteName, d.Info.PeerHost), cmp.Or(c.Info.LocalName, d.Info.Host)

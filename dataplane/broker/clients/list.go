@@ -33,6 +33,13 @@ func (s *Server) Clients() (out []Client) {
 	return out
 }
 
+// Briefs is Clients for who takes only names and figures, and does so often; see door.Door.Briefs.
+func (s *Server) Briefs(each func(Client)) {
+	if v := s.current(); v != nil {
+		v.amqp.Briefs(func(d amqp.Description) { each(s.client(d, Channels)) })
+	}
+}
+
 // SystemChannels describes the channels of the broker's own connections, by virtual host and connection name.
 func (s *Server) SystemChannels() map[[2]string][]info.Channel {
 	all := map[[2]string][]info.Channel{}

@@ -92,6 +92,8 @@ type NodeStatus struct {
 	ClosedHTTPPorts []string `msgpack:"closed_http_ports,omitempty"`
 	// QueueLimit is the node's cluster_queue_limit; 0: none, or unknown.
 	QueueLimit int `msgpack:"queue_limit,omitempty"`
+	// MQTT is zero if the node's version has none.
+	MQTT MQTTStatus `msgpack:"mqtt"`
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 

@@ -22,7 +22,7 @@ func clientCommands() []command {
 	return []command{
 		listChannelsCommand(), listConnectionsCommand(), listConsumersCommand(), closeAllConnectionsCommand(),
 		closeAllUserConnectionsCommand(), closeConnectionCommand(), listSTOMPCommand(),
-		listMQTTCommand(), listWebMQTTCommand(), decommissionMQTTCommand(),
+		listMQTTCommand(), listWebMQTTCommand(), decommissionMQTTCommand(), listRetainedCommand(), deleteRetainedCommand(),
 	}
 }
 

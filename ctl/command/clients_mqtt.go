@@ -45,7 +45,7 @@ func mqttColumns() []column[info.Connection] {
 		"messages_unconfirmed", "messages_unacknowledged", "session_expiry", "subscriptions", "messages_dropped",
 	} {
 		all = append(all, fixed(name, func(x x) any {
-			if v := detail(x, name); v.Kind != "" {
+			if v := x.Details.Get(name); v.Kind != "" {
 				return fieldValue(v)
 			}
 			return nil

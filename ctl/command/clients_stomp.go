@@ -20,27 +20,18 @@ func stompVersion(c info.Connection) (name, version string, ok bool) {
 	return "", "", false
 }
 
-func detail(c info.Connection, name string) info.Value {
-	for _, d := range c.Details {
-		if d.Name == name {
-			return d.Value
-		}
-	}
-	return info.Value{}
-}
-
 func stompColumns() []column[info.Connection] {
 	type x = info.Connection
 	own := []column[x]{
 		fixed("conn_name", func(x x) any { return x.Name() }),
 		fixed("connection", func(x x) any { return pidValue(x.PID) }),
 		fixed("connection_state", func(x x) any { return format.Atom(x.State) }),
-		fixed("session_id", func(x x) any { return detail(x, "session_id").Text }),
+		fixed("session_id", func(x x) any { return x.Details.Get("session_id").Text }),
 		fixed("channel", func(x x) any { x.PID.Serial = 1; return pidValue(x.PID) }),
 		fixed("version", func(x x) any { _, version, _ := stompVersion(x); return version }),
-		fixed("implicit_connect", func(x x) any { return detail(x, "implicit_connect").Bool }),
+		fixed("implicit_connect", func(x x) any { return x.Details.Get("implicit_connect").Bool }),
 		fixed("auth_login", func(x x) any { return x.User }),
-		fixed("auth_mechanism", func(x x) any { return format.Atom(detail(x, "auth_mechanism").Text) }),
+		fixed("auth_mechanism", func(x x) any { return format.Atom(x.Details.Get("auth_mechanism").Text) }),
 		fixed("peer_addr", func(x x) any { return x.PeerHost }),
 	}
 	shared := []string{

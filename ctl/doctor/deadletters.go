@@ -16,6 +16,9 @@ func KeptLetters(f info.Figures) uint64 {
 func (e *examination) deadLetters() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
+		if q.IsTable() { // see releasedMessages
+			continue
+		}
 		before, now := e.Earlier[q.ID], e.Figures[q.ID]
 		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // also while letters for other targets pass
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))

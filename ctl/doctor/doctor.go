@@ -48,8 +48,8 @@ type Facts struct {
 	RecoverCommand string
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
 	ConnectionLimits map[string]int64
-	// QueueCount counts the queues of all virtual hosts.
-	QueueCount int
+	// QueueCount counts the queues of all virtual hosts, but for the SessionQueues of MQTT, which have their own limit.
+	QueueCount, SessionQueues int
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
 	Limited bool
 	VHosts  []string
@@ -73,10 +73,11 @@ type Report struct {
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links", "alarm",
 	"clients_refused", "login_service", "adoption_refusing", "vhost_full", "queue_limit", "majority_endangered",
+	"mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
-	"shovels_failing", "links_failing", "link_queues_unread",
+	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
@@ -97,6 +98,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.queues()
 	e.deadLetters()
 	e.delayedMessages()
+	e.mqtt()
 	if !f.Limited {
 		e.policies()
 		e.shovels()

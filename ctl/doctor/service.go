@@ -123,34 +123,51 @@ func (e *examination) loginServices() {
 	}
 }
 
-// queueLimit finds a cluster that has as many queues as cluster_queue_limit allows, or nearly. The setting of the node
-// that leads counts, and any node may come to lead, so the lowest one is taken.
+// queueCeiling is a limit on the queues of the cluster.
+type queueCeiling struct {
+	kind, what, key, cure string
+	count                 int
+	limit                 func(*admin.NodeStatus) int // 0: none, or unknown
+}
+
 func (e *examination) queueLimit() {
+	e.nearCeiling(queueCeiling{
+		kind: "queue_limit", what: "queues", key: "cluster_queue_limit", cure: "Delete queues", count: e.QueueCount,
+		limit: func(s *admin.NodeStatus) int { return s.QueueLimit },
+	})
+}
+
+// nearCeiling finds a cluster that has as many queues as a limit allows, or nearly. The setting of the node
+// that leads counts, and any node may come to lead, so the lowest one is taken.
+func (e *examination) nearCeiling(c queueCeiling) {
 	lowest, highest := 0, 0
 	for _, report := range e.Reports {
-		limit := report.Status.QueueLimit
+		limit := c.limit(&report.Status)
 		highest = max(highest, limit)
 		if limit > 0 && (lowest == 0 || limit < lowest) {
 			lowest = limit
 		}
 	}
-	if lowest == 0 || e.QueueCount*10 < lowest*9 {
+	if lowest == 0 || !nearly(int64(c.count), int64(lowest)) {
 		return
 	}
 	f := admin.Finding{
-		Kind: "queue_limit", Severity: admin.SeverityNote, Summary: "The cluster will soon refuse new queues",
-		Cause:   fmt.Sprintf("It has %d queues, and cluster_queue_limit is %d.", e.QueueCount, lowest),
-		Cure:    "Delete queues, or raise cluster_queue_limit on all nodes and restart them one by one.",
+		Kind: c.kind, Severity: admin.SeverityNote, Summary: "The cluster will soon refuse new " + c.what,
+		Cause:   fmt.Sprintf("It has %d %s, and %s is %d.", c.count, c.what, c.key, lowest),
+		Cure:    c.cure + ", or raise " + c.key + " on all nodes and restart them one by one.",
 		Command: e.ctl("list_queues", "name", "consumers", "messages"),
 	}
-	switch {
-	case e.QueueCount >= highest:
-		f.Severity, f.Summary = admin.SeverityCritical, "The cluster refuses new queues"
-	case e.QueueCount >= lowest:
-		f.Severity, f.Summary = admin.SeverityWarning, "The cluster refuses new queues while the node with the lowest limit leads"
+	switch refuses := "The cluster refuses new " + c.what; {
+	case c.count >= highest:
+		f.Severity, f.Summary = admin.SeverityCritical, refuses
+	case c.count >= lowest:
+		f.Severity, f.Summary = admin.SeverityWarning, refuses+" while the node with the lowest limit leads"
 	}
 	if e.Limited {
-		f.Cause = "Its queues are limited by cluster_queue_limit."
+		f.Cause = "Its " + c.what + " are limited by " + c.key + "."
 	}
 	e.add(f)
 }
+
+// nearly says whether a count has reached nine tenths of its limit.
+func nearly(count, limit int64) bool { return count >= limit-limit/10 }

@@ -5,7 +5,7 @@ func (a *API) endpoints() []endpoint {
 	all := clusterEndpoints()
 	for _, some := range [][]endpoint{
 		healthEndpoints(), vhostEndpoints(), userEndpoints(), queueEndpoints(), memberEndpoints(), exchangeEndpoints(), clientEndpoints(), policyEndpoints(),
-		signOnEndpoints(), nodeEndpoints(),
+		signOnEndpoints(), nodeEndpoints(), mqttEndpoints(),
 	} {
 		all = append(all, some...)
 	}

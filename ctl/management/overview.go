@@ -8,6 +8,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/mqtt"
+	"warren/metadata/state"
 )
 
 // overview has message_stats, queue_totals and object_totals always: some clients stop without them.
@@ -167,11 +169,18 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 		if !q.Known {
 			o.UnknownQueues++
 		}
-		if q.MessagesReady > 0 && q.Consumers == 0 && q.Type != "stream" { // a stream keeps what was read
+		if q.MessagesReady > 0 && q.Consumers == 0 && !keepsMessages(q) {
 			o.Unconsumed++
 		}
 		return nil
 	})
+}
+
+// keepsMessages says whether a queue is meant to hold messages without a consumer: a stream keeps what was read, a table
+// its rows, and a session what comes while its device is away.
+func keepsMessages(q info.Queue) bool {
+	_, ofSession := mqtt.ClientOf(q.Name)
+	return q.Type == "stream" || state.IsTable(q.Name) || ofSession
 }
 
 // sumsQueues says whether a column of the overview is a sum of the queues' figures.

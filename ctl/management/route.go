@@ -14,13 +14,14 @@ const ofVHost right = 1 << 7
 
 // Rights that endpoints have.
 const (
-	anybody       = right(nobody)
-	user          = right(management)
-	inVHost       = right(management) | ofVHost
-	policies      = right(policymaker)
-	policyInVHost = right(policymaker) | ofVHost
-	monitor       = right(monitoring)
-	admins        = right(administrator)
+	anybody        = right(nobody)
+	user           = right(management)
+	inVHost        = right(management) | ofVHost
+	policies       = right(policymaker)
+	policyInVHost  = right(policymaker) | ofVHost
+	monitor        = right(monitoring)
+	monitorInVHost = right(monitoring) | ofVHost
+	admins         = right(administrator)
 )
 
 func (r right) tag() tag { return tag(r &^ ofVHost) }

@@ -73,6 +73,7 @@ func (c *collector) collect() error {
 	}
 	c.knowledge(&f)
 	c.bridges()
+	c.mqtt(&f)
 	for _, m := range ofNode {
 		if c.wants(m.family) && f.knows(m.name) {
 			c.send(m.name, m.help, m.of(&f), nil)
@@ -209,6 +210,7 @@ func (c *collector) queues(f *figures) error {
 	objects(c, "warren_", ofDiscards, measured, of)
 	c.queueTraffic(measured, f.Streams)
 	c.worst(all, of)
+	c.retained(measured)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
 	}

@@ -63,7 +63,7 @@ func (f figures) hasMetadata() bool { return f.cluster.Knowledge.Age >= 0 }
 // knows says whether a metric of the node has a value. One that has none is left out, since 0 would be taken for one.
 func (f figures) knows(name string) bool {
 	switch name {
-	case "queues", "backup_last_success_timestamp_seconds", "maintenance":
+	case "queues", "backup_last_success_timestamp_seconds", "maintenance", "mqtt_session_queues":
 		return f.hasMetadata()
 	}
 	return true

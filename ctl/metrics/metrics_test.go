@@ -38,7 +38,8 @@ func node() admin.Node {
 			return admin.NodeActivity{
 				Events:    []admin.EventCount{{Counter: history.Counter{Name: "promotions", Reason: "failure"}, Count: 3}, {Counter: history.MessagesLost}, {Counter: history.Counter{Name: "lossy_promotions"}}, {Counter: history.Counter{Name: "mirrors_dropped", Reason: "slow"}}},
 				ClusterID: "id", ClusterName: "name", Churn: info.Messages{Counts: churn}, Masters: 2,
-				QueueTypes: []info.QueueTraffic{{Type: "classic", Messages: messages}, {Type: "quorum"}},
+				QueueTypes: []info.QueueTraffic{{Protocol: "amqp091", Type: "classic", Messages: messages}, {Protocol: "amqp091", Type: "quorum"}},
+				Protocols:  []info.ProtocolTraffic{{Protocol: "amqp091", Messages: messages}},
 				Streams:    []info.QueueTraffic{{Type: "stream", VHost: "v", Name: "caf\xe9", Messages: messages}},
 				Traffic:    []info.Traffic{{VHost: "v", Messages: messages}, {VHost: "v", OfExchange: true, Exchange: "x", Messages: messages}},
 			}, nil

@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/traffic"
 	"warren/integration/recorded"
+	"warren/metadata/state"
 )
 
 // everything is a node for which every metric has a series.
@@ -32,8 +33,14 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 				a.Events = append(a.Events, admin.EventCount{Counter: history.Counter{Name: name}})
 			}
 			answer = a
+		case admin.NodeStatus:
+			a.Plugins = []string{info.PluginMQTT}
+			answer = a
 		case info.Queue:
 			a.HeadTimestamp = 1
+			if !a.Mirrored {
+				a.Name = state.RetainedTable
+			}
 			answer = a
 		}
 		return row(answer)

@@ -53,33 +53,18 @@ var (
 // global sends what concerns all of the node's clients.
 func (c *collector) global(f figures) {
 	c.protocols(f)
-	var all info.Messages
-	for _, t := range f.Traffic {
-		if !t.OfExchange {
-			all.Add(t.Messages)
+	for i, protocol := range info.GlobalLabels() {
+		if i == 0 || f.servesMQTT() {
+			c.globalOf(&f, protocol)
 		}
 	}
-	publishers := 0
-	for _, ch := range f.clients.Channels {
-		if ch.MessageStats.Count(info.Published) > 0 {
-			publishers++
-		}
-	}
-	protocol := label("protocol", "amqp091")
-	c.send("global_publishers", "Channels that publish", float64(publishers), protocol)
-	c.send("global_consumers", "Consumers", f.consumers(), protocol)
-	for _, d := range published {
-		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), protocol)
-	}
-	for _, t := range f.QueueTypes {
-		queues := label("protocol", "amqp091", "queue_type", "rabbit_"+t.Type+"_queue")
-		for _, d := range consumed {
-			c.send("global_messages_"+d.name, d.help, float64(t.Messages.Count(d.of...)), queues)
-		}
+	if f.servesMQTT() {
+		c.send("global_messages_dead_lettered_maxlen_total", deathsHelp, float64(f.MQTT.Dropped),
+			label("dead_letter_strategy", "disabled", "queue_type", queueTypeLabel(info.TypeQoS0)))
 	}
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
 	for _, d := range f.Deaths {
-		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", "Messages dropped or dead-lettered for this reason"
+		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", deathsHelp
 		kind := "rabbit_classic_queue"
 		if d.Quorum {
 			kind = "rabbit_quorum_queue"
@@ -90,7 +75,43 @@ func (c *collector) global(f figures) {
 	}
 }
 
-// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP and MQTT as amqp091.
+const deathsHelp = "Messages dropped or dead-lettered for this reason"
+
+func queueTypeLabel(queueType string) string { return "rabbit_" + queueType + "_queue" }
+
+// globalOf sends what the clients of one of info.GlobalLabels do.
+func (c *collector) globalOf(f *figures, name string) {
+	var publishers, consumers float64
+	for _, ch := range f.clients.Channels {
+		if info.GlobalLabel(info.ProtocolLabel(ch.Connection.Protocol)) == name {
+			publishers += is(ch.MessageStats.Count(info.Published) > 0)
+			consumers += float64(ch.Consumers)
+		}
+	}
+	protocol := label("protocol", name)
+	c.send("global_publishers", "Channels that publish", publishers, protocol)
+	c.send("global_consumers", "Consumers", consumers, protocol)
+	var all info.Messages
+	for _, p := range f.Protocols {
+		if info.GlobalLabel(p.Protocol) == name {
+			all.Add(p.Messages)
+		}
+	}
+	for _, d := range published {
+		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), protocol)
+	}
+	for _, t := range f.QueueTypes {
+		if t.Protocol != name {
+			continue
+		}
+		queues := label("protocol", name, "queue_type", queueTypeLabel(t.Type))
+		for _, d := range consumed {
+			c.send("global_messages_"+d.name, d.help, float64(t.Messages.Count(d.of...)), queues)
+		}
+	}
+}
+
+// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP as amqp091.
 func (c *collector) protocols(f figures) {
 	connections := map[string]float64{}
 	for _, conn := range f.clients.Connections {

@@ -11,7 +11,7 @@ import (
 func (a *adapter) activity(context.Context, admin.None) (admin.NodeActivity, error) {
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
 	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
-	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes.All(), a.n.Traffic.Streams.All()
+	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes(), a.n.Traffic.Streams.All()
 	out.ConfiguredNodes = len(a.cfg.Config.Peers)
 	if a.web != nil {
 		for c, n := range a.web.tally.Read() {

@@ -23,7 +23,8 @@ type adapter struct {
 // node is the node for operators.
 func (a *adapter) node() admin.Node {
 	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.memberHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
-		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers(), a.forecastHandlers())
+		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers(), a.forecastHandlers(),
+		a.mqttHandlers())
 	return admin.NewHandlers(nil, ofMetadata, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.historyHandlers(), a.clientHandlers(),
 		a.jobHandlers(), a.adoptionHandlers(), a.doctorHandlers()).Audited(a.audit)
 }

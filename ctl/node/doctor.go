@@ -94,7 +94,7 @@ func (a *adapter) measureLettersAgain(ctx context.Context, f *doctor.Facts) erro
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.ConnectionLimits = connectionLimits(s)
-	f.QueueCount = s.QueueCount()
+	f.QueueCount, f.SessionQueues = s.QueueCount()-s.SessionQueueCount(), s.SessionQueueCount()
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
 	}

@@ -41,7 +41,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		Goroutines: uint64(runtime.NumGoroutine()), Connections: a.connections(), Listeners: a.listeners(),
 	}
 	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
-	s.LogFiles = a.cfg.LogFiles
+	s.LogFiles, s.MQTT = a.cfg.LogFiles, a.mqttStatus()
 	s.LimitedConnections = a.limitedConnections()
 	a.n.View(func(st *state.State) {
 		s.VHosts, s.Queues = uint64(len(st.Vhosts())), uint64(len(st.Queues()))

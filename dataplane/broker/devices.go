@@ -19,7 +19,8 @@ func (inc *incarnation) devicesConfig() devices.Config {
 	n := inc.node
 	return devices.Config{
 		Log: inc.log, Self: inc.self, Node: deviceNode{sessionNode{inc}}, Links: n.links, Routes: inc.routes, Queues: inc.proxies,
-		Sessions: inc.sessions, WillGrace: n.cfg.MQTT.WillGrace, Dropped: &n.DroppedQoS0, Go: inc.tasks.Go,
+		Sessions: inc.sessions, WillGrace: n.cfg.MQTT.WillGrace, Dropped: &n.DroppedQoS0, LastDropped: &n.LastDroppedQoS0,
+		Go: inc.tasks.Go,
 	}
 }
 

@@ -59,6 +59,8 @@ type Node struct {
 	Clients *clients.Cluster
 	// DroppedQoS0 counts the messages that MQTT's slow subscribers have lost.
 	DroppedQoS0 atomic.Uint64
+	// LastDroppedQoS0 is when the last of them was lost, in Unix milliseconds.
+	LastDroppedQoS0 atomic.Int64
 	// Accounts says who logs in.
 	Accounts *accounts.Checker
 	// Alarms knows which nodes are short of memory or disk space.

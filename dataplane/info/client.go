@@ -73,6 +73,23 @@ func ProtocolLabels() []string {
 	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50"}
 }
 
+// GlobalLabel is the protocol under which RabbitMQ's global counters have one of ProtocolLabels: STOMP counts as amqp091.
+func GlobalLabel(label string) string {
+	if strings.HasPrefix(label, "mqtt") {
+		return label
+	}
+	return "amqp091"
+}
+
+// GlobalLabels are all values of GlobalLabel, that of AMQP 0-9-1 first.
+func GlobalLabels() []string { return []string{"amqp091", "mqtt310", "mqtt311", "mqtt50"} }
+
+// ProtocolFanOut marks the session through which a node gets the messages of its MQTT subscribers without a queue.
+const ProtocolFanOut = "fan-out"
+
+// TypeQoS0 stands for the type of queue where an MQTT subscriber has none. RabbitMQ has such a type.
+const TypeQoS0 = "mqtt_qos0"
+
 // ProtocolTraffic is what the clients of one protocol have done on a node.
 type ProtocolTraffic struct {
 	Protocol string   `json:"protocol"` // see ProtocolLabel

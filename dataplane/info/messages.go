@@ -200,6 +200,9 @@ type Traffic struct {
 
 // QueueTraffic is what the consumers of a node have done with all queues of a type, or with the one that it names.
 type QueueTraffic struct {
+	// Protocol is one of GlobalLabels where the counts are those of a type.
+	Protocol string `json:"protocol,omitempty"`
+
 	Type     string   `json:"type"`
 	VHost    string   `json:"vhost"`
 	Name     string   `json:"name"`

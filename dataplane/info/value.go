@@ -42,6 +42,16 @@ type Argument struct {
 	Value Value  `json:"value"`
 }
 
+// Get returns the value of a name; it has no Kind if there is none.
+func (a Arguments) Get(name string) Value {
+	for _, one := range a {
+		if one.Name == name {
+			return one.Value
+		}
+	}
+	return Value{}
+}
+
 // Kind is the AMQP type of a Value, by RabbitMQ's name for it (AMQP 0-9-1, 4.2.5.5, and RabbitMQ's errata).
 type Kind string
 

@@ -162,7 +162,7 @@ func (cfg *Config) storedProperties(stored *amqp.Properties) (out packet.Propert
 	}
 	used := map[string]bool{}
 	if key, ok := stored.Headers[headerResponseTopic].(string); ok && packet.IsText(key) {
-		out = append(out, packet.Property{ID: packet.ResponseTopic, Text: cfg.topicOf(key)})
+		out = append(out, packet.Property{ID: packet.ResponseTopic, Text: cfg.TopicOf(key)})
 		used[headerResponseTopic] = true
 	}
 	if stored.Present&amqp.PropCorrelationID != 0 {

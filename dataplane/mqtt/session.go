@@ -59,7 +59,7 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	}
 	var kept [2]*door.SessionQueue
 	for qos := range byte(len(kept)) {
-		name := sessionQueue(c.id, qos)
+		name := SessionQueue(c.id, qos)
 		switch q, exists := c.device.SessionQueue(name); {
 		case exists && (clean || q.Exclusive):
 			if err := c.device.Discard(c.ctx, name); err != nil {
@@ -93,7 +93,7 @@ func (c *conn) maySeize(clean bool) error {
 		permission = "configure"
 	}
 	for qos := range byte(2) {
-		name := sessionQueue(c.id, qos)
+		name := SessionQueue(c.id, qos)
 		if _, exists := c.device.SessionQueue(name); !exists {
 			continue
 		}
@@ -106,7 +106,7 @@ func (c *conn) maySeize(clean bool) error {
 
 // resumeQueue takes up the subscriptions that are the bindings of a queue.
 func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
-	from := &source{queue: sessionQueue(c.id, qos), qos: qos, own: true}
+	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
 	if err := c.consume(from); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	if from := c.session.queues[qos]; from != nil {
 		return from, nil
 	}
-	from := &source{queue: sessionQueue(c.id, qos), qos: qos, own: true}
+	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
 	var err error
 	if c.session.lasting {
 		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())

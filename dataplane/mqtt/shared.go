@@ -75,7 +75,7 @@ func (c *conn) joinGroup(s *subscription) error {
 }
 
 func (c *conn) markOf(s *subscription) door.Binding {
-	return door.Binding{Source: c.cfg.Exchange, Destination: sessionQueue(c.id, 1), RoutingKey: sharedMark, Arguments: s.arguments}
+	return door.Binding{Source: c.cfg.Exchange, Destination: SessionQueue(c.id, 1), RoutingKey: sharedMark, Arguments: s.arguments}
 }
 
 func (c *conn) mark(s *subscription, on bool) error {

@@ -67,7 +67,7 @@ func (c *conn) parse(s *subscription, filter string) (err error) {
 			return err
 		}
 	}
-	s.key, err = c.cfg.filterKey(filter)
+	s.key, err = c.cfg.FilterKey(filter)
 	return err
 }
 
@@ -90,7 +90,7 @@ func (c *conn) maySubscribe(queue string, declares bool, key string) error {
 }
 
 func (c *conn) subscribeAlone(s *subscription) (err error) {
-	queue := sessionQueue(c.id, s.qos)
+	queue := SessionQueue(c.id, s.qos)
 	if err := c.maySubscribe(queue, c.session.queues[min(s.qos, 1)] == nil, s.key); err != nil {
 		return err
 	}

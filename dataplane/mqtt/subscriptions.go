@@ -184,3 +184,12 @@ func (all *subscriptions) describe(cfg *Config) []any {
 	}
 	return list
 }
+
+// SubscriptionOf is the subscription that a binding to a session's queue for a QoS stands for.
+func (cfg *Config) SubscriptionOf(key string, arguments door.Table, queueQoS byte) (filter string, qos byte) {
+	qos = optionsOf(arguments, queueQoS).qos
+	if shared, marks := arguments[argumentShared].(string); marks && key == sharedMark {
+		return shared, qos
+	}
+	return cfg.filterOf(key), qos
+}

@@ -32,8 +32,8 @@ func (cfg *Config) keyOf(topic string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(topic, "/", "."), "+", "*")
 }
 
-// topicOf is the topic of a routing key.
-func (cfg *Config) topicOf(key string) string {
+// TopicOf is the topic of a routing key.
+func (cfg *Config) TopicOf(key string) string {
 	topic := strings.ReplaceAll(key, ".", "/")
 	if cfg.Sparkplug {
 		topic = sparkplugKey.ReplaceAllString(topic, "${1}.${2}")
@@ -42,7 +42,7 @@ func (cfg *Config) topicOf(key string) string {
 }
 
 // filterOf is the topic filter of a binding key.
-func (cfg *Config) filterOf(key string) string { return strings.ReplaceAll(cfg.topicOf(key), "*", "+") }
+func (cfg *Config) filterOf(key string) string { return strings.ReplaceAll(cfg.TopicOf(key), "*", "+") }
 
 // publishKey is keyOf for a topic that a client publishes to.
 func (cfg *Config) publishKey(topic string) (string, error) {
@@ -58,8 +58,8 @@ func (cfg *Config) publishKey(topic string) (string, error) {
 	return key, nil
 }
 
-// filterKey is keyOf for a filter that a client subscribes to.
-func (cfg *Config) filterKey(filter string) (string, error) {
+// FilterKey is keyOf for a filter that a client subscribes to.
+func (cfg *Config) FilterKey(filter string) (string, error) {
 	key := cfg.keyOf(filter)
 	if key == "" || len(key) > maxKey {
 		return "", packet.Errorf(packet.InvalidFilter, "the topic filter %.80q must have 1 to %d bytes", filter, maxKey)
@@ -98,12 +98,20 @@ func checkClientID(id string) error {
 	return nil
 }
 
-// sessionQueue is RabbitMQ's name of the queue of a client's subscriptions with a QoS. QoS 2 shares that of QoS 1.
-func sessionQueue(clientID string, qos byte) string {
+// SessionQueue is RabbitMQ's name of the queue of a client's subscriptions with a QoS. QoS 2 shares that of QoS 1.
+func SessionQueue(clientID string, qos byte) string {
 	if qos == 0 {
 		return state.SessionPrefix + clientID + "qos0"
 	}
 	return state.SessionPrefix + clientID + "qos1"
+}
+
+// ClientOf is the opposite of SessionQueue.
+func ClientOf(queue string) (clientID string, ok bool) {
+	rest, _ := strings.CutPrefix(queue, state.SessionPrefix)
+	clientID = rest[:max(0, len(rest)-len("qos0"))]
+	own := queue == SessionQueue(clientID, 0) || queue == SessionQueue(clientID, 1)
+	return clientID, own && checkClientID(clientID) == nil
 }
 
 // sharedQueue is the queue of a shared subscription. Its name falls under the permissions that sessions' queues need.

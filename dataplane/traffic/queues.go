@@ -9,7 +9,7 @@ import (
 )
 
 // ByQueueType counts what the node's consumers do with each type of queue. Its methods may be called from any goroutine.
-type ByQueueType struct{ classic, quorum, stream Meter }
+type ByQueueType struct{ classic, quorum, stream, qos0 Meter }
 
 // Of is the meter of a type, by its name in x-queue-type.
 func (b *ByQueueType) Of(queueType string) *Meter {
@@ -18,14 +18,27 @@ func (b *ByQueueType) Of(queueType string) *Meter {
 		return &b.quorum
 	case "stream":
 		return &b.stream
+	case info.TypeQoS0:
+		return &b.qos0
 	}
 	return &b.classic
 }
 
-// All returns the counts of every type, without rates.
-func (b *ByQueueType) All() (all []info.QueueTraffic) {
-	for _, name := range []string{"classic", "quorum", "stream"} {
-		all = append(all, info.QueueTraffic{Type: name, Messages: b.Of(name).counted()})
+// QueueTypesOf are the meters of a protocol; see info.ProtocolLabel.
+func (r *Register) QueueTypesOf(protocol string) *ByQueueType {
+	return r.queueTypes[info.GlobalLabel(protocol)]
+}
+
+// QueueTypes returns the counts of every protocol of info.GlobalLabels with every type that it has, without rates.
+func (r *Register) QueueTypes() (all []info.QueueTraffic) {
+	for i, protocol := range info.GlobalLabels() {
+		last := info.TypeQoS0
+		if i == 0 {
+			last = "stream"
+		}
+		for _, name := range []string{"classic", "quorum", last} {
+			all = append(all, info.QueueTraffic{Protocol: protocol, Type: name, Messages: r.queueTypes[protocol].Of(name).counted()})
+		}
 	}
 	return all
 }

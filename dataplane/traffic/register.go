@@ -57,9 +57,9 @@ type Register struct {
 	Node *Meter
 	// Deaths are of the queues whose masters are here.
 	Deaths Deaths
-	// QueueTypes and Streams count deliveries and acknowledgements once more.
-	QueueTypes ByQueueType
+	// Streams and queueTypes count deliveries and acknowledgements once more.
 	Streams    Streams
+	queueTypes map[string]*ByQueueType // by info.GlobalLabel; it never changes
 
 	mu     sync.Mutex
 	open   map[*Meter]struct{}
@@ -78,6 +78,10 @@ func NewRegister() *Register {
 	r.protocols = map[string]*Tally{}
 	for _, name := range info.ProtocolLabels() {
 		r.protocols[name] = &Tally{}
+	}
+	r.queueTypes = map[string]*ByQueueType{}
+	for _, name := range info.GlobalLabels() {
+		r.queueTypes[name] = &ByQueueType{}
 	}
 	return r
 }

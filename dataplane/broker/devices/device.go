@@ -79,6 +79,7 @@ func (d *Device) Count(sent, dropped int) {
 		d.session.CountUnqueued(sent)
 	}
 	if dropped > 0 {
+		d.service.cfg.LastDropped.Store(time.Now().UnixMilli())
 		d.service.cfg.Dropped.Add(uint64(dropped))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
+	"warren/dataplane/info"
 	"warren/dataplane/message"
 	"warren/metadata/state"
 )
@@ -210,7 +211,7 @@ func (h *hub) run() {
 
 func (h *hub) open() (closing func(), err error) {
 	s, err := h.service.cfg.Sessions.Open(door.ConnectionInfo{
-		VHost: h.vhost, User: door.User{Name: "mqtt", System: true}, Protocol: "fan-out",
+		VHost: h.vhost, User: door.User{Name: "mqtt", System: true}, Protocol: info.ProtocolFanOut,
 	})
 	if err != nil {
 		return func() {}, err

@@ -42,6 +42,8 @@ type Config struct {
 	WillGrace time.Duration
 	// Dropped counts the messages with QoS 0 that slow subscribers have lost.
 	Dropped *atomic.Uint64
+	// LastDropped is when the last of them was lost, in Unix milliseconds.
+	LastDropped *atomic.Int64
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
 }

@@ -69,8 +69,7 @@ func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
 		c.sink = c.bytes
 	}
 	c.replies.init(c)
-	c.meters.open(s.service.cfg.Traffic, c.vhost)
-	s.service.cfg.Traffic.Attribute(c.meters.all, info.ProtocolLabel(s.info.Protocol))
+	c.meters.open(s.service.cfg.Traffic, c.vhost, s.info.Protocol)
 	return c
 }
 

@@ -49,6 +49,7 @@ func (s *Session) CountUnqueued(deliveries int) {
 	defer s.mu.Unlock()
 	for _, c := range s.channels {
 		c.meters.all.Count(info.DeliveredNoAck, deliveries)
+		c.meters.types.Of(info.TypeQoS0).Count(info.DeliveredNoAck, deliveries)
 		return
 	}
 }

@@ -15,6 +15,8 @@ type meters struct {
 	register *traffic.Register
 	vhost    string
 	all      *traffic.Meter
+	types    *traffic.ByQueueType
+	fansOut  bool // its deliveries are counted when they reach the subscribers
 
 	// Of the channel's own goroutine.
 	exchanges map[string]*traffic.Meter
@@ -23,8 +25,13 @@ type meters struct {
 	lastMeter *traffic.Meter
 }
 
-func (m *meters) open(r *traffic.Register, vhost string) {
-	*m = meters{register: r, vhost: vhost, all: r.Channel(vhost), exchanges: map[string]*traffic.Meter{}}
+func (m *meters) open(r *traffic.Register, vhost, protocol string) {
+	label := info.ProtocolLabel(protocol)
+	*m = meters{
+		register: r, vhost: vhost, all: r.Channel(vhost), exchanges: map[string]*traffic.Meter{},
+		types: r.QueueTypesOf(label), fansOut: protocol == info.ProtocolFanOut,
+	}
+	r.Attribute(m.all, label)
 }
 
 func (m *meters) close() {
@@ -72,17 +79,20 @@ func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
 		queueType = state.Quorum
 	}
 	m.all.Count(d, n)
-	m.register.QueueTypes.Of(string(queueType)).Count(d, n)
+	m.types.Of(string(queueType)).Count(d, n)
 }
 
 // read is consumed for a stream.
 func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
 	m.all.Count(d, n)
-	m.register.QueueTypes.Of(string(state.Stream)).Count(d, n)
+	m.types.Of(string(state.Stream)).Count(d, n)
 	s.meter.Count(d, n)
 }
 
 func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
+	if m.fansOut {
+		return
+	}
 	var acked, free, again int
 	for i := range ds {
 		if ds[i].NoAck {

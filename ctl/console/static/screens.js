@@ -9,6 +9,7 @@ import './views/queues.js';
 import './views/queue.js';
 import './views/clients.js';
 import './views/channel.js';
+import './views/devices.js';
 import './views/exchanges.js';
 import './views/trace.js';
 import './views/shovels.js';
@@ -48,6 +49,8 @@ export const screens = [
   screen('connections/:name', 'view-connection', last, { under: 'Connections' }),
   screen('channels', 'view-channels', 'Channels', { menu: { group: 'Messages', name: 'Channels', total: 'channels' } }),
   screen('channels/:name', 'view-channel', last, { under: 'Channels' }),
+  screen('devices', 'view-devices', 'Devices', { menu: { group: 'Messages', name: 'Devices', tag: 'monitoring' } }),
+  screen('devices/:vhost/:name', 'view-device', last, { under: 'Devices' }),
   screen('trace', 'view-trace', 'Live messages', { menu: { group: 'Messages', name: 'Live messages' } }),
   screen('shovels', 'view-shovels', 'Shovels', { menu: { group: 'Messages', name: 'Shovels', tag: ['policymaker', 'monitoring'] } }),
   screen('dynamic-shovels', 'view-shovels', 'Shovels', { under: 'Shovels' }),

@@ -5,6 +5,7 @@ import { chart, levels, rates } from '../lib/chart.js';
 import { inVHost, narrowed, sampled } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { count, duration, plural, rate } from '../lib/format.js';
+import { isOfSession, keepsAll } from '../lib/mqtt.js';
 import { badge, empty, head, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { finding } from './findings.js';
@@ -63,14 +64,14 @@ class Overview extends View {
           : unknown ? empty('No queue is known to grow', unknown) : empty('No queue grows', unconsumed(overview.warren_unconsumed_queues) ?? 'Consumers keep up with publishers.')),
         panel('Longest queues', { actions: link(to(['queues'], { sort: 'messages', down: 'true' }), 'All queues') }, longest.length > 0
           ? queues(longest, 'Messages', (q) => count(q.messages))
-          : overview.warren_unconsumed_queues > 0 ? empty('Streams are longer than all queues', null) : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', 'Streams are not counted.'))),
+          : overview.warren_unconsumed_queues > 0 ? empty('Streams are longer than all queues', null) : unknown ? empty('No queue is known to hold messages', unknown) : empty('All queues are empty', 'Streams are not counted. Neither are retained messages.'))),
     ];
   }
 }
 customElements.define('view-overview', Overview);
 
-// top leaves streams out: they keep what was read, so their length is no backlog.
-const top = ({ items }, that) => items.filter((q) => q.type !== 'stream' && that(q)).slice(0, topQueues);
+// top leaves streams and MQTT's tables out: they keep what was read, so their length is no backlog.
+const top = ({ items }, that) => items.filter((q) => !keepsAll(q) && that(q)).slice(0, topQueues);
 
 // churn is how fast connections, channels and queues come, in the whole cluster.
 const churn = (all) => chart('Churn', [
@@ -90,7 +91,7 @@ function grows(q) {
 
 const queues = (rows, title, figure) => table([
   { head: 'Queue', cell: queueName, class: 'name' },
-  { head: 'Consumers', cell: (q) => (q.consumers > 0 ? count(q.consumers) : badge('warn', 'none')), number: true },
+  { head: 'Consumers', cell: (q) => (q.consumers > 0 || isOfSession(q) ? count(q.consumers) : badge('warn', 'none')), number: true },
   { head: title, cell: figure, number: true },
 ], rows, { key: (q) => q.vhost + '\n' + q.name, label: title });
 
@@ -103,7 +104,7 @@ const backupAge = (overview) => Date.now() / 1000 - overview.warren_last_backup;
 function troubles(overview, diagnosis, growing, mayMonitor) {
   const all = [];
   for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
-  const deserted = growing.filter((q) => q.consumers === 0);
+  const deserted = growing.filter((q) => q.consumers === 0 && !isOfSession(q));
   if (deserted.length === 1) all.push(['warn', `${deserted[0].name} grows and has no consumer`, null, ['queues', deserted[0].vhost, deserted[0].name]]);
   if (deserted.length > 1) all.push(['warn', `${plural('queue', deserted.length)} grow and have no consumer`, deserted.map((q) => q.name).join(', '), ['queues'], { sort: 'messages_details.rate', down: 'true' }]);
   const unroutable = (overview.message_stats.drop_unroutable_details?.rate ?? 0) + (overview.message_stats.return_unroutable_details?.rate ?? 0);

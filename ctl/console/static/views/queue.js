@@ -6,6 +6,7 @@ import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
+import { isBrokersOwn } from '../lib/mqtt.js';
 import { badge, button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, table, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
@@ -30,14 +31,15 @@ class Queue extends View {
 
   show(data, { query: { tab = 'ring' } }) {
     const { queue: q, ring } = data;
-    const sections = [['ring', 'Copies'], ['consumers', 'Consumers', known(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']];
+    const sections = [['ring', 'Copies'], ['consumers', 'Consumers', known(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
+      .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
     const content = { ring: () => this.copies(data), consumers: () => consumers(q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
       sections.some(([id]) => id === tab) ? tab : 'ring'];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [stateOf(q), ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
-        actions: [button('Publish', () => publish(data, () => this.refresh())), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
+        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
       h('div', { class: 'columns charts' },
         chart('Messages', [

@@ -188,7 +188,7 @@ func (r *restoration) sendsLetters(ctx context.Context, q *destination) (bool, e
 	case q.claimed && !q.account.Holding, !q.claimed && !q.rules.Moves && !q.source.Moves, isStream(q.source.Type):
 		return false, nil
 	case state.IsHoldingQueue(q.Name.Name):
-		return !state.IsHistoryQueue(q.Name.Name), nil
+		return holdsDelayed(q.Name.Name) || q.Name.Name == state.SessionTable, nil
 	case q.account.Waiting > 0, q.rules.Moves && q.rules.TTL != nil:
 		return true, nil
 	}
@@ -332,6 +332,10 @@ func (r *restoration) accountForLetters(q *destination, line RestoredQueue) {
 			"with --queue", q.Name, n)
 	}
 	if line.Unrouted == 0 {
+		return
+	}
+	if state.IsTable(q.Name.Name) { // no loss: MQTT promises nothing for a topic without subscribers
+		r.note("%d wills or messages with QoS 2 of %s have found no subscriber", line.Unrouted, q.Name)
 		return
 	}
 	text := fmt.Sprintf("%d due or dead messages of %s have reached no queue: their exchange leads to none, or that is full; "+

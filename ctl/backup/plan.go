@@ -196,6 +196,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 		}
 		q.skipped = r.IfNotEmpty == Skip
 		r.note("%s has %d messages: %s", q.Name, q.occupied, r.IfNotEmpty)
+		if r.IfNotEmpty == Append && state.IsTable(q.Name.Name) {
+			r.note("%s keeps what it has for a topic or a client, and takes only the rest from the backup", q.Name)
+		}
 	}
 	if len(refused.Queues) > 0 {
 		return &refused
@@ -354,11 +357,16 @@ func (r *restoration) checkBound(objects []catalog.Object) {
 		}
 	}
 	for _, q := range r.active() {
-		if name := q.Name.Name; state.IsHoldingQueue(name) && !state.IsHistoryQueue(name) && !bound[q.Name] {
+		if holdsDelayed(q.Name.Name) && !bound[q.Name] {
 			r.announce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
 				"an alternate exchange (bind the queues, and restore it again)", q.Name))
 		}
 	}
+}
+
+// holdsDelayed reports whether a name is that of the queue of a delayed exchange.
+func holdsDelayed(name string) bool {
+	return state.IsHoldingQueue(name) && !state.IsHistoryQueue(name) && !state.IsTable(name)
 }
 
 // tellOfShovel names the queues of the cluster that a new shovel is going to use.

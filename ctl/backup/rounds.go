@@ -215,7 +215,7 @@ func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.
 	switch {
 	case !exists && q.id != 0:
 		return p, errVanished
-	case !exists && state.IsHoldingQueue(q.Name.Name):
+	case !exists && state.IsHoldingQueue(q.Name.Name) && !state.IsTable(q.Name.Name):
 		return p, errNoHolder
 	case !exists:
 		return p, errNoQueue

@@ -41,7 +41,7 @@ func (s *Selection) Normalise() error {
 	case s.ToQueue == s.Queue:
 		s.ToQueue = ""
 	case s.ToQueue != "" && (state.IsHoldingQueue(s.Queue) || state.IsHoldingQueue(s.ToQueue)):
-		return noSuch("--to-queue does not work with an exchange's own queue")
+		return noSuch("--to-queue does not work with an exchange's own queue, or with one of MQTT's")
 	}
 	if s.Queue != "" && len(s.VHosts) == 0 {
 		s.VHosts = []string{"/"}

@@ -138,10 +138,12 @@ func (e *exporter) policies(policies, operators []*state.Policy) {
 	}
 }
 
-// topology leaves out exclusive queues, predeclared exchanges and bindings of the default exchange. RabbitMQ leaves out
-// internal exchanges too, and so loses them.
+// topology leaves out exclusive queues with their bindings, predeclared exchanges and bindings of the default exchange.
+// RabbitMQ leaves out internal exchanges too, and so loses them.
 func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, bindings []*state.Binding) {
+	exclusive := map[string]bool{}
 	for _, q := range queues {
+		exclusive[q.Name] = q.Exclusive
 		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // an exchange brings its own queue
 			e.add(admin.SectionQueues, check.QueueJSON{
 				Arguments: amqp.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
@@ -156,6 +158,8 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 		}
 	}
 	for _, b := range bindings {
-		e.add(admin.SectionBindings, bindingInfo(b))
+		if b.Kind != state.KindQueue || !exclusive[b.Destination] {
+			e.add(admin.SectionBindings, bindingInfo(b))
+		}
 	}
 }

@@ -167,6 +167,8 @@ func (p *Process) change(seq uint64, m *message.Message) {
 	key, change := p.opt.Keys.Of(m)
 	old, _ := t.byKey.Get(key)
 	switch {
+	case old != nil && p.restoreOf(seq) != nil && p.restoreOf(seq) != p.restoreOf(old.seq): // a backup is older than any row
+		t.spend(seq)
 	case change == Put || change == Hold:
 		t.drop(old)
 		r := &row{key: strings.Clone(key), seq: seq, size: rowSize(m), held: change == Hold}
@@ -254,6 +256,16 @@ func (p *Process) rowLeft(seq uint64) {
 	}
 }
 
+// restoreRecheck is after how many milliseconds an expired row looks again whether its restore is whole.
+const restoreRecheck = 500
+
+// mayGetChildren reports whether a row has come from a restore that may still bring children, which must end with it. A key
+// without a separator is taken to have none.
+func (p *Process) mayGetChildren(r *row) bool {
+	of := p.restoreOf(r.seq)
+	return of != nil && of.holds && strings.Contains(r.key, KeySeparator)
+}
+
 // expireRows ends or releases the rows that are due, and notes when the next one will be.
 func (p *Process) expireRows() {
 	t := p.rows
@@ -264,6 +276,8 @@ func (p *Process) expireRows() {
 			p.releaseRows([]*row{r}, 0)
 		case r.held:
 			t.drop(r)
+		case p.mayGetChildren(r):
+			t.setDue(r, p.now+restoreRecheck)
 		default:
 			t.unlist(r)
 			p.endChildren(r.key, r.seq)

@@ -114,6 +114,8 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 	if len(delivered) > 0 && p.active() {
 		p.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
 	}
+	for p.readRows() { // now, while the restore is open and a table can tell its changes from others
+	}
 	return taken, p.err
 }
 

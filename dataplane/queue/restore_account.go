@@ -202,6 +202,9 @@ func (p *Process) RewindRestore(id backingqueue.OriginID, hold bool) error {
 		}
 	}
 	p.remove(ready, ReasonPurged)
+	if p.keyed() {
+		p.rereadRows()
+	}
 	if err := p.EndRestore(id); err != nil {
 		return err
 	}

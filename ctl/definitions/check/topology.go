@@ -89,6 +89,10 @@ func (c *checker) queue(d admin.Definition) error {
 		return err
 	}
 	o := object{q.VHost, state.KindQueue, q.Name}
+	if !c.o.Single && (state.IsTable(q.Name) || strings.HasPrefix(q.Name, state.FanOutPrefix)) { // it would be in MQTT's way
+		c.leaveOut(o, errors.New("its name is reserved for MQTT"), "nothing: the broker declares it when a client needs it")
+		return nil
+	}
 	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: amqp.TableOf(q.Arguments)}
 	_, named := declaration.Arguments[state.ArgQueueType]
 	t, known := state.ParseQueueType(q.Type)

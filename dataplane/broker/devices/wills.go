@@ -19,6 +19,8 @@ import (
 
 // testament is what the key of a will says. Each connection's is another, so a late change of an old will cannot hit a new one.
 type testament struct {
+	// Cluster tells the wills of a backup from those of a new node that has the old one's name, and counts its incarnations anew.
+	Cluster     string `json:"cluster,omitempty"`
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Connection  uint64 `json:"connection"`
@@ -37,6 +39,7 @@ func readTestament(key string) (clientID string, t testament) {
 func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error {
 	self, user := d.service.cfg.Self, d.session.Info().User
 	t := testament{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
+	t.Cluster = d.service.cluster()
 	if user.Rights == nil {
 		t.User = user.Name
 	}
@@ -190,7 +193,12 @@ func (s *Service) sweep(vhost string) bool {
 
 func (s *Service) orphaned(key string) bool {
 	_, t := readTestament(key)
-	return !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
+	return t.Cluster != s.cluster() || !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
+}
+
+func (s *Service) cluster() (id string) {
+	s.cfg.Node.View(func(st *state.State) { id = st.ClusterID() })
+	return id
 }
 
 // execute has the will of a node that has gone sent in time, unless its user has lost the right to it.

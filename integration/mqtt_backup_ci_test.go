@@ -1,0 +1,108 @@
+//go:build ci
+
+package integration
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/dataplane/mqtt/packet"
+	"warren/integration/cluster"
+)
+
+// startWithMQTT returns a cluster, and the address of its first node.
+func startWithMQTT(t *testing.T, nodes int) (*cluster.Cluster, string) {
+	var addresses []string
+	c := cluster.StartEachConfigured(t, nodes, func(int) string {
+		addresses = append(addresses, loopback(freePort(t)))
+		return "warren.mqtt_will_grace = 1000\nmqtt.listeners.tcp.1 = " + addresses[len(addresses)-1]
+	})
+	return c, addresses[0]
+}
+
+// leaveDevicesHalfway makes all that a backup has to hold, and returns the packet identifier of an unfinished delivery.
+func leaveDevicesHalfway(t *testing.T, at string) uint16 {
+	connect := func(id string) *gadget { return gadgetAt(t, at, id, packet.V5, nil) }
+	connect("away").on(packet.Filter{Text: "a/#", QoS: 2, NoLocal: true}, packet.Property{ID: packet.SubscriptionID, Number: 7}).leave()
+	connect("member").on(packet.Filter{Text: "$share/g/jobs", QoS: 1}).leave()
+	connect("mourner").on(packet.Filter{Text: "wills", QoS: 1}).leave()
+	reader := connect("reader").on(packet.Filter{Text: "b", QoS: 2})
+	writer := gadgetAt(t, at, "writer", packet.V5, &packet.Packet{Topic: "wills", Payload: []byte("gone"), QoS: 1})
+	writer.put("a/1", "waits", 1, false).put("jobs", "job", 1, false)
+	writer.put("r/1", "first", 1, true).put("r/1", "kept", 1, true).put("r/2", "old", 1, true)
+	writer.put("b", "received", 2, false).put("b", "sent", 2, false)
+	received, sent := reader.next("received"), reader.next("sent")
+	reader.ask(&packet.Packet{Type: packet.PubRec, ID: received.ID}, packet.PubRel)
+	holder := connect("holder")
+	holder.ask(&packet.Packet{Type: packet.Publish, ID: 99, QoS: 2, Topic: "a/2", Payload: []byte("held")}, packet.PubRec)
+	return sent.ID
+}
+
+func devicesGoOn(t *testing.T, at string, sentAs uint16) {
+	resume := func(id string) *gadget { return gadgetAt(t, at, id, packet.V5, nil).resumed() }
+	away := resume("away")
+	if id := away.gets("waits").Properties.Number(packet.SubscriptionID, 0); id != 7 {
+		t.Errorf("the subscription has the identifier %d", id)
+	}
+	holder := resume("holder").ask(&packet.Packet{Type: packet.PubRel, ID: 99}, packet.PubComp)
+	away.gets("held")
+	away.put("a/3", "own", 1, false)
+	holder.put("a/3", "last", 1, false).put("jobs", "new job", 1, false)
+	away.gets("last")
+	resume("member").gets("job", "new job")
+
+	reader := resume("reader")
+	released, err := reader.Answer(reader.patience(), packet.PubRel)
+	reader.did(err).did(reader.Send(&packet.Packet{Type: packet.PubComp, ID: released.ID}))
+	if m := reader.gets("sent"); m.ID != sentAs || !m.Dup {
+		t.Errorf("the delivery with the identifier %d goes on as %+v", sentAs, m)
+	}
+	resume("mourner").gets("gone")
+}
+
+// A backup of three nodes comes back in one node that has the name of the first, and newer retained messages.
+func TestMQTTInBackups(t *testing.T) {
+	t.Parallel()
+	p := &backupPage{t: t, root: t.TempDir()}
+	c, at := startWithMQTT(t, 3)
+	sentAs := leaveDevicesHalfway(t, at)
+	cleanGadget(t, at, "listener").on(packet.Filter{Text: "x"})
+	cluster.Eventually(t, hang, "the node has its queue for QoS 0", func() bool {
+		return strings.Contains(c.Ctl(1, "list_bindings"), "amq.mqtt.qos0.")
+	})
+	file := filepath.Join(p.root, "definitions.json")
+	c.Ctl(1, "export_definitions", file)
+	if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "amq.mqtt.") {
+		t.Errorf("the definitions: %v:\n%s", err, text)
+	}
+	p.says(p.shell(c, "warren backup create -n rabbit@host1 /backup/live", 0), "is complete")
+	for node := range 3 {
+		awaitDigests(t, c, node+1)
+	}
+	for node := range 3 {
+		c.Kill(node + 1)
+	}
+	p.shell(c, "warren backup create /backup/cold --from-data "+c.DataDir(1)+" "+c.DataDir(2)+" "+c.DataDir(3), 0)
+	p.shell(c, "warren backup rehearse /backup/live", 0)
+
+	fresh, at := startWithMQTT(t, 1)
+	gadgetAt(t, at, "early", packet.V311, nil).put("r/2", "newer", 1, true).leave()
+	p.says(p.shell(fresh, "warren backup restore -n rabbit@new1 /backup/live", 69), "amq.mqtt.retained", "--if-not-empty")
+	out := p.shell(fresh, "warren backup restore -n rabbit@new1 /backup/live --if-not-empty append", 0)
+	p.says(out, "keeps what it has for a topic")
+	if slices.ContainsFunc([]string{"amq.mqtt.qos0", "no binding"}, func(s string) bool { return strings.Contains(out, s) }) {
+		t.Errorf("the restore says:\n%s", out)
+	}
+	t.Log(out)
+	gadgetAt(t, at, "late", packet.V5, nil).on(packet.Filter{Text: "r/+", QoS: 1}).gets("kept", "newer")
+
+	cold, coldAt := startWithMQTT(t, 1)
+	cold.Ctl(1, "import_definitions", file)
+	t.Log(p.shell(cold, "warren backup restore -n rabbit@new1 /backup/cold", 0))
+	gadgetAt(t, coldAt, "late", packet.V5, nil).on(packet.Filter{Text: "r/+", QoS: 1}).gets("kept", "old")
+	devicesGoOn(t, at, sentAs)
+	devicesGoOn(t, coldAt, sentAs)
+}

@@ -19,7 +19,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
 	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-mqtt bench-parts console-test \
-	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-amqp091 compare-prometheus compare-management
+	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-mqtt compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
 
@@ -176,7 +176,7 @@ clean: ## remove what was built, and the data of local clusters
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
 # ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp adopt)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp mqtt adopt)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -184,6 +184,9 @@ compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink tho
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration
+
+compare-mqtt: build ## adopt the sessions of devices from RabbitMQ, and give them back
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTAdoption ./integration
 
 compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration

@@ -136,7 +136,7 @@ func TestDevicesAreSeen(t *testing.T) {
 
 	columns := []string{"--silent", "client_id", "protocol", "clean_sess", "messages_dropped"}
 	for command, want := range map[string]string{
-		"list_mqtt_connections": "office\t{'MQTT',{3,1,1}}\ttrue\t0\n", "list_web_mqtt_connections": "tab\t{'Web MQTT',{5,0}}\ttrue\t0\n",
+		"list_mqtt_connections": "office\t{'MQTT', {3,1,1}}\ttrue\t0\n", "list_web_mqtt_connections": "tab\t{'Web MQTT', {5,0}}\ttrue\t0\n",
 	} {
 		if got := f.Ctl(2, append([]string{command}, columns...)...); got != want {
 			t.Errorf("%s prints %q, want %q", command, got, want)

@@ -80,10 +80,7 @@ func TestMQTTInBackups(t *testing.T) {
 	}
 	p.says(p.shell(c, "warren backup create -n rabbit@host1 /backup/live", 0), "is complete")
 	for node := range 3 {
-		awaitDigests(t, c, node+1)
-	}
-	for node := range 3 {
-		c.Kill(node + 1)
+		c.StopNode(3 - node)
 	}
 	p.shell(c, "warren backup create /backup/cold --from-data "+c.DataDir(1)+" "+c.DataDir(2)+" "+c.DataDir(3), 0)
 	p.shell(c, "warren backup rehearse /backup/live", 0)
@@ -96,12 +93,11 @@ func TestMQTTInBackups(t *testing.T) {
 	if slices.ContainsFunc([]string{"amq.mqtt.qos0", "no binding"}, func(s string) bool { return strings.Contains(out, s) }) {
 		t.Errorf("the restore says:\n%s", out)
 	}
-	t.Log(out)
 	gadgetAt(t, at, "late", packet.V5, nil).on(packet.Filter{Text: "r/+", QoS: 1}).gets("kept", "newer")
 
 	cold, coldAt := startWithMQTT(t, 1)
 	cold.Ctl(1, "import_definitions", file)
-	t.Log(p.shell(cold, "warren backup restore -n rabbit@new1 /backup/cold", 0))
+	p.shell(cold, "warren backup restore -n rabbit@new1 /backup/cold", 0)
 	gadgetAt(t, coldAt, "late", packet.V5, nil).on(packet.Filter{Text: "r/+", QoS: 1}).gets("kept", "old")
 	devicesGoOn(t, at, sentAs)
 	devicesGoOn(t, coldAt, sentAs)

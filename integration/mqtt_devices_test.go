@@ -91,19 +91,27 @@ func (g *gadget) resumed() *gadget {
 	return g
 }
 
-// next waits for a message, and does not acknowledge it.
-func (g *gadget) next(body string) *packet.Packet {
+// take waits for a message, and does not acknowledge it.
+func (g *gadget) take() (m *packet.Packet) {
 	g.t.Helper()
 	select {
-	case m := <-g.Messages:
-		if m == nil || string(m.Payload) != body {
-			g.t.Fatalf("got %.200v, want %.20q", m, body)
-		}
-		return m
+	case m = <-g.Messages:
 	case <-time.After(hang):
-		g.t.Fatalf("%.20q does not come", body)
-		return nil
 	}
+	if m == nil {
+		g.t.Fatal("no message comes")
+	}
+	return m
+}
+
+// next takes a message that must have a body.
+func (g *gadget) next(body string) *packet.Packet {
+	g.t.Helper()
+	m := g.take()
+	if string(m.Payload) != body {
+		g.t.Fatalf("got %q from %s, want %q", m.Payload, m.Topic, body)
+	}
+	return m
 }
 
 // gets acknowledges messages in their order, and returns the last.

@@ -101,7 +101,7 @@ web_stomp.allow_origins.1 = https://*.example.com`, taken.Addr(), secure, server
 	}
 
 	hasAll(t, c.Ctl(1, "list_stomp_connections", "auth_login", "auth_mechanism", "peer_host", "protocol", "ssl"),
-		"app\tssl\t127.0.0.1\t{STOMP, 1.2}\ttrue", "app\tconfig\t192.0.2.7\t{Web STOMP, 1.2}\ttrue")
+		"app\tssl\t127.0.0.1\t{'STOMP', 1.2}\ttrue", "app\tconfig\t192.0.2.7\t{'Web STOMP', 1.2}\ttrue")
 	answer, err := http.Get(c.MetricsAddress(1) + "/metrics")
 	if err != nil {
 		t.Fatal(err)

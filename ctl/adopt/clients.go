@@ -40,10 +40,16 @@ func (c client) speaks(names ...string) bool {
 type overview struct {
 	NoStatistics bool                    `json:"disable_stats"`
 	Types        []struct{ Name string } `json:"exchange_types"`
+	Listeners    []listener              `json:"listeners"`
+}
+
+type listener struct {
+	Protocol string
+	Port     any
 }
 
 func (o old) overview(ctx context.Context) (v overview, err error) {
-	err = o.get(ctx, "overview?columns=disable_stats,exchange_types", &v)
+	err = o.get(ctx, "overview?columns=disable_stats,exchange_types,listeners", &v)
 	return v, err
 }
 

@@ -29,7 +29,7 @@ func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
 
 func (h here) queues(ctx context.Context, figures bool) (all []queue, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: figures}, func(q info.Queue) error {
-		if state.IsHistoryQueue(q.Name) { // it has only copies
+		if state.IsHistoryQueue(q.Name) || state.IsTable(q.Name) { // one has only copies, and no consumer gets the rows of the other
 			return nil
 		}
 		one := queue{

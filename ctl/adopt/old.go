@@ -34,10 +34,11 @@ const (
 
 // old is a virtual host of the old cluster, through AMQP and the management plugin's HTTP API.
 type old struct {
-	vhost  string
-	record parameter.Adoption
-	dialer bridge.Dialer
-	last   *answered
+	vhost    string
+	record   parameter.Adoption
+	dialer   bridge.Dialer
+	last     *answered
+	searches *searches
 	// outgoing returns the kinds of Warren's own connections by their local addresses.
 	outgoing func(context.Context) map[string]string
 	// takesLinks: a switch clears the cluster's shovels and upstreams.
@@ -182,7 +183,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	path := "queues/" + url.PathEscape(o.vhost)
 	if !figures {
 		err = o.get(ctx, path+"?disable_stats=true&"+columns, &all)
-		return all, err
+		return except(all, queue.passesThrough), err
 	}
 	// The totals are up to date, and are there without statistics, too. Only the statistics have bytes.
 	var totals []struct {
@@ -228,7 +229,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	if err == nil {
 		o.countStreams(outer, all)
 	}
-	return all, err
+	return except(all, queue.passesThrough), err
 }
 
 // countStreams asks by AMQP about the streams that seem empty: the cluster may keep no statistics.
@@ -268,9 +269,16 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 	g.Go(func() error {
 		return o.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &t.Exchanges)
 	})
-	g.Go(func() error { return o.get(ctx, "bindings/"+url.PathEscape(o.vhost), &t.Bindings) })
+	g.Go(func() error {
+		if err := o.get(ctx, "bindings/"+url.PathEscape(o.vhost), &t.Bindings); err != nil {
+			return err
+		}
+		return o.searches.translate(ctx, t.Bindings)
+	})
 	err = g.Wait()
-	return t.moving(), err
+	t = t.moving()
+	t.ofOld = true
+	return t, err
 }
 
 func (o old) declare(ctx context.Context, t topology) error {

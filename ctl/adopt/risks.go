@@ -46,6 +46,8 @@ type estate struct {
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
+	// mqttPorts are the old cluster's listeners for MQTT, in step 1.
+	mqttPorts []string
 	// there are its queues as the other cluster will have them.
 	there []queue
 	back  bool
@@ -127,7 +129,8 @@ func (e estate) findings() (all []finding) {
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
 		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
 	add("", e.fateOfSTOMPClients(), e.speaking("STOMP"))
-	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("MQTT", "AMQP 1", "stream"))
+	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("AMQP 1", "stream"))
+	e.deviceFindings(add)
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all

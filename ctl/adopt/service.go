@@ -34,7 +34,8 @@ type Service struct {
 	// Import checks definitions and, unless something is refused, has them executed with more commands as one change.
 	Import func(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error)
 
-	last answered
+	last     answered
+	searches searches
 }
 
 // record is one version of a virtual host's adoption.
@@ -91,7 +92,10 @@ func (s *Service) enabled(flag string) (is bool) {
 }
 
 func (s *Service) old(r record) old {
-	return old{vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, outgoing: s.outgoing, takesLinks: !r.Here && s.upToDate()}
+	return old{
+		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, searches: &s.searches, outgoing: s.outgoing,
+		takesLinks: !r.Here && s.upToDate(),
+	}
 }
 
 func (s *Service) here(r record) here { return here{s, r.vhost, r.Skip} }

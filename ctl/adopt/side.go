@@ -88,7 +88,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	if err := g.Wait(); err != nil {
 		return want, err
 	}
-	want = want.within(types)
+	want = want.within(types).fitting(have)
 	want.there = have.Queues
 	if stale := have.stale(want); len(stale) > 0 {
 		if err = other.unbind(ctx, stale); err == nil {

@@ -141,6 +141,8 @@ func long(all []queue) []string {
 type binding struct {
 	info.Binding
 	Key string `json:"properties_key,omitempty"`
+	// optionsLost: it is a subscription of MQTT 5 whose options could not be read.
+	optionsLost bool
 }
 
 // identity is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their numbers.
@@ -161,6 +163,8 @@ type topology struct {
 	hasExchangePolicy bool
 	// there are the queues that the other cluster had when it was aligned.
 	there []queue
+	// ofOld: it is the old cluster's.
+	ofOld bool
 }
 
 type object struct{ kind, name string }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -83,7 +84,13 @@ func Text(v any) string {
 	case List:
 		return "[" + joined(v, ", ") + "]"
 	case Tuple:
-		return "{" + joined(v, ", ") + "}"
+		quoted := slices.Clone(v)
+		for i, e := range v {
+			if name, ok := e.(Atom); ok {
+				quoted[i] = atomTerm(string(name)).leaf
+			}
+		}
+		return "{" + joined(quoted, ", ") + "}"
 	case Map:
 		parts := make([]string, len(v))
 		for i, p := range v {

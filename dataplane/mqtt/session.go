@@ -53,6 +53,9 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	if err := c.maySeize(clean); err != nil { // again: now this node knows all queues
 		return false, err
 	}
+	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
+		return false, err
+	}
 	memory, err := c.device.Recall(c.ctx, clean)
 	if err != nil {
 		return false, err

@@ -32,8 +32,10 @@ const (
 	ReceiveMaximum      PropertyID = 0x21
 	TopicAliasMaximum   PropertyID = 0x22
 	TopicAlias          PropertyID = 0x23
+	MaximumQoS          PropertyID = 0x24
 	UserProperty        PropertyID = 0x26
 	MaximumPacketSize   PropertyID = 0x27
+	SharedAvailable     PropertyID = 0x2A
 )
 
 // Property has a Number or a Text. A UserProperty has its name as Text, and a Value.
@@ -111,6 +113,8 @@ var rules = [...]rule{
 	ReceiveMaximum:      {twoBytes, in(Connect, ConnAck), 1, math.MaxUint16},
 	TopicAliasMaximum:   {twoBytes, in(Connect, ConnAck), 0, math.MaxUint16},
 	TopicAlias:          {twoBytes, in(Publish), 0, math.MaxUint16},
+	MaximumQoS:          {oneByte, in(ConnAck), 0, 1},
+	SharedAvailable:     {oneByte, in(ConnAck), 0, 1},
 	UserProperty:        {form: pair, in: math.MaxUint32},
 	MaximumPacketSize:   {fourBytes, in(Connect, ConnAck), 1, math.MaxUint32},
 }

@@ -1,0 +1,179 @@
+package adopt
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/info"
+	"warren/dataplane/mqtt"
+	"warren/metadata/state"
+)
+
+// A session of MQTT is queues and bindings in both clusters, and moves as those do. Only the options of a subscription have
+// another form (adoption.md, MQTT).
+
+const (
+	// bindingKey is the argument by which a subscription of MQTT 5 is known in RabbitMQ.
+	bindingKey = "x-binding-key"
+	// largestID is the largest subscription identifier that is looked for. Each further one costs time, and makes a wrong match likelier.
+	largestID = 10_000
+	// mostRemembered bounds the results of searches that a node keeps.
+	mostRemembered = 1 << 18
+)
+
+// passesThrough reports whether a queue stands for a connected subscriber with QoS 0. It holds nothing, and RabbitMQ does not always
+// list it as exclusive.
+func (q queue) passesThrough() bool {
+	return q.Type == "MQTT QoS 0" || q.Type == "rabbit_mqtt_qos0_queue"
+}
+
+func (b binding) subscribes() bool {
+	return b.DestinationKind == string(state.KindQueue) && state.IsSessionQueue(b.Destination)
+}
+
+// options are those of a subscription that outlast its SUBSCRIBE, but for the QoS, which is its queue's.
+type options struct {
+	noLocal, retainAsPublished bool
+	id                         uint32
+	known                      bool
+}
+
+// optionsIn finds the options of a subscription in the key by which the HTTP API names its binding. The API leaves them out of the
+// arguments, since they are an Erlang record. But the key ends with a hash of all arguments, and there are few options to try.
+func optionsIn(b binding, qos uint32) options {
+	digest, err := base64.RawURLEncoding.DecodeString(b.Key[strings.LastIndexByte(b.Key, '~')+1:])
+	if err != nil || len(digest) != 4 {
+		return options{}
+	}
+	want := termHash(binary.BigEndian.Uint32(digest))
+	var starts []termHash
+	var flags []options
+	for _, o := range []options{{}, {noLocal: true}, {retainAsPublished: true}, {noLocal: true, retainAsPublished: true}} {
+		h := termHash(0).tuple(6).atom("mqtt_subscription_opts").number(qos)
+		h = h.atom(strconv.FormatBool(o.noLocal)).atom(strconv.FormatBool(o.retainAsPublished))
+		for retainHandling := range uint32(3) {
+			starts, flags = append(starts, h.number(retainHandling)), append(flags, o)
+		}
+	}
+	for id := range uint32(largestID + 1) {
+		for i, start := range starts {
+			h := start.number(id)
+			if id == 0 {
+				h = start.atom("undefined")
+			}
+			if h.tuple(3).binary(bindingKey).atom("longstr").binary(b.RoutingKey).end() == want {
+				return options{flags[i].noLocal, flags[i].retainAsPublished, id, true}
+			}
+		}
+	}
+	return options{}
+}
+
+// searches remembers what optionsIn has found, so that clients do not wait for it during a cut.
+type searches struct {
+	mu    sync.Mutex
+	found map[search]options
+}
+
+type search struct {
+	key string
+	qos uint32
+}
+
+func (s *searches) optionsOf(b binding) options {
+	asked := search{key: b.Key}
+	if strings.HasSuffix(b.Destination, "qos1") {
+		asked.qos = 1
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o, done := s.found[asked]
+	if done {
+		return o
+	}
+	o = optionsIn(b, asked.qos)
+	if s.found == nil || len(s.found) >= mostRemembered {
+		s.found = map[search]options{}
+	}
+	if o.id > 0 || !o.known { // the others are found at once
+		s.found[asked] = o
+	}
+	return o
+}
+
+// translate gives RabbitMQ's subscriptions of MQTT 5 the arguments that they have in Warren.
+func (s *searches) translate(ctx context.Context, all []binding) error {
+	for i, b := range all {
+		if !b.subscribes() || len(b.Arguments) != 1 || b.Arguments[0].Name != bindingKey {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		o := s.optionsOf(b)
+		encoded, err := amqp.AppendTable(nil, mqtt.OptionArguments(o.noLocal, o.retainAsPublished, o.id))
+		if err != nil {
+			return fmt.Errorf("encode the options of a subscription of '%s': %w", b.Destination, err)
+		}
+		all[i].Arguments, all[i].optionsLost = amqp.DescribeTable(encoded), !o.known
+	}
+	return nil
+}
+
+// fitting is t with subscriptions that the other cluster can take. RabbitMQ fails to resume a session that has a binding with
+// arguments, but without its own record. So a subscription that it does not have as it is goes there without options.
+func (t topology) fitting(other topology) topology {
+	if !other.ofOld {
+		return t
+	}
+	has, all := other.objects(), t.Bindings
+	t.Bindings = nil
+	for _, b := range all {
+		switch {
+		case !b.subscribes() || has[object{"binding", identity(b.Binding)}]:
+		case slices.ContainsFunc(b.Arguments, func(a info.Argument) bool { return mqtt.MarksGroup(a.Name) }):
+			continue
+		default:
+			b.Arguments = except(b.Arguments, func(a info.Argument) bool { return mqtt.IsOwnArgument(a.Name) })
+		}
+		t.Bindings = append(t.Bindings, b)
+	}
+	return t
+}
+
+// mqttPorts names the old cluster's listeners for MQTT. They are the only sign of retained messages.
+func (v overview) mqttPorts() []string {
+	return pick(v.Listeners, func(l listener) (string, bool) {
+		return fmt.Sprintf("%s at port %v", l.Protocol, l.Port), strings.Contains(l.Protocol, "mqtt")
+	})
+}
+
+// deviceFindings are those about MQTT.
+func (e estate) deviceFindings(add func(risk, text string, about []string)) {
+	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
+	clients := e.speaking("MQTT")
+	if e.back {
+		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
+		add("", "MQTT sessions go back without retained messages, wills, QoS 2, shared subscriptions, and the options of subscriptions "+
+			"that were made in Warren", sessions)
+		return
+	}
+	add("", "MQTT clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find their "+
+		"persistent sessions at Warren's MQTT port afterwards. The wills of their connections do not move", clients)
+	add("", "retained messages of MQTT do not move; publish them again after the switch",
+		slices.Concat(e.mqttPorts, pick(sessions, func(name string) (string, bool) { return name, len(e.mqttPorts) == 0 })))
+	add("", "MQTT sessions move with their subscriptions and messages, and their expiry begins again. Without a policy, each gets its "+
+		"second copy when its client connects", sessions)
+	add("", "wills that wait for their delay move, and it begins again; they lose their retain flag",
+		names(e.queues, func(q queue) bool { return strings.HasPrefix(q.Name, mqtt.WillPrefix) && q.mayHold() }))
+	add("", fmt.Sprintf("subscriptions lose their options and identifiers, which cannot be read if the identifier is above %d; have the "+
+		"clients subscribe again", largestID),
+		pick(e.topology.Bindings, func(b binding) (string, bool) { return b.RoutingKey + " of " + b.Destination, b.optionsLost }))
+}

@@ -124,8 +124,8 @@ func keepMirrorsUnderOverload(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// definitionsOf writes a file with queues and bindings, each in JSON.
-func definitionsOf(t *testing.T, queues, bindings []string) (file string) {
+// definitionsFile writes a file with queues and bindings, each in JSON.
+func definitionsFile(t *testing.T, queues, bindings []string) (file string) {
 	file = filepath.Join(t.TempDir(), "queues.json")
 	text := fmt.Sprintf(`{"queues":[%s],"bindings":[%s]}`, strings.Join(queues, ","), strings.Join(bindings, ","))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -142,7 +142,7 @@ func importBoundQueues(t *testing.T, c *cluster.Cluster, from, to int) {
 		bindings = append(bindings, fmt.Sprintf(
 			`{"source":"amq.topic","vhost":"/","destination":"q%d","destination_type":"queue","routing_key":"device.q%[1]d"}`, i))
 	}
-	c.Ctl(1, "import_definitions", definitionsOf(t, queues, bindings))
+	c.Ctl(1, "import_definitions", definitionsFile(t, queues, bindings))
 }
 
 // TestVeryManyQueues takes QUEUES= mirrored queues through an import, a rest, a node's death and return, and a restart of all nodes.
@@ -154,7 +154,7 @@ func TestVeryManyQueues(t *testing.T) {
 	for i := 1; i < queues; i++ {
 		all = append(all, fmt.Sprintf(`{"name":"q%05d","vhost":"/","durable":true,"arguments":{"x-queue-master-locator":"min-masters"}}`, i))
 	}
-	file := definitionsOf(t, all, nil)
+	file := definitionsFile(t, all, nil)
 	untilMirrored := func(what string, do func()) {
 		began := time.Now()
 		do()

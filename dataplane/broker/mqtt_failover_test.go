@@ -152,6 +152,24 @@ func TestMQTTWillsOfANodeThatGoes(t *testing.T) {
 	})
 }
 
+func TestMQTTWillEndsWithItsRightDuringItsDelay(t *testing.T) {
+	withMQTT(t, 2, "", func(t *testing.T, n []*member) {
+		watcher := n[1].device(hello{}).on("will", 1)
+		for _, user := range []string{"kept", "deleted", "forbidden"} {
+			n[0].do(&state.PutUser{User: state.User{Name: user, PasswordHash: state.HashPassword([4]byte{}, user)}},
+				&state.SetPermission{Permission: state.Permission{User: user, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
+			h := lasting(user)
+			h.user, h.password, h.will = user, user, note("will", user, 1)
+			h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: 5}}
+			n[0].device(h).Close()
+		}
+		time.Sleep(2 * time.Second)
+		n[0].do(&state.DeleteUser{Name: "deleted"}, &state.ClearPermission{User: "forbidden", Vhost: "/"})
+		time.Sleep(time.Minute)
+		watcher.gets("kept")
+	})
+}
+
 func TestMQTTOutlastsARestartOfAll(t *testing.T) {
 	for name, ends := range map[string]func(...*member){"stop": stopAll, "crash": crashAll} {
 		t.Run(name, func(t *testing.T) {

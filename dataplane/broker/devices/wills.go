@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/fnv"
 	"strings"
 	"time"
 
@@ -116,7 +117,7 @@ const (
 func (s *Service) Run() {
 	tick := time.NewTicker(sweepLook)
 	defer tick.Stop()
-	var swept map[uint64]string // by table: under which nodes and which master
+	var swept map[uint64]string // by table: under which nodes, master and rights
 	for looks := 1; ; looks++ {
 		select {
 		case <-tick.C:
@@ -144,11 +145,13 @@ func (s *Service) retry() {
 func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	var own []*state.Queue
 	var up []protocol.NodeID
+	permitted := map[uint64]uint64{}
 	s.cfg.Node.View(func(st *state.State) {
 		for _, v := range st.Vhosts() {
 			q, exists := st.Queue(v.Name, state.SessionTable)
 			if exists && q.Status == state.QueueRunning && q.Master == s.cfg.Self.Name {
 				own = append(own, q)
+				permitted[q.ID] = rightsDigest(st, v.Name)
 			}
 		}
 		for _, n := range st.Nodes() {
@@ -159,7 +162,7 @@ func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	})
 	now := map[uint64]string{}
 	for _, q := range own {
-		situation := fmt.Sprint(q.Epoch, up)
+		situation := fmt.Sprint(q.Epoch, up, permitted[q.ID])
 		if swept[q.ID] == situation || s.sweep(q.Vhost) {
 			now[q.ID] = situation
 		}
@@ -167,12 +170,25 @@ func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	return now
 }
 
-// sweep sets the time of the wills whose nodes have gone. It reports whether it has seen all.
+// rightsDigest changes with what users may publish in a virtual host. A deleted user's permissions go with the user.
+func rightsDigest(st *state.State, vhost string) uint64 {
+	sum := fnv.New64a()
+	for _, p := range st.Permissions(vhost) {
+		fmt.Fprintln(sum, p.User, p.Write)
+		for _, t := range st.UserTopics(vhost, p.User) {
+			fmt.Fprintln(sum, t.Exchange, t.Write)
+		}
+	}
+	return sum.Sum64()
+}
+
+// sweep sets the time of the wills whose nodes have gone, and drops those that wait for their time and are no longer
+// permitted. It reports whether it has seen all.
 func (s *Service) sweep(vhost string) bool {
 	var orphans []queuehost.Row
 	wills := queuehost.LookupRequest{Part: willPart}
 	_, err := s.walk(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
-		if !r.Releasing && s.orphaned(r.Key) {
+		if r.Releasing || s.orphaned(r.Key) {
 			orphans = append(orphans, *r)
 		}
 		return nil
@@ -181,7 +197,7 @@ func (s *Service) sweep(vhost string) bool {
 		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
 	}
 	for i := 0; i < len(orphans) && err == nil; i++ {
-		if key := orphans[i].Key; s.orphaned(key) {
+		if key := orphans[i].Key; orphans[i].Releasing || s.orphaned(key) {
 			err = s.execute(vhost, key)
 		}
 	}
@@ -212,6 +228,8 @@ func (s *Service) execute(vhost, key string) error {
 	if refusal := s.mayPublish(vhost, door.User{Name: t.User, ClientID: clientID}, &page.Rows[0]); refusal != nil {
 		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
 		c = tables.Change{Kind: queue.Delete}
+	} else if page.Rows[0].Releasing {
+		return nil
 	}
 	c.Key = key
 	s.change(vhost, c, s.insist(vhost, c))

@@ -1,4 +1,4 @@
-//go:build ci || soak
+//go:build ci
 
 package integration
 

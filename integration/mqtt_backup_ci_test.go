@@ -18,7 +18,7 @@ func startWithMQTT(t *testing.T, nodes int) (*cluster.Cluster, string) {
 	var addresses []string
 	c := cluster.StartEachConfigured(t, nodes, func(int) string {
 		addresses = append(addresses, loopback(freePort(t)))
-		return "warren.mqtt_will_grace = 1000\nmqtt.listeners.tcp.1 = " + addresses[len(addresses)-1]
+		return "warren.mqtt_will_grace = 1s\nmqtt.listeners.tcp.1 = " + addresses[len(addresses)-1]
 	})
 	return c, addresses[0]
 }

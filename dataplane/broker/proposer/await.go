@@ -40,12 +40,15 @@ func (p *Proposer) await(ctx context.Context, index uint64) {
 // behind are the nodes that can be reached, and are not known to have applied an entry.
 func (p *Proposer) behind(index uint64) (nodes []string) {
 	for _, node := range p.othersUp() {
-		known := max(p.progressOf(node).applied.Load(), p.cfg.Nodes.PeerApplied(node))
-		if known < index && p.cfg.Nodes.Reachable(node) {
+		if p.appliedBy(node) < index && p.cfg.Nodes.Reachable(node) {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
+}
+
+func (p *Proposer) appliedBy(node string) uint64 {
+	return max(p.progressOf(node).applied.Load(), p.cfg.Nodes.PeerApplied(node))
 }
 
 func (p *Proposer) progressOf(node string) *progress {

@@ -42,6 +42,8 @@ type Metadata interface {
 type Nodes interface {
 	PeerApplied(node string) uint64
 	Reachable(node string) bool
+	// MayServeAlone: the node has answered so lately that it need not have paused, even if it is cut off from all others.
+	MayServeAlone(node string) bool
 }
 
 // Links are the links to the other nodes; see link.Transport.
@@ -135,6 +137,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	case revokes:
 		p.warnOfOlderNodes()
 		err = p.awaitRevocation(ctx, r.Index)
+	case state.AddsRoutes(cmd):
+		p.awaitRoute(ctx, r.Index, true)
 	default:
 		p.await(ctx, r.Index)
 	}
@@ -152,7 +156,7 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	}
 	if p.View(look); answered {
 		r.Index = p.cfg.Metadata.Applied()
-		p.await(ctx, r.Index) // the first declaration may still be on its way to other nodes
+		p.awaitRoute(ctx, r.Index, false) // the first declaration may still be on its way to other nodes
 	}
 	return r, answered, nil
 }
@@ -206,6 +210,6 @@ func (p *Proposer) ProposeAll(ctx context.Context, cmds []state.Command) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	p.await(ctx, last)
+	p.awaitRoute(ctx, last, true)
 	return nil
 }

@@ -40,10 +40,7 @@ func (c *topology) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) 
 		if err := c.access.enter(); err != nil {
 			return err
 		}
-		if _, exists := c.service.cfg.Routes.Exchange(c.vhost, d.Name); !exists {
-			return amqp.Errorf(amqp.NotFound, "no exchange '%s' in vhost '%s'", d.Name, c.vhost)
-		}
-		return nil
+		return c.find(ctx, d.Name, state.KindExchange)
 	}
 	if err := c.access.exchange("configure", d.Name); err != nil {
 		return err
@@ -131,6 +128,17 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	return refusal(err)
 }
 
+// find answers a passive declaration. What this node lacks may have been declared through another one.
+func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
+	if c.missingDestination(name, kind) == nil {
+		return nil
+	}
+	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+		return refusalOr(ctx, err)
+	}
+	return c.missingDestination(name, kind)
+}
+
 func (c *topology) missingDestination(name string, kind state.Kind) error {
 	if kind == state.KindQueue {
 		_, err := c.sess.queue(name)
@@ -181,6 +189,9 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 	}
 	if d.Passive {
 		if err := c.access.enter(); err != nil {
+			return amqp.QueueInfo{}, err
+		}
+		if err := c.find(ctx, d.Name, state.KindQueue); err != nil {
 			return amqp.QueueInfo{}, err
 		}
 	} else if err := c.createQueue(ctx, d); err != nil {

@@ -1,6 +1,7 @@
 package door
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -120,10 +121,17 @@ func CodeName(code uint16) string {
 	return "INTERNAL_ERROR"
 }
 
-// AsError finds the AMQP exception in err; any other error becomes 541, and internal is then true.
+// ErrNotUp says that the node takes no part in its cluster at present.
+var ErrNotUp = errors.New("the node is not up in its cluster at present")
+
+// AsError finds the AMQP exception in err. A call that has ended because its node no longer serves gets 320, like the
+// node's other clients, so that the client tries another node. Any other error becomes 541, and internal is then true.
 func AsError(err error) (e *Error, internal bool) {
 	if errors.As(err, &e) {
 		return e, false
+	}
+	if errors.Is(err, ErrNotUp) || errors.Is(err, context.Canceled) {
+		return Errorf(ConnectionForced, "the node has stopped serving; connect again"), false
 	}
 	return &Error{Code: InternalError}, true
 }

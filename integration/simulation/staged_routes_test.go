@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -29,5 +30,24 @@ func TestStagedNewRouteIsKnownToAllThatServe(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// A call that waits for the leader when its node is declared down ends like the node's other connections.
+func TestStagedCallOfANodeThatIsDeclaredDown(t *testing.T) {
+	for ms := time.Duration(2000); ms <= 4000; ms += 100 {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			_, behind, _ := c.roles()
+			ch := behind.channel()
+			time.AfterFunc(ms*time.Millisecond, c.cut(func(from, to string) bool { return from == behind.Machine.Name }))
+			for i, end := 0, time.Now().Add(6*time.Second); time.Now().Before(end); i++ {
+				time.Sleep(50 * time.Millisecond)
+				_, err := ch.QueueDeclare(fmt.Sprint("q", i), true, false, false, false, nil)
+				var e *rabbit.Error
+				if errors.As(err, &e) && e.Code == rabbit.InternalError {
+					t.Fatalf("after a cut of %d ms: %v", ms, e)
+				}
+			}
+		})
 	}
 }

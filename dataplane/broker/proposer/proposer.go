@@ -5,12 +5,12 @@ package proposer
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/metadata/state"
 )
@@ -26,7 +26,7 @@ const (
 )
 
 // ErrNotUp: the node takes no part in its cluster at present.
-var ErrNotUp = errors.New("the node is not up in its cluster at present")
+var ErrNotUp = door.ErrNotUp
 
 // Metadata is this node's part in the metadata; see raftstore.Store.
 type Metadata interface {

@@ -130,7 +130,7 @@ bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmark
 	bin/warren-bench suite --peer "$(BENCH_PEER)"
 
 bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/growth.md
-	bin/warren-bench growth -z 1 --warmup 1 --pictures docs/benchmarks $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
+	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
 	mv bin/growth.md docs/growth.md
 
 bench-full: build ## the same with more measurements

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -13,6 +12,7 @@ import (
 // Curve is a kind of things of which a cluster can have many.
 type Curve struct {
 	Name  string // in the plural
+	Title string // of its section
 	About string // a sentence for the reader of the figures
 	Sizes []int  // ascending
 
@@ -24,14 +24,21 @@ type Curve struct {
 func Curves() []Curve {
 	sizes := []int{10, 100, 1000, 10_000}
 	return []Curve{
-		{"queues", "Durable and mirrored on all nodes. The messages pass one more queue.", sizes, (*scene).addQueues, true},
-		{"connections", "Each has one channel and is idle.", sizes, (*scene).addConnections, false},
-		{"consumers", "All consume from the one queue, with a prefetch of 10.", sizes, (*scene).addConsumers, false},
-		{"bindings", "Patterns of one topic exchange, of which one matches the messages.", sizes, (*scene).addBindings, false},
-		{"vhosts", "Empty; one client imports them as definitions.", sizes, (*scene).addVhosts, false},
-		{"priorities", "Of one queue.", []int{1, 10, 100, 255}, (*scene).addPriorities, false},
-		{"messages", "The depth of one queue, which the measured messages pass.", append(sizes, 100_000, 1_000_000), (*scene).addMessages, false},
-		{"mebibytes", "The size of one more message in another mirrored queue. Small messages are published one at a time meanwhile.",
+		{"queues", "Queues", "The queues are durable and mirrored on all nodes. The measured messages pass one more queue.",
+			sizes, (*scene).addQueues, true},
+		{"connections", "Connections", "Each connection has one channel and is idle.",
+			sizes, (*scene).addConnections, false},
+		{"consumers", "Consumers", "All consumers read the same queue, with a prefetch of 10.",
+			sizes, (*scene).addConsumers, false},
+		{"bindings", "Bindings", "The bindings are patterns of one topic exchange, and one of them matches the messages.",
+			sizes, (*scene).addBindings, false},
+		{"vhosts", "Virtual hosts", "The virtual hosts are empty, and one client imports them as definitions.",
+			sizes, (*scene).addVhosts, false},
+		{"priorities", "Priorities", "One queue has so many priorities, and the messages use all of them.",
+			[]int{1, 10, 100, 255}, (*scene).addPriorities, false},
+		{"messages", "Deep queues", "So many messages wait in the queue that the measured messages pass.",
+			append(sizes, 100_000, 1_000_000), (*scene).addMessages, false},
+		{"mebibytes", "Large messages", "One message of this size goes to another mirrored queue, while small messages are published one at a time.",
 			[]int{1, 10, 30, 100}, (*scene).addLarge, false},
 	}
 }
@@ -51,7 +58,9 @@ func (s *scene) addConnections(ctx context.Context, from, to int) error {
 }
 
 func (s *scene) addConsumers(ctx context.Context, from, to int) error {
-	return s.each(ctx, from, to, func(ch *amqp.Channel, _ int) error { return s.consume(ch, 10, math.MaxInt64) })
+	return s.each(ctx, from, to, func(ch *amqp.Channel, _ int) error {
+		return s.consume(ch, 10, func() bool { return true })
+	})
 }
 
 func (s *scene) addBindings(ctx context.Context, from, to int) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 // Step is what a cluster costs and does when it has Size things of a Curve.
 type Step struct {
 	Curve, Peer string
+	Version     string // of the peer
 	Size        int
 	Seconds     float64 // to make all of them
 	MB          float64 // resident, of the largest node
@@ -52,7 +54,7 @@ func Grow(ctx context.Context, t Target, c Curve, p Params, patience time.Durati
 	}
 	s := &scene{t: t, p: p, queue: queues[0].name, key: queues[0].name}
 	defer s.close()
-	step := Step{Curve: c.Name, Peer: t.Cluster.Name()}
+	step := Step{Curve: c.Name, Peer: t.Cluster.Name(), Version: t.Cluster.Version()}
 	for _, size := range c.Sizes {
 		if err := s.step(ctx, c, &step, size); err != nil {
 			return steps, fmt.Errorf("%s with %d %s: %w", step.Peer, size, c.Name, err)
@@ -148,19 +150,28 @@ func (s *scene) rest(ctx context.Context, step *Step) error {
 	return errors.Join(err, paused)
 }
 
-// pass publishes for Params.Duration and takes as many messages out, so that the queue keeps its length. It returns how many per second.
+// pass publishes through the master's node for Params.Duration, while a consumer on another node takes as many messages out, so that
+// the queue keeps its length. It returns how many per second.
 func (s *scene) pass(ctx context.Context) (float64, error) {
-	ch, err := s.connect(0)
+	ch, err := s.connect(1)
 	if err != nil {
 		return 0, err
 	}
 	defer ch.Close()
-	began, sent := time.Now(), 0
 	s.delivered.Store(0)
-	if err := s.publish(ctx, func(n int) bool { sent = n; return time.Since(began) < s.p.Duration }); err != nil {
+	published := make(chan struct{}, math.MaxInt32) // an empty element takes no room
+	if err := s.consume(ch, s.p.Prefetch, func() bool { _, more := <-published; return more }); err != nil {
 		return 0, err
 	}
-	if err := s.consume(ch, s.p.Window, int64(sent)); err != nil {
+	began, sent := time.Now(), 0
+	err = s.publish(ctx, func(n int) bool {
+		if sent = n; n > 0 {
+			published <- struct{}{}
+		}
+		return time.Since(began) < s.p.Duration
+	})
+	close(published)
+	if err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleLimit)
@@ -203,8 +214,8 @@ func (s *scene) publish(ctx context.Context, more func(sent int) bool) error {
 	return await(0)
 }
 
-// consume starts a consumer that acknowledges until all consumers together have had most messages.
-func (s *scene) consume(ch *amqp.Channel, prefetch int, most int64) error {
+// consume starts a consumer that acknowledges each message for which may says so.
+func (s *scene) consume(ch *amqp.Channel, prefetch int, may func() bool) error {
 	if err := ch.Qos(prefetch, 0, false); err != nil {
 		return fmt.Errorf("set the prefetch: %w", err)
 	}
@@ -214,7 +225,7 @@ func (s *scene) consume(ch *amqp.Channel, prefetch int, most int64) error {
 	}
 	s.consumers.Go(func() {
 		for d := range deliveries {
-			if s.delivered.Load() < most && d.Ack(false) == nil {
+			if may() && d.Ack(false) == nil {
 				s.delivered.Add(1)
 			}
 		}

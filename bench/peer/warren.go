@@ -31,7 +31,7 @@ type warren struct {
 // Warren starts (or, if it runs already, uses) the local cluster in dir, of three nodes with those ports' offset, with that
 // binary.
 func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Cluster, error) {
-	out, err := runTool(ctx, nil, binary, "ctl", "version")
+	out, err := runTool(ctx, nil, binary, "version") // rabbitmqctl would name the announced release of RabbitMQ
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,8 @@ func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Clu
 		return nil, fmt.Errorf("start warren: %w", err)
 	}
 	first := c.Nodes()[0]
-	w := &warren{paused: map[int]bool{}, binary: binary, version: strings.TrimSpace(string(out)), cluster: c}
+	version, _, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
+	w := &warren{paused: map[int]bool{}, binary: binary, version: version, cluster: c}
 	// A registry of its own, so that it stands beside a cluster of the user's whose nodes have the same names.
 	runtime := filepath.Join(dir, "run")
 	if err := os.MkdirAll(runtime, 0o700); err != nil {

@@ -15,44 +15,50 @@ import (
 
 const growthHead = `# Growth
 
-What a cluster costs as it gets more queues, connections, consumers, bindings, vhosts, priorities and messages, and larger ones. Written by
-` + "`%s`" + ` on %s; one run each.
+This page shows what a cluster of three nodes costs as it gets more queues, clients and messages. It was written by
+` + "`%s`" + ` from one run each of %s.
+Hardware: %s.
 
-Each curve has a new cluster, with all nodes and the clients on that one machine. Fifteen clients make the things at the same time. Then the
-nodes rest, and their memory and processor time are read. Then the unmodified Go client publishes persistent messages with confirms to a
-mirrored queue, and afterwards consumes as many; the rate counts both times. RabbitMQ's curves end where the next size would take minutes.
+Each table has a new cluster, with all nodes and the clients on that one machine. Fifteen clients make the things at the same time. Then the
+nodes rest, and their memory and processor time are read. RabbitMQ's rows end where the next size would take minutes.
+
+The throughput is measured as in [Whole clusters](benchmarks-clusters.md), which has the rates themselves: the unmodified Go client publishes
+persistent messages of 1 KiB with confirms to a mirrored queue, while a consumer on another node acknowledges each. The tables give it as a
+percentage of the same broker's throughput in its first row. These runs are short, so a difference of a quarter can be chance.
 `
 
 // figure is a column of a curve's table.
 type figure struct {
 	name  string
-	file  string  // part of its picture's name; empty: it has none
+	file  string  // part of the name of its picture for queues, which shows how it grows; empty: it has none
 	least float64 // where the picture's axis begins
+	rare  bool    // only some curves measure it
 	of    func(measure.Step) float64
 }
 
 var figures = []figure{
-	{"ms to make them", "time", 1, func(s measure.Step) float64 { return 1000 * s.Seconds }},
-	{"MB of the largest node", "memory", 10, func(s measure.Step) float64 { return s.MB }},
-	{"per cent of a processor at rest", "", 0, func(s measure.Step) float64 { return s.IdlePercent }},
-	{"messages per second", "rate", 100, func(s measure.Step) float64 { return s.PerSecond }},
-	{"ms from a node's death to the next confirm", "failover", 1, func(s measure.Step) float64 { return s.FailoverMS }},
-	{"ms that a small message waited at most", "wait", 1, func(s measure.Step) float64 { return s.WaitMS }},
+	{"ms to make them", "time", 1, false, func(s measure.Step) float64 { return 1000 * s.Seconds }},
+	{"MB of the largest node", "", 0, false, func(s measure.Step) float64 { return s.MB }},
+	{"per cent of a processor at rest", "", 0, false, func(s measure.Step) float64 { return s.IdlePercent }},
+	{"throughput, per cent", "", 0, false, func(s measure.Step) float64 { return s.PerSecond }},
+	{"ms from a node's death to the next confirm", "failover", 1, true, func(s measure.Step) float64 { return s.FailoverMS }},
+	{"ms that a small message waited at most", "", 0, true, func(s measure.Step) float64 { return s.WaitMS }},
 }
 
 // Growth writes the page of the curves that have steps. Their pictures go into the directory pictures, which is to stand beside the page;
 // empty: there are none.
 func Growth(w io.Writer, pictures, command, machine string, all []measure.Step) (err error) {
-	page := fmt.Sprintf(growthHead, command, machine)
+	page := fmt.Sprintf(growthHead, command, brokersOf(all), machine)
 	for _, c := range measure.Curves() {
 		steps := slices.DeleteFunc(slices.Clone(all), func(s measure.Step) bool { return s.Curve != c.Name })
 		if len(steps) == 0 {
 			continue
 		}
-		measured := slices.DeleteFunc(slices.Clone(figures), func(f figure) bool { return (f.file == "failover" || f.file == "wait") && f.of(steps[0]) == 0 })
-		page += fmt.Sprintf("\n## %s%s\n\n%s\n\n%s", strings.ToUpper(c.Name[:1]), c.Name[1:], c.About, growthTable(steps, measured))
+		ratesToShares(steps)
+		measured := slices.DeleteFunc(slices.Clone(figures), func(f figure) bool { return f.rare && f.of(steps[0]) == 0 })
+		page += fmt.Sprintf("\n## %s\n\n%s\n\n%s", c.Title, c.About, growthTable(steps, measured))
 		for _, f := range measured {
-			if pictures == "" || f.file == "" {
+			if pictures == "" || f.file == "" || c.Name != "queues" {
 				continue
 			}
 			plot, name := f.plot(steps), fmt.Sprintf("growth-%s-%s.svg", c.Name, f.file)
@@ -62,6 +68,28 @@ func Growth(w io.Writer, pictures, command, machine string, all []measure.Step) 
 	}
 	_, written := io.WriteString(w, page)
 	return errors.Join(err, written)
+}
+
+// brokersOf names the brokers with their versions.
+func brokersOf(steps []measure.Step) string {
+	var names []string
+	for _, s := range steps {
+		if name := s.Peer + " " + s.Version; !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " and ")
+}
+
+// ratesToShares makes each rate a percentage of the broker's first, so that the manual has one figure for messages per second.
+func ratesToShares(steps []measure.Step) {
+	var first float64
+	for i, s := range steps {
+		if i == 0 || s.Peer != steps[i-1].Peer {
+			first = s.PerSecond
+		}
+		steps[i].PerSecond = 100 * s.PerSecond / first
+	}
 }
 
 func growthTable(steps []measure.Step, columns []figure) string {

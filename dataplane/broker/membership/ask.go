@@ -31,6 +31,8 @@ type question struct {
 	Kind string `msgpack:"kind"`
 	Node string `msgpack:"node"`
 	Addr string `msgpack:"addr"`
+	// Current asks the other to catch up with its leader first. Earlier versions do not.
+	Current bool `msgpack:"current,omitempty"`
 }
 
 type answer struct {
@@ -41,6 +43,7 @@ type answer struct {
 	Newest   uint64   `msgpack:"newest"`
 	Shunned  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
 	Error    string   `msgpack:"error"`
+	Behind   bool     `msgpack:"behind,omitempty"` // the other could not catch up
 }
 
 // Dialer connects to other nodes; see link.Transport.

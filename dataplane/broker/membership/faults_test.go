@@ -129,8 +129,8 @@ func TestNamesOnTheWire(t *testing.T) {
 				"standing": 2, "cluster": "c", "members": []string{"m"}, "known": true, "newest": 7, "shunned": true, "error": "no", "later": 1,
 			})
 		}
-		got, err := ask(t.Context(), links{a}, "b:1", question{askEnter, "a", "a:1"})
-		if !reflect.DeepEqual(got, answer{2, "c", []string{"m"}, true, 7, true, "no"}) || err == nil {
+		got, err := ask(t.Context(), links{a}, "b:1", question{Kind: askEnter, Node: "a", Addr: "a:1"})
+		if !reflect.DeepEqual(got, answer{2, "c", []string{"m"}, true, 7, true, "no", false}) || err == nil {
 			t.Errorf("answer %+v, %v", got, err)
 		}
 		if !maps.Equal(asked, map[string]string{"kind": "enter", "node": "a", "addr": "a:1"}) {

@@ -4,6 +4,7 @@ package membership
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -29,6 +30,7 @@ type Metadata interface {
 	Members() ([]raftstore.Member, error)
 	Answer() raftstore.Answer
 	Admit(context.Context, raftstore.Peer) error
+	CatchUp(context.Context) error
 	KnowsMember(ctx context.Context, name string) (bool, error)
 }
 
@@ -96,7 +98,11 @@ func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Ans
 // higher one; the others would take this node for that one.
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
 	// A version that does not know the question leaves it to CheckDisk.
-	if a, err := ask(ctx, m.cfg.Links, via.Addr, question{Kind: askNewest, Node: m.cfg.Self}); err == nil && m.cfg.Data.Identity().Up == 0 {
+	newest := question{Kind: askNewest, Node: m.cfg.Self, Current: true}
+	if a, err := ask(ctx, m.cfg.Links, via.Addr, newest); err == nil && m.cfg.Data.Identity().Up == 0 {
+		if a.Behind { // after a restart of all nodes, it may not have applied this node's last start yet
+			return "", fmt.Errorf("%s reaches no leader yet", via.Name)
+		}
 		if err := m.cfg.Data.Skip(a.Newest); err != nil {
 			return "", err
 		}

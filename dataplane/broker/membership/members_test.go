@@ -59,6 +59,8 @@ func (g group) Admit(_ context.Context, p raftstore.Peer) error {
 	g.n.group = append(g.n.group, raftstore.Member{Peer: p})
 	return nil
 }
+func (group) CatchUp(context.Context) error { return nil }
+
 func (g group) KnowsMember(_ context.Context, name string) (bool, error) {
 	return slices.ContainsFunc(g.n.group, func(m raftstore.Member) bool { return m.Name == name }), nil
 }

@@ -50,6 +50,7 @@ func (m *Members) answer(ctx context.Context, q question) (a answer, err error) 
 	case askLeave:
 		err = m.cfg.Forget(ctx, q.Node)
 	case askNewest:
+		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil
 		a.Newest = m.newestOf(q.Node)
 	default:
 		err = fmt.Errorf("unknown membership request %q", q.Kind)

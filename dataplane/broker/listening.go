@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"warren/dataplane/broker/clienttls"
@@ -47,8 +48,18 @@ func (n *Node) Plugins() (on []string) {
 	return info.WithNeededPlugins(on)
 }
 
-// ClientCertificates is clients.Listeners.InUse.
-func (n *Node) ClientCertificates(plugin string) clienttls.InUse { return n.listeners.InUse(plugin) }
+// ClientFiles is clients.Listeners.Files.
+func (n *Node) ClientFiles(plugin string) *clienttls.Files { return n.listeners.Files(plugin) }
+
+// CheckFiles is Check for the next start of this node. It logs nothing.
+func (n *Node) CheckFiles() error {
+	cfg := n.cfg
+	cfg.Log = slog.New(slog.DiscardHandler)
+	return Check(cfg)
+}
+
+// InternodeAddress is where other nodes reach this one.
+func (n *Node) InternodeAddress() string { return n.cfg.InternodeAddress() }
 
 // LinkCertificates are those that the node shows to other nodes and to tools.
 func (n *Node) LinkCertificates() clienttls.InUse { return clienttls.InUse{Chain: n.linkChain} }

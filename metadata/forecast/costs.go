@@ -21,6 +21,8 @@ func (o Outcome) ClusterCosts() []string {
 			o.Votes.Up, o.Votes.Voters, o.Votes.Needed())}
 	case o.LostLogins != "":
 		return []string{"no node would serve clients who log in through " + o.LostLogins + ", since the others cannot use that service"}
+	case o.LostProtocol != "":
+		return []string{"no node would serve clients of " + o.LostProtocol + ", since the others turn them away"}
 	case o.NoService:
 		return []string{"no node would serve clients"}
 	}

@@ -4,6 +4,7 @@
 package forecast
 
 import (
+	"maps"
 	"slices"
 
 	"warren/metadata/state"
@@ -28,6 +29,8 @@ type Cluster struct {
 	Full []string
 	// NoLogins are, by node, the login services that it cannot use.
 	NoLogins map[string][]string
+	// Protocols says, by node, of each protocol that it offers whether a new client of it would be served.
+	Protocols map[string]map[string]bool
 	// Cuts are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
 	Cuts []Cut
 }
@@ -99,6 +102,8 @@ type Outcome struct {
 	NoService bool
 	// LostLogins names a login service if NoService is only because no node that is left can use it.
 	LostLogins string
+	// LostProtocol names a protocol if NoService is only because the nodes that are left turn its clients away.
+	LostProtocol string
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
 	// Cuts are those that the steps do not end. What the cluster does with one depends on who is elected, so each is a cost.
@@ -140,6 +145,10 @@ func Of(c Cluster, steps ...Step) Outcome {
 	}
 	left := r.serving()
 	r.NoService, r.LostLogins = c.serviceLost(served, left)
+	if !r.NoService {
+		r.LostProtocol = c.protocolLost(served, left)
+		r.NoService = r.LostProtocol != ""
+	}
 	nodes := r.Nodes()
 	for i := range r.Queues {
 		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes)
@@ -162,6 +171,20 @@ func (c Cluster) serviceLost(before, after []string) (lost bool, logins string) 
 		}
 	}
 	return false, ""
+}
+
+// protocolLost names a protocol that was served, and that the nodes which are left offer only to turn its clients away.
+// One that none of them offers was never meant to outlast its node.
+func (c Cluster) protocolLost(before, after []string) string {
+	for _, node := range after {
+		for _, protocol := range slices.Sorted(maps.Keys(c.Protocols[node])) {
+			serves := func(node string) bool { return c.Protocols[node][protocol] && !slices.Contains(c.Full, node) }
+			if slices.ContainsFunc(before, serves) && !slices.ContainsFunc(after, serves) {
+				return protocol
+			}
+		}
+	}
+	return ""
 }
 
 // run is a forecast while it is made.

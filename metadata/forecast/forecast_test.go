@@ -178,3 +178,22 @@ func TestFullNodesTakeNoClientsOver(t *testing.T) {
 		}
 	}
 }
+
+func TestLastNodeThatServesAProtocol(t *testing.T) {
+	serves, refuses := map[string]bool{"mqtt": true}, map[string]bool{"mqtt": false}
+	for name, tc := range map[string]struct {
+		a, b, c map[string]bool
+		lost    string
+	}{
+		"the others refuse":  {serves, refuses, refuses, "mqtt"},
+		"another one serves": {serves, refuses, serves, ""},
+		"all refuse already": {refuses, refuses, refuses, ""},
+		"no other offers it": {serves, nil, nil, ""},
+	} {
+		outlook := newCluster(t).outlook()
+		outlook.Protocols = map[string]map[string]bool{a: tc.a, "b": tc.b, "c": tc.c}
+		if o := forecast.Of(outlook, forecast.Stop(a)); o.LostProtocol != tc.lost || o.NoService != (tc.lost != "") {
+			t.Errorf("%s: %q is lost, and NoService is %t", name, o.LostProtocol, o.NoService)
+		}
+	}
+}

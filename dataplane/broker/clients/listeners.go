@@ -57,7 +57,7 @@ func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Li
 	}
 	for _, p := range cfg.Ports(nil) {
 		if p.Web && p.Secure {
-			files, err := clienttls.Open(cfg.ServingAt(p).Web.TLS, log)
+			files, err := clienttls.OpenGroup(p.Group()+".ssl", cfg.ServingAt(p).Web.TLS, cfg.ClientTLS, log)
 			l.web[p.Plugin()].files = files
 			faults = errors.Join(faults, err)
 		}

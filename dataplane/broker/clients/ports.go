@@ -69,12 +69,13 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	return ln, nil
 }
 
-// InUse is what the listeners of a plugin for WebSockets work with, or those of ssl_options for any other name.
-func (l *Listeners) InUse(plugin string) clienttls.InUse {
+// Files are those of the listeners of a plugin for WebSockets, or those of ssl_options for any other name. They are nil
+// if none of these listeners has TLS.
+func (l *Listeners) Files(plugin string) *clienttls.Files {
 	if web, ok := l.web[plugin]; ok {
-		return web.files.InUse()
+		return web.files
 	}
-	return l.files.InUse()
+	return l.files
 }
 
 // CheckCertificate is door.Config.CheckCertificate.

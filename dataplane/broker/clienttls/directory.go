@@ -111,6 +111,7 @@ func (d *directory[T]) reload() error {
 			}
 		} else if err != nil {
 			d.log.Warn("file left out", "file", name, "error", err)
+			d.faults[name] = fault{err: err}
 		}
 		d.items = append(d.items, items...)
 	}

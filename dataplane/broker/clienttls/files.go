@@ -23,6 +23,7 @@ const lookInterval = time.Second
 // Files are the certificates of the TLS listeners. Its methods may be called from any goroutine.
 type Files struct {
 	options config.ClientTLS
+	keys    keyGroups
 	log     *slog.Logger
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
@@ -51,9 +52,28 @@ func stampOf(name string) stamp {
 	return stamp{s.Mtim, s.Ctim, s.Size, s.Ino}
 }
 
-// Open reads the files that the options name. The error says which of them cannot be used, and why.
+// keyGroups begin the keys that errors name: those of the certificate with its key, and all others.
+type keyGroups struct{ pair, rest string }
+
+// nodeGroup has the keys of the listeners that have no group of their own.
+const nodeGroup = "ssl_options"
+
+// Open reads the files that ssl_options name. The error says which of them cannot be used, and why.
 func Open(o config.ClientTLS, log *slog.Logger) (*Files, error) {
-	f := &Files{options: o, log: log, seen: stamps(o), looked: time.Now()}
+	return open(keyGroups{nodeGroup, nodeGroup}, o, log)
+}
+
+// OpenGroup is Open for a listener with a group of its own, such as management.ssl. It may have inherited its
+// certificate from node, which is what ssl_options say.
+func OpenGroup(group string, o, node config.ClientTLS, log *slog.Logger) (*Files, error) {
+	if o.CertFile == node.CertFile && o.KeyFile == node.KeyFile {
+		return open(keyGroups{nodeGroup, group}, o, log)
+	}
+	return open(keyGroups{group, group}, o, log)
+}
+
+func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) {
+	f := &Files{options: o, keys: keys, log: log, seen: stamps(o), looked: time.Now()}
 	var err error
 	if o.TrustStore != "" {
 		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, dropLast, log); err != nil {
@@ -125,12 +145,9 @@ func stamps(o config.ClientTLS) [3]stamp {
 	return [3]stamp{stampOf(o.CACertFile), stampOf(o.CertFile), stampOf(o.KeyFile)}
 }
 
-// listenerGroup begins the keys that errors about a listener's files name.
-const listenerGroup = "ssl_options"
-
 func (f *Files) load() (*tls.Config, error) {
 	o := f.options
-	own, err := keyPair(listenerGroup, o)
+	own, err := keyPair(f.keys.pair, o)
 	if err != nil {
 		return nil, err
 	}
@@ -141,14 +158,14 @@ func (f *Files) load() (*tls.Config, error) {
 	if !o.VerifyPeer {
 		return c, nil
 	}
-	pool, err := authorities(listenerGroup, o.CACertFile)
+	pool, err := authorities(f.keys.rest, o.CACertFile)
 	switch {
 	case err != nil:
 		return nil, err
 	case f.trusted != nil: // naming authorities would keep clients from offering a certificate that signs itself
 		c.ClientAuth = tls.RequireAnyClientCert
 	case pool == nil:
-		return nil, errors.New("ssl_options.cacertfile is not set")
+		return nil, errors.New(f.keys.rest + ".cacertfile is not set")
 	case o.FailIfNoPeerCert:
 		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, pool
 	default:
@@ -177,7 +194,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 	if listed && f.revoked != nil {
 		f.noteShownIssuers(chains[0])
 	}
-	if err := checkDepth(listenerGroup, chains, f.options.Depth); err != nil && !listed {
+	if err := checkDepth(f.keys.rest, chains, f.options.Depth); err != nil && !listed {
 		return err
 	}
 	if err := f.revoked.check(chains, inPool...); err != nil {

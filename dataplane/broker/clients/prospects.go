@@ -1,0 +1,155 @@
+package clients
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"warren/dataplane/broker/config"
+	"warren/metadata/state"
+)
+
+// Obstacle is what keeps new clients from being served at a port.
+type Obstacle int
+
+// The obstacles of single ports. Those that all ports share are the door's.
+const (
+	NoObstacle Obstacle = iota
+	PortClosed
+	HandshakeFails
+	PortFull
+	FlagDisabled
+	DefaultMissing // the virtual host or the exchange that the configuration gives to clients
+)
+
+// Prospect is what a client that came to a port now would meet.
+type Prospect struct {
+	Protocol string // RabbitMQ's name of the listener
+	Port     uint16
+	AMQP     bool
+	Obstacle Obstacle
+	// Text is a clause about the node. It names nothing that needs a login.
+	Text string
+	// Partly: the clients that choose another virtual host are served.
+	Partly bool
+
+	at config.Port // unless it is of AMQP
+}
+
+// Prospects has one entry for each port of each protocol.
+func (s *Server) Prospects(now time.Time) []Prospect {
+	all := s.cfg.Listeners.prospects(s.Ports(), now)
+	for i := range all {
+		if p := &all[i]; !p.AMQP && p.Obstacle == NoObstacle {
+			p.Obstacle, p.Text, p.Partly = s.afterLogin(p.at)
+		}
+	}
+	return all
+}
+
+// Prospects is Server.Prospects for a node that does not run: it tells only what the certificates would do.
+func (l *Listeners) Prospects(now time.Time) []Prospect {
+	var ports []Port
+	for _, p := range l.Ports() {
+		ports = append(ports, Port{Port: p})
+	}
+	return l.prospects(ports, now)
+}
+
+func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
+	for _, at := range l.plain {
+		all = append(all, Prospect{Protocol: "amqp", Port: at.Port, AMQP: true})
+	}
+	for _, at := range l.secure {
+		p := Prospect{Protocol: "amqp/ssl", Port: at.Port, AMQP: true}
+		if p.Text = l.files.Refusal(now); p.Text != "" {
+			p.Obstacle = HandshakeFails
+		}
+		all = append(all, p)
+	}
+	for _, at := range others {
+		p := Prospect{Protocol: at.Protocol(), Port: at.Port.Port, at: at.Port}
+		p.Obstacle, p.Text = l.beforeLogin(at, now)
+		all = append(all, p)
+	}
+	return all
+}
+
+func (l *Listeners) beforeLogin(p Port, now time.Time) (Obstacle, string) {
+	if p.Err != nil {
+		return PortClosed, "it cannot open the port"
+	}
+	if p.Secure {
+		if why := l.Files(p.Plugin()).Refusal(now); why != "" {
+			return HandshakeFails, why
+		}
+	}
+	if most := l.cfg.ServingAt(p.Port).Web.MaxConnections; p.Web && most > 0 && l.web[p.Plugin()].open.Load() >= int64(most) {
+		return PortFull, "it has as many connections as " + p.Group() + ".max_connections allows"
+	}
+	return NoObstacle, ""
+}
+
+// The global parameters by which package mqtt chooses a client's virtual host.
+const (
+	portMapping        = "mqtt_port_to_vhost_mapping"
+	certificateMapping = "mqtt_default_vhosts"
+)
+
+// home is where the clients of a port go unless they choose.
+type home struct {
+	vhost, key string // key sets vhost
+	exchange   string // "": they need none
+	// avoidable: clients may all be going elsewhere. Operators who name virtual hosts in their clients often delete "/",
+	// while one that is named in the configuration is meant to be used.
+	avoidable bool
+}
+
+func (s *Server) homeAt(p config.Port) home {
+	cfg := s.cfg.Listeners.cfg
+	if !p.MQTT {
+		return home{vhost: cfg.STOMP.DefaultVHost, key: "stomp.default_vhost", avoidable: cfg.STOMP.DefaultVHost == "/"}
+	}
+	h := home{vhost: cfg.MQTT.VHost, key: "mqtt.vhost", exchange: cfg.MQTT.Exchange}
+	h.avoidable = h.vhost == "/" && !cfg.MQTT.IgnoreColons
+	if vhost, mapped := s.mappedVHost(portMapping, strconv.Itoa(int(p.Port))); mapped {
+		h.vhost, h.key, h.avoidable = vhost, portMapping, false
+	}
+	s.cfg.Node.View(func(st *state.State) {
+		byCertificate := slices.ContainsFunc(st.Globals(), func(g *state.Global) bool { return g.Name == certificateMapping })
+		h.avoidable = h.avoidable || p.Secure && byCertificate
+	})
+	return h
+}
+
+// lacks says what a virtual host lacks to be the home; "" if nothing.
+func (h home) lacks(st *state.State, vhost string) string {
+	if _, exists := st.Vhost(vhost); !exists {
+		return "the virtual host that " + h.key + " names does not exist"
+	}
+	if _, exists := st.Exchange(vhost, h.exchange); !exists && h.exchange != "" {
+		return "the exchange that mqtt.exchange names does not exist in the virtual host of " + h.key
+	}
+	return ""
+}
+
+func (s *Server) afterLogin(p config.Port) (o Obstacle, text string, partly bool) {
+	h := s.homeAt(p)
+	s.cfg.Node.View(func(st *state.State) {
+		if p.MQTT && !st.FeatureEnabled(state.FeatureRelease3) {
+			o, text = FlagDisabled, "MQTT needs the feature flag "+state.FeatureRelease3
+			return
+		}
+		if text = h.lacks(st, h.vhost); text != "" {
+			o = DefaultMissing
+			partly = h.avoidable && slices.ContainsFunc(st.Vhosts(), func(v *state.Vhost) bool { return h.lacks(st, v.Name) == "" })
+		}
+	})
+	return o, text, partly
+}
+
+// Load is what the user whose limits have this owner has open on this node.
+func (s *Server) Load(owner string) (connections, channels int64) {
+	n := s.count(countQuestion{User: owner})
+	return n.OfUser, n.Channels
+}

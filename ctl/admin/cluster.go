@@ -130,6 +130,14 @@ type NodeStatus struct {
 
 	// LimitedConnections counts the node's connections to each virtual host that has max-connections.
 	LimitedConnections map[string]int64 `msgpack:"limited_connections,omitempty"`
+	// LimitedUsers is what each user who has limits has open on the node.
+	LimitedUsers map[string]Load `msgpack:"limited_users,omitempty"`
+}
+
+// Load is what somebody has open.
+type Load struct {
+	Connections int64 `msgpack:"connections"`
+	Channels    int64 `msgpack:"channels"`
 }
 
 // MemoryShare is one part of the memory a node uses.

@@ -10,6 +10,8 @@ const (
 	Certificates List[None, Certificate] = "certificates"
 	// RevocationLists lists the newest revocation list of each authority in this node's directories, and the files that are unusable.
 	RevocationLists List[None, RevocationList] = "revocation_lists"
+	// TLSFaults lists what is wrong with this node's files of TLS, beyond what each certificate or list shows by itself.
+	TLSFaults List[None, TLSFault] = "tls_faults"
 	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
 	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
 	BundleFiles List[Named, BundleFile] = "bundle_files"
@@ -67,6 +69,22 @@ type RevocationList struct {
 	// Needed: a listener refuses the authority's clients without a current list, and downloads none.
 	Needed bool `msgpack:"needed"`
 }
+
+// TLSFault is something that is wrong with a node's files of TLS.
+type TLSFault struct {
+	Kind string `msgpack:"kind"`
+	Text string `msgpack:"text"`
+	// All is for TLSUnlisted: no authority of the listener has a list.
+	All bool `msgpack:"all,omitempty"`
+}
+
+// Kinds of TLSFault, with what their Text is.
+const (
+	TLSStopsStart = "stops_start" // the error of the next start
+	TLSDistrusted = "distrusted"  // why other nodes would refuse this one after its next start
+	TLSUnlisted   = "unlisted"    // an authority whose clients are refused for want of a revocation list
+	TLSLeftOut    = "left_out"    // a file of the trust store that cannot be used
+)
 
 // BundleFile is one file of a node for a bug report.
 type BundleFile struct {

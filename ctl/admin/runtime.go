@@ -116,6 +116,8 @@ type Certificate struct {
 	PEM       string    `msgpack:"pem"`
 	// Fault says why the file cannot be used with its key. The listener then goes on with the pair that it had before.
 	Fault string `msgpack:"fault,omitempty"`
+	// Part: this stands for a damaged part of File, whose other certificates can be read.
+	Part bool `msgpack:"part,omitempty"`
 	// Replaced: File no longer holds the certificate, but the listener still uses it.
 	Replaced bool `msgpack:"replaced,omitempty"`
 }

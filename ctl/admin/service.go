@@ -4,6 +4,24 @@ package admin
 // and finding about that goes by it.
 const Refusals List[None, Refusal] = "refusals"
 
+// Prospects lists the ports of a node that is in service, with what a client would meet at each. Refusals has their
+// refusals only if they leave the node without a port that counts.
+const Prospects List[None, Prospect] = "prospects"
+
+// Prospect is what a client that came to a port now would meet.
+type Prospect struct {
+	Protocol string `msgpack:"protocol"`
+	Port     uint16 `msgpack:"port"`
+	AMQP     bool   `msgpack:"amqp,omitempty"`
+	// Refusal has no Kind if nothing is in the way.
+	Refusal Refusal `msgpack:"refusal"`
+	// Partly: the clients that choose another virtual host are served.
+	Partly bool `msgpack:"partly,omitempty"`
+}
+
+// Serves says whether some new clients are served at the port.
+func (p Prospect) Serves() bool { return p.Refusal.Kind == "" || p.Partly }
+
 // DiskFault has the node make a small synced write now, and says why it could not.
 const DiskFault Query[None, Fault] = "disk_fault"
 
@@ -64,6 +82,9 @@ const (
 	RefusalCertificate = "certificate"
 	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send
 	RefusalAdoption    = "adoption"
+	RefusalPortFull    = "port_full" // a protocol's own limit of connections
+	RefusalFlag        = "flag"      // the protocol needs a feature flag
+	RefusalDefault     = "default"   // a protocol's default virtual host or exchange does not exist
 	// RefusalLoginService: each entry of auth_backends needs a service that is down.
 	RefusalLoginService = "login_service"
 )

@@ -31,6 +31,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 				return err
 			}
 			s.Check = true
+			checkLogFiles(&s, env)
 			if err := errors.Join(checkCookie(s.CookieFile, env.Getenv(cookieVariable)), run(cc.Context, s)); err != nil {
 				return configError(err)
 			}

@@ -59,7 +59,7 @@ func drain(ctx context.Context, c *call, node Client) error {
 		return err
 	}
 	if before.NoService {
-		c.warn("no node of the cluster serves clients now; 'rabbitmq-upgrade revive' puts one back into service")
+		c.warn("no other node serves the clients of this one; 'warren doctor' says why, and what puts one back into service")
 	}
 	after, err := c.foresee(ctx, node, admin.Plan{Stop: self})
 	if len(after.Costs) > 0 {

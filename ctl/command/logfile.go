@@ -28,6 +28,7 @@ type nodeLog struct {
 	json     bool                       // on the console
 	files    map[string]*logoutput.File // by path; categories may share one
 	failures []error
+	checks   bool              // files are not opened, only checked
 	file     *logoutput.File   // nil: there is none
 	syslog   *logoutput.Syslog // nil: there is none
 }
@@ -77,6 +78,18 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		s.Log.Warn("log.file.level has no effect: there is no log file; set log.dir, or use log.level")
 	}
 	return nil
+}
+
+// checkLogFiles warns of the files that openLog could not write. It creates none.
+func checkLogFiles(s *launch.Config, env Env) {
+	l := &nodeLog{node: s, settings: s.Config.Log, checks: true}
+	l.openMainFile(env)
+	for _, own := range l.settings.Categories {
+		l.open(own.File)
+	}
+	for _, err := range l.failures {
+		s.Log.Warn("cannot write a log file; its lines would go to the rest of the log", "error", err)
+	}
 }
 
 // gapNotice is the line that follows lines which the console did not take.
@@ -137,6 +150,12 @@ func (l *nodeLog) open(name string) *logoutput.File {
 	}
 	if file := l.files[path]; file != nil {
 		return file
+	}
+	if l.checks {
+		if err := logoutput.CheckFile(path); err != nil {
+			l.failures = append(l.failures, err)
+		}
+		return nil
 	}
 	file, err := logoutput.OpenFile(path, l.settings)
 	if err != nil {

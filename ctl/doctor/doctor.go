@@ -48,6 +48,11 @@ type Facts struct {
 	RecoverCommand string
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
 	ConnectionLimits map[string]int64
+	// QueueLimits are the queues and max-queues of the virtual hosts that have that limit.
+	QueueLimits map[string]Fill
+	UserLimits  []*state.Limits
+	// NoUsers: the cluster has no user, and this node asks no login service.
+	NoUsers bool
 	// QueueCount counts the queues of all virtual hosts, but for the SessionQueues of MQTT, which have their own limit.
 	QueueCount, SessionQueues int
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
@@ -59,6 +64,8 @@ type Facts struct {
 type Report struct {
 	Status       admin.NodeStatus
 	Refusals     []admin.Refusal
+	Prospects    []admin.Prospect
+	TLSFaults    []admin.TLSFault
 	DiskFault    string // why a test write has just failed
 	DiskUntried  bool   // its version makes no test write
 	LoginFaults  []admin.LoginFault
@@ -72,8 +79,8 @@ type Report struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links", "alarm",
-	"clients_refused", "login_service", "adoption_refusing", "vhost_full", "queue_limit", "majority_endangered",
-	"mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
+	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
+	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
@@ -92,9 +99,12 @@ func Examine(f Facts) admin.Diagnosis {
 	e.newLinks()
 	e.alarms()
 	e.refusals()
+	e.ports()
 	e.loginServices()
+	e.users()
 	e.fullVHosts()
 	e.queueLimit()
+	e.vhostQueueLimits()
 	e.queues()
 	e.deadLetters()
 	e.delayedMessages()
@@ -104,7 +114,9 @@ func Examine(f Facts) admin.Diagnosis {
 		e.shovels()
 		e.links()
 		e.linkQueues()
+		e.fullUsers()
 		e.certificates()
+		e.tlsFaults()
 		e.revocationLists()
 		e.backups()
 		e.restores()

@@ -129,12 +129,16 @@ func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 	if len(needed) == 0 {
 		return false
 	}
+	acting := e.nodesThat(func(n info.Node) bool { // one that answers may be paused, or about to stop
+		return n.Voter && n.Running() && e.Reports[n.Name].Status.State != "paused" &&
+			!slices.Contains(outlook.Silent, n.Name) && !slices.Contains(outlook.Stopping, n.Name)
+	})
 	f := admin.Finding{
 		Kind: "majority_endangered", Severity: admin.SeverityWarning, Summary: "One more failure would pause the whole cluster",
-		Cause: fmt.Sprintf("%d of %d voters are up, and a majority needs %d.", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
+		Cause: fmt.Sprintf("%d of %d voters are up, and a majority needs %d.", min(e.Votes.Up, len(acting)), e.Votes.Voters, e.Votes.Needed()),
 		Cure:  "Bring the missing nodes back before you stop " + strings.Join(needed, " or ") + ".", Command: startCommand,
 	}
-	if len(e.nodesThat(info.Node.Running)) == len(e.Cluster.Nodes) {
+	if len(e.nodesThat(info.Node.Running)) == len(e.Cluster.Nodes) && len(acting) >= e.Votes.Voters {
 		f.Cure = "Add a third node. A witness (warren.witness = true) is enough."
 		f.Command = "rabbitmqctl -n NEW_NODE join_cluster " + why.Quote(e.Cluster.Node)
 	}

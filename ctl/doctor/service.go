@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 )
@@ -16,6 +17,8 @@ var refusalCures = map[string]string{
 	admin.RefusalConnections: "Close connections, or raise connection_max and restart the node.",
 	admin.RefusalChannels:    "Close connections that have many channels, or raise channel_max_per_node and restart the node.",
 	admin.RefusalCertificate: "Replace the files. New connections use them without a restart.",
+	admin.RefusalPortFull:    "Close connections, or raise that limit and restart the node.",
+	admin.RefusalDefault:     "Create it, or name one that exists and restart the node.",
 }
 
 func (e *examination) refuses(node, kind string) bool {
@@ -24,13 +27,34 @@ func (e *examination) refuses(node, kind string) bool {
 
 func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
 
+// withOwnFinding are the refusals that other findings report.
+var withOwnFinding = []string{admin.RefusalState, admin.RefusalDisk, admin.RefusalLoginService, admin.RefusalFlag}
+
+// ports finds the ports that turn clients away, unless a finding about their whole node has said so.
+func (e *examination) ports() {
+	for _, n := range e.Cluster.Nodes {
+		report := e.Reports[n.Name]
+		for _, p := range report.Prospects {
+			told := slices.ContainsFunc(report.Refusals, func(r admin.Refusal) bool { return strings.HasSuffix(r.Text, p.Refusal.Text) })
+			if r := p.Refusal; r.Kind == "" || told || !r.Trouble() || slices.Contains(withOwnFinding, r.Kind) {
+				continue
+			}
+			f := e.refusal(n.Name, p.Refusal)
+			f.Summary = fmt.Sprintf("%s turns new clients away at port %d (%s)", n.Name, p.Port, p.Protocol)
+			if p.Partly {
+				f.Severity, f.Cause = admin.SeverityWarning, f.Cause+" Clients that choose another virtual host are served."
+			}
+			e.add(f)
+		}
+	}
+}
+
 // refusals finds the nodes that run, are in service, and turn clients away all the same.
 func (e *examination) refusals() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, r := range report.Refusals {
-			ownFinding := r.Kind == admin.RefusalState || r.Kind == admin.RefusalDisk || r.Kind == admin.RefusalLoginService
-			if !ownFinding && (r.VHost == "" || e.sees(r.VHost)) {
+			if !slices.Contains(withOwnFinding, r.Kind) && (r.VHost == "" || e.sees(r.VHost)) {
 				e.add(e.refusal(n.Name, r))
 			}
 		}
@@ -56,6 +80,8 @@ func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 	switch r.Kind {
 	case admin.RefusalCertificate:
 		f.Command = Command("rabbitmq-diagnostics", node, "certificates")
+	case admin.RefusalDefault:
+		f.Command = Command("rabbitmq-diagnostics", node, "environment")
 	case admin.RefusalAdoption:
 		f.Kind, f.Summary = "adoption_refusing", fmt.Sprintf("%s refuses the clients of vhost '%s'", node, r.VHost)
 		f.Cure = "Bring the old cluster back, name its nodes with 'warren adopt start', or switch with --force."
@@ -120,6 +146,17 @@ func (e *examination) loginServices() {
 			}
 			e.add(f)
 		}
+	}
+}
+
+// users finds a cluster into which nobody can log in.
+func (e *examination) users() {
+	if e.NoUsers && !e.Cluster.Knowledge.Stale {
+		e.add(admin.Finding{
+			Kind: "no_users", Severity: admin.SeverityCritical, Summary: "Nobody can log in",
+			Cause: "The cluster has no user. With load_definitions, a new cluster has only the users that are defined there.",
+			Cure:  "Add a user, and give it permissions.", Command: e.ctl("add_user", "NAME"),
+		})
 	}
 }
 

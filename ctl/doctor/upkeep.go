@@ -27,6 +27,9 @@ func (e *examination) certificates() {
 			if key := [3]string{c.File, c.Subject, c.PEM}; !seen[key] {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
+				if c.Fault != "" && !c.NotAfter.IsZero() && !c.NotAfter.After(e.Now) { // its expiry must not hide that
+					e.add(unpaired(n.Name, c))
+				}
 			}
 		}
 		for _, c := range e.Reports[n.Name].Certificates {
@@ -49,11 +52,13 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 		f.Cure = "Replace the file and restart the node, which reads it only at its start."
 	}
 	switch {
+	case c.Part && c.Fault == "":
+		f.Summary = "A certificate of " + node + " cannot be read"
+		f.Cause = "A part of " + c.File + " is damaged or cut off, so handshakes that need that certificate fail."
 	case c.NotAfter.IsZero():
 		f.Summary, f.Cause = "A certificate of "+node+" cannot be read", c.File+" is missing, unreadable or damaged, so the next start fails."
 	case c.Fault != "" && c.NotAfter.After(e.Now):
-		f.Summary, f.Cure = "A certificate of "+node+" cannot be used with its key", "Install the certificate and its key together."
-		f.Cause = c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails."
+		f = unpaired(node, c)
 	case c.NotBefore.After(e.Now):
 		f.Severity, f.Summary = admin.SeverityCritical, "A certificate of "+node+" is not valid yet"
 		f.Cause = fmt.Sprintf("%s in %s (%s) is valid from %s.", c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339))
@@ -69,6 +74,69 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 		if c.Protocol == "clustering" {
 			f.Cure = "Restart the node, which reads the file only at its start."
 		}
+	}
+	return f
+}
+
+func unpaired(node string, c admin.Certificate) admin.Finding {
+	return admin.Finding{
+		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: "A certificate of " + node + " cannot be used with its key",
+		Cause: c.File + ": " + c.Fault + ". The listener goes on with the pair that it had, and the next start fails.",
+		Cure:  "Install the certificate and its key together.", Command: Command("rabbitmq-diagnostics", node, "certificates"),
+	}
+}
+
+// tlsFaults finds what the files of TLS do together.
+func (e *examination) tlsFaults() {
+	for _, n := range e.Cluster.Nodes {
+		report := e.Reports[n.Name]
+		for _, fault := range report.TLSFaults {
+			if !report.tells(fault, e.Now) {
+				e.add(tlsFinding(n.Name, fault))
+			}
+		}
+	}
+}
+
+// tells says whether the finding about a single certificate or list reports a fault already.
+func (r Report) tells(fault admin.TLSFault, now time.Time) bool {
+	switch fault.Kind {
+	case admin.TLSStopsStart:
+		for line := range strings.Lines(fault.Text) { // one for each listener
+			if !slices.ContainsFunc(r.Certificates, func(c admin.Certificate) bool {
+				return (c.Fault != "" || c.NotAfter.IsZero() && !c.Part) && strings.Contains(line, c.File)
+			}) {
+				return false
+			}
+		}
+		return true
+	case admin.TLSUnlisted:
+		return slices.ContainsFunc(r.Lists, func(l admin.RevocationList) bool {
+			return l.Issuer == fault.Text && !l.Until.IsZero() && !l.Until.After(now)
+		})
+	}
+	return false
+}
+
+func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
+	f := admin.Finding{
+		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
+		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Cure: "Mend the file before the node stops, and check it on that host.",
+		Command: "warren check-config",
+	}
+	switch fault.Kind {
+	case admin.TLSDistrusted:
+		f.Summary = "The other nodes would refuse " + node + " after its next start"
+	case admin.TLSUnlisted:
+		f.Summary, f.Cause = "A revocation list of "+node+" is missing", "It has no current list of "+fault.Text+", whose clients are refused."
+		f.Cure = "Put the authority's current list into warren.crl.directories, or take the authority out of cacertfile."
+		f.Command = Command("rabbitmq-diagnostics", node, "log_tail")
+		if fault.All {
+			f.Severity = admin.SeverityCritical
+		}
+	case admin.TLSLeftOut:
+		f.Summary, f.Cause = "A file in the trust store of "+node+" cannot be used", "The clients of "+fault.Text+" are refused."
+		f.Cure, f.Command = "Replace or remove the file. The node notices that by itself.", Command("rabbitmq-diagnostics", node, "log_tail")
 	}
 	return f
 }

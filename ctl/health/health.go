@@ -24,6 +24,11 @@ func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, a
 	}
 	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
 	all := slices.DeleteFunc(c.Alarms, func(a info.NodeText) bool { return of != "" && a.Node != of })
+	for i, a := range all {
+		if slices.ContainsFunc(c.Nodes, func(n info.Node) bool { return n.Name == a.Node && n.Status == "down" }) {
+			all[i].Text += " (as last heard; that node is down now)"
+		}
+	}
 	k := c.Knowledge
 	for _, n := range short {
 		switch {
@@ -136,7 +141,7 @@ func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.No
 	v := Verdict{Critical: critical, Endangered: []Endangered{}}
 	for i, q := range critical.Queues {
 		kind := "classic"
-		if request == admin.QuorumCritical && i < len(critical.Types) {
+		if i < len(critical.Types) && (request == admin.QuorumCritical || critical.Types[i] != kind) {
 			kind = "rabbit_" + critical.Types[i] + "_queue"
 		}
 		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})

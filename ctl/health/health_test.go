@@ -64,3 +64,30 @@ func TestQueuesOfAnEarlierNodeAreJudgedByItsListing(t *testing.T) {
 		t.Errorf("%+v wait for the node, %v", waiting, err)
 	}
 }
+
+func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
+	node := admin.NewHandlers(nil, []admin.Handler{
+		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+			return admin.Cluster{
+				Nodes:  []info.Node{{Name: "a", Status: "running"}, {Name: "b", Status: "down"}},
+				Alarms: []info.NodeText{{Node: "a", Text: "Memory"}, {Node: "b", Text: "Memory"}},
+			}, nil
+		}),
+	})
+	alarms, _, err := Alarms(t.Context(), node, "")
+	if err != nil || alarms[0].Text != "Memory" || alarms[1].Text != "Memory (as last heard; that node is down now)" {
+		t.Errorf("%+v, %v", alarms, err)
+	}
+}
+
+func TestEndangeredQueuesKeepTheirTypes(t *testing.T) {
+	node := admin.NewHandlers(nil, []admin.Handler{
+		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) {
+			return admin.Critical{Counted: true, Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
+		}),
+	})
+	v, err := Critical(t.Context(), node, admin.CriticalQueues)
+	if err != nil || v.Endangered[0].Type != "classic" || v.Endangered[1].Type != "rabbit_quorum_queue" {
+		t.Errorf("%+v, %v", v, err)
+	}
+}

@@ -163,6 +163,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if stream, ok := result.(endless); ok {
 		return watched{req, stream}
 	}
+	if list, ok := result.(lacking); ok && list.lacks() != "" {
+		w.Header().Set("Warren-Incomplete", list.lacks())
+	}
 	if list, ok := result.(answerable); ok {
 		result, err = list.answer(ctx, r.URL.Query())
 	} else if columns := splitColumns(r.URL.Query().Get("columns")); result != nil && len(columns) > 0 {

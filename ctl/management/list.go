@@ -33,6 +33,8 @@ type list[T any] struct {
 	known    []string
 	// sample, if not nil, returns the rows with samples, or nothing if the request asks for none.
 	sample func([]T) ([]any, error)
+	// missing says in a sentence which rows the list may lack; "" if none.
+	missing string
 }
 
 // page is a part of a list.
@@ -44,12 +46,20 @@ type page struct {
 	PageCount     int `json:"page_count"`
 	PageSize      int `json:"page_size"`
 	TotalCount    int `json:"total_count"`
+
+	Incomplete string `json:"warren_incomplete,omitempty"`
 }
 
 // answerable is a result that depends on the query: a list.
 type answerable interface {
 	answer(ctx context.Context, q url.Values) (any, error)
 }
+
+// lacking is a result that may say in a sentence what is missing from it.
+type lacking interface{ lacks() string }
+
+// lacks implements lacking.
+func (l list[T]) lacks() string { return l.missing }
 
 // answer implements answerable.
 func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
@@ -67,7 +77,7 @@ func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	if err != nil || paged == nil {
 		return items, err
 	}
-	paged.Items = items
+	paged.Items, paged.Incomplete = items, l.missing
 	return *paged, nil
 }
 

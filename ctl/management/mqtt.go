@@ -111,7 +111,11 @@ func (r *request) listDevices() (any, error) {
 	all := slices.SortedFunc(maps.Values(found), func(a, b device) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.VHost, b.VHost))
 	})
-	return list[device]{all: all, name: func(d *device) string { return d.ClientID }}, err
+	out := list[device]{all: all, name: func(d *device) string { return d.ClientID }}
+	if others == deviceUnknown {
+		out.missing = "A node does not answer, so the devices that are connected there and have no session are missing."
+	}
+	return out, err
 }
 
 func (r *request) getDevice() (any, error) {

@@ -19,9 +19,10 @@ type metric[T any] struct {
 type figures struct {
 	admin.NodeStatus
 	admin.NodeActivity
-	clients  admin.NodeClients
-	cluster  admin.Cluster
-	refusals []admin.Refusal
+	clients   admin.NodeClients
+	cluster   admin.Cluster
+	refusals  []admin.Refusal
+	prospects []admin.Prospect
 }
 
 func is(b bool) float64 {

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"os"
+	"regexp"
 	"slices"
 
 	"warren/ctl/admin"
@@ -32,11 +33,11 @@ func certificatesInUse(n *broker.Node, w *web) func(protocol string) clienttls.I
 		case tlsOfAPI, tlsOfMetrics:
 			return w.filesOf(protocol).InUse()
 		case tlsOfWebSTOMP:
-			return n.ClientCertificates(info.PluginWebSTOMP)
+			return n.ClientFiles(info.PluginWebSTOMP).InUse()
 		case tlsOfWebMQTT:
-			return n.ClientCertificates(info.PluginWebMQTT)
+			return n.ClientFiles(info.PluginWebMQTT).InUse()
 		}
-		return n.ClientCertificates("")
+		return n.ClientFiles("").InUse()
 	}
 }
 
@@ -48,7 +49,7 @@ func (p process) certificates() (out []admin.Certificate) {
 		out = slices.Concat(out, chain.all(), authorities.all())
 	}
 	if in := c.Internode; in.TLS.On() {
-		add(tlsOfLinks, in.Listen.Port, config.ClientTLS{TLS: in.TLS})
+		add(tlsOfLinks, in.Listen.Port, config.ClientTLS{TLS: in.TLS, VerifyPeer: true})
 	}
 	overTLS := func(protocol string, listeners []config.Listener) {
 		for _, l := range listeners {
@@ -86,17 +87,12 @@ func (f certificateFile) all() []admin.Certificate {
 	return all
 }
 
-// effective are the certificates that decide a handshake, now or after the next start.
-func (f certificateFile) effective() []admin.Certificate {
-	if len(f.used) > 0 {
-		return f.used
-	}
-	return f.stored
-}
-
 func (p process) certificatesOf(protocol string, port uint16, files config.ClientTLS) (chain, authorities certificateFile) {
 	chain.stored = ownCertificates(protocol, port, files.CertFile, files.KeyFile, files.Password)
 	authorities.stored = certificatesIn(protocol, port, files.CACertFile, true)
+	if !files.VerifyPeer { // nothing reads the file then, so its damage does no harm
+		authorities.stored = slices.DeleteFunc(authorities.stored, func(c admin.Certificate) bool { return c.NotAfter.IsZero() })
+	}
 	if p.inUse == nil {
 		return chain, authorities
 	}
@@ -115,35 +111,40 @@ func (p process) certificatesOf(protocol string, port uint16, files config.Clien
 func ownCertificates(protocol string, port uint16, file, keyFile string, password config.Secret) []admin.Certificate {
 	chain := certificatesIn(protocol, port, file, false)
 	if _, err := clienttls.LoadKeyPair(file, keyFile, string(password)); err != nil && file != "" {
-		if len(chain) == 0 {
-			chain = []admin.Certificate{{Protocol: protocol, Port: port, File: file}}
-		}
 		chain[0].Fault = err.Error()
 	}
 	return chain
 }
 
-// certificatesIn reads a file. One that cannot be read or understood is a certificate without a subject, which is not valid.
+// certificatesIn reads a file. One that cannot be read or has no certificate, and each damaged part of it, is a
+// certificate without a subject, which is not valid.
 func certificatesIn(protocol string, port uint16, file string, authority bool) (out []admin.Certificate) {
 	if file == "" {
 		return nil
 	}
 	plain := admin.Certificate{Protocol: protocol, Port: port, File: file, Authority: authority}
-	rest, err := os.ReadFile(file)
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return []admin.Certificate{plain}
 	}
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return out
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" { // a key is nobody's business
+			out = append(out, described(plain, block.Bytes))
 		}
-		if block.Type != "CERTIFICATE" {
-			continue // such as a key: it is nobody's business
-		}
-		out = append(out, described(plain, block.Bytes))
 	}
+	if begun := len(certificateBegin.FindAllIndex(text, -1)); len(out) == 0 || len(out) < begun {
+		out = append(out, plain)
+	}
+	if slices.ContainsFunc(out, func(c admin.Certificate) bool { return !c.NotAfter.IsZero() }) {
+		for i := range out {
+			out[i].Part = out[i].NotAfter.IsZero()
+		}
+	}
+	return out
 }
+
+// certificateBegin finds also the blocks that package pem passes over because they are damaged or cut off.
+var certificateBegin = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
 
 // described adds what a certificate says to where it was found.
 func described(one admin.Certificate, der []byte) admin.Certificate {

@@ -27,7 +27,7 @@ func (a *adapter) doctorHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles),
 		admin.DiskFault.By(a.diskFault), admin.TryLinks.From(a.tryLinks), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
-		admin.LoginFaults.From(a.loginFaults),
+		admin.LoginFaults.From(a.loginFaults), admin.Prospects.From(a.prospects), admin.TLSFaults.From(a.tlsFaults),
 	}
 }
 
@@ -49,6 +49,7 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		f.Quiet[n.Name] = a.n.Quiet(n.Name)
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
+	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && onlyOwnUsers(a.cfg.Config) })
 	f.Reports = a.reports(ctx, cluster.Nodes)
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked = unheard.Apart, unheard.Unlinked
@@ -93,7 +94,7 @@ func (a *adapter) measureLettersAgain(ctx context.Context, f *doctor.Facts) erro
 }
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
-	f.ConnectionLimits = connectionLimits(s)
+	f.ConnectionLimits, f.UserLimits, f.QueueLimits = connectionLimits(s), s.AllUserLimits(), map[string]doctor.Fill{}
 	f.QueueCount, f.SessionQueues = s.QueueCount()-s.SessionQueueCount(), s.SessionQueueCount()
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
@@ -104,6 +105,9 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 		}
 	}
 	for _, v := range s.Vhosts() {
+		if limit, limited := s.VhostLimits(v.Name).Get(state.LimitQueues); limited {
+			f.QueueLimits[v.Name] = doctor.Fill{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
+		}
 		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
 		for _, p := range s.Parameters(v.Name) {
 			if p.Component == parameter.ComponentUpstream || p.Component == parameter.ComponentUpstreamSet {
@@ -131,6 +135,9 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 			report, err := askReport(describing, a.member(n.Name))
 			if err == nil && report.Status.Running {
 				report.Refusals, err = a.refusalsOf(describing, n.Name)
+			}
+			if err == nil && report.Status.Running {
+				report.Prospects, err = a.prospectsOf(describing, n.Name)
 			}
 			if err == nil && report.Status.Running {
 				report.LoginFaults, err = a.loginFaultsOf(describing, n.Name)
@@ -178,6 +185,9 @@ func askReport(ctx context.Context, node admin.Node) (r doctor.Report, err error
 		r.Shovels, r.Links = nil, nil
 	}
 	if r.Lists, err = admin.RevocationLists.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		return r, err
+	}
+	if r.TLSFaults, err = admin.TLSFaults.All(ctx, node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 		return r, err
 	}
 	r.Certificates, err = admin.Certificates.All(ctx, node, admin.None{})

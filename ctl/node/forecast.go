@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -24,9 +25,17 @@ func (a *adapter) forecastHandlers() []admin.Handler {
 			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
 		}),
 		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
-			return byHand(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
+			return vacated(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
 		}),
 	}
+}
+
+// vacated tells the end of the operator's time limit from a refusal, since the copies go on being filled.
+func vacated(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return admin.Errorf(admin.CodeTimeout, "%v", err)
+	}
+	return byHand(err)
 }
 
 func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
@@ -138,6 +147,9 @@ func (a *adapter) critical(ctx context.Context, judge func(forecast.Cluster) mas
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
+	}
+	if cost := a.restartCost(); cost != "" && !danger.Alone {
+		out.Cluster, out.Costs = slices.Concat(out.Cluster, []string{cost}), slices.Concat(out.Costs, []string{cost})
 	}
 	for _, f := range danger.Queues {
 		out.Queues = append(out.Queues, admin.QueueName{VHost: f.Before.Vhost, Name: f.Before.Name})

@@ -6,6 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/accounts"
+	"warren/dataplane/broker/config"
 )
 
 // Whether the services that know the users can be asked.
@@ -39,4 +40,14 @@ func (a *adapter) loginRefusal(ctx context.Context) (admin.Refusal, bool) {
 	}
 	text := "it cannot use its login service (" + strings.Join(names, ", ") + ")"
 	return admin.Refusal{Kind: admin.RefusalLoginService, Text: text}, shut
+}
+
+// onlyOwnUsers says whether no login service knows users besides the cluster's own.
+func onlyOwnUsers(cfg *config.Config) bool {
+	for _, b := range cfg.Auth.Backends {
+		if b.Authn != config.BackendInternal {
+			return false
+		}
+	}
+	return true
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -16,8 +17,10 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/launch"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/link"
 	"warren/metadata/state"
@@ -59,15 +62,12 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
 		faults = append(faults, checkWritable("cookie file", cookieFile))
 	}
-	for _, h := range []config.HTTP{settings.Management.HTTP, settings.Prometheus.HTTP} {
-		_, err := httpsFiles(h, settings.Log)
-		faults = append(faults, err)
-	}
+	faults = append(faults, checkHTTPS(settings.Config, settings.Log))
 	p := process{cfg: launch.Config{Config: settings.Config}}
 	certificates := p.certificates()
 	invalid := checkValidity(certificates, time.Now())
-	if fault := p.handshakeFault(ctx); invalid == nil && fault != "" && !settings.Witness {
-		invalid = errors.New("the node would turn all clients away: it listens only with TLS, and " + fault)
+	if invalid == nil {
+		invalid = checkHandshakes(settings)
 	}
 	if invalid == nil {
 		invalid = checkInternodeTrust(settings.Config, settings.InternodeAddress())
@@ -88,6 +88,24 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 		return err
 	}
 	return rehearseStart(ctx, settings, definitions)
+}
+
+// checkHandshakes refuses a node that would start and let no client through TLS, and warns of single ports.
+func checkHandshakes(settings broker.Config) error {
+	listeners, unread := clients.NewListeners(settings.Config, machine.Or(settings.Machine), slog.New(slog.DiscardHandler))
+	if unread != nil {
+		return nil // broker.Check reports it
+	}
+	ports := describeProspects(listeners.Prospects(time.Now()))
+	if all := refusalsOfPorts(ports, false); len(all) > 0 && all[0] != noListener {
+		return errors.New("the node would turn all clients away: " + all[0].Text)
+	}
+	for _, p := range ports {
+		if !p.Serves() {
+			settings.Log.Warn("a port would turn all clients away", "protocol", p.Protocol, "reason", p.Refusal.Text)
+		}
+	}
+	return nil
 }
 
 // checkValidity finds the node's own certificates with which it would start, and then be refused by clients or peers.

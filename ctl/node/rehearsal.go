@@ -93,13 +93,20 @@ func rehearseStart(ctx context.Context, settings broker.Config, definitions []ad
 		excused = append(excused, state.CodeNotFound)
 	}
 	s, err := broker.Rehearse(settings, stored)
-	if err != nil || len(definitions) == 0 || settings.Witness {
+	if err != nil || settings.Witness {
 		return err
 	}
 	if settings.DefinitionsOnce && hasMark(s, importMark(definitions, settings.Config)) {
-		return nil
+		definitions = nil
 	}
-	return rehearseImport(settings, s, definitions, excused)
+	if len(definitions) > 0 {
+		err = rehearseImport(settings, s, definitions, excused)
+	}
+	definesUsers := slices.ContainsFunc(definitions, func(d admin.Definition) bool { return d.Section == admin.SectionUsers })
+	if err == nil && unread == nil && len(s.Users()) == 0 && !definesUsers && onlyOwnUsers(settings.Config) {
+		settings.Log.Warn("neither the data directory nor load_definitions has a user, so nobody can log in unless the node joins a cluster")
+	}
+	return err
 }
 
 // checkListed refuses an empty node that is not in its own list of peers, unless there is a peer to join. Most often the list has

@@ -14,8 +14,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/health"
-	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/state"
@@ -37,8 +35,9 @@ func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, 
 	if len(all) > 0 || server == nil {
 		return all, nil
 	}
-	if a.lacksListener() {
-		return []admin.Refusal{noListener}, nil
+	ofPorts := refusalsOfPorts(describeProspects(server.Prospects(time.Now())), a.servesAMQP())
+	if slices.Contains(ofPorts, noListener) {
+		return ofPorts, nil
 	}
 	if refusal, short := shortages[server.Shortage()]; short {
 		all = append(all, refusal)
@@ -49,9 +48,7 @@ func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, 
 	if server.ChannelsUsedUp() {
 		all = append(all, admin.Refusal{Kind: admin.RefusalChannels, Text: "it has as many channels as channel_max_per_node allows"})
 	}
-	if fault := a.handshakeFault(ctx); fault != "" {
-		all = append(all, admin.Refusal{Kind: admin.RefusalCertificate, Text: "it listens only with TLS, and " + fault})
-	}
+	all = append(all, ofPorts...)
 	if refusal, shut := a.loginRefusal(ctx); shut {
 		all = append(all, refusal)
 	}
@@ -65,50 +62,6 @@ func (a *adapter) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, 
 		}
 	}
 	return all, err
-}
-
-// lacksListener says whether the node has no port for the cluster's clients. One of another protocol will do only in a
-// cluster that serves AMQP nowhere.
-func (a *adapter) lacksListener() (lacks bool) {
-	if len(a.cfg.Config.Listeners)+len(a.cfg.Config.SSLListeners) > 0 {
-		return false
-	}
-	a.n.View(func(s *state.State) {
-		lacks = slices.ContainsFunc(s.Nodes(), func(n *state.Node) bool { return n.Addresses.AMQP+n.Addresses.AMQPS != "" })
-	})
-	return lacks || !slices.ContainsFunc(a.ports(), func(p clients.Port) bool { return p.Err == nil })
-}
-
-// handshakeFault says why no client would get through TLS, on a node that has no other AMQP listener.
-func (p process) handshakeFault(ctx context.Context) string {
-	c, now := p.cfg.Config, time.Now()
-	if len(c.Listeners) > 0 || len(c.SSLListeners) == 0 {
-		return ""
-	}
-	tls, port := c.ClientTLS, c.SSLListeners[0].Port
-	chain, trusted := p.certificatesOf(tlsOfAMQP, port, tls)
-	if checkValidity(chain.effective(), now) != nil {
-		return "its certificate is not valid now"
-	}
-	if !tls.VerifyPeer || !tls.FailIfNoPeerCert || tls.TrustStore != "" {
-		return ""
-	}
-	authorities := trusted.effective()
-	mayBeValid := func(c admin.Certificate) bool { return c.NotAfter.IsZero() || c.NotAfter.After(now) }
-	if len(authorities) > 0 && !slices.ContainsFunc(authorities, mayBeValid) {
-		return "all authorities of its clients have expired"
-	}
-	if tls.Revocation == "" || tls.Revocation == config.RevocationBestEffort {
-		return ""
-	}
-	lists, _ := p.revocationLists(ctx, admin.None{}) // it never fails
-	willDo := func(l admin.RevocationList) bool {
-		return !l.Needed || l.Fault != "" || l.Until.IsZero() || l.Until.After(now)
-	}
-	if len(lists) > 0 && !slices.ContainsFunc(lists, willDo) {
-		return "all of its revocation lists have expired"
-	}
-	return ""
 }
 
 // limitedConnections is NodeStatus.LimitedConnections.

@@ -22,6 +22,7 @@ type survey struct {
 	// noLogins are, by node, the login services whose users it refuses. noLoginsAnywhere: no node that serves reaches one.
 	noLogins         map[string][]string
 	noLoginsAnywhere bool
+	protocols        map[string]map[string]bool // see forecast.Cluster
 	// ownCuts lead to the nodes that this node has missed for long, and that another one hears.
 	ownCuts []forecast.Cut
 }
@@ -36,7 +37,7 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	mute, full := make([]bool, len(nodes)), make([]bool, len(nodes))
 	unwritable, untried := make([]bool, len(nodes)), make([]bool, len(nodes))
 	linkFaults := make([][]admin.LinkFault, len(nodes))
-	noLogins := make([][]string, len(nodes))
+	noLogins, protocols := make([][]string, len(nodes)), make([]map[string]bool, len(nodes))
 	var answered []admin.Knowledge
 	var asking sync.WaitGroup
 	for i, n := range nodes {
@@ -45,6 +46,7 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 			continue
 		}
 		asking.Go(func() { open[i], full[i], noLogins[i] = a.serviceOf(hearing, n.Name) })
+		asking.Go(func() { protocols[i] = a.protocolsOf(hearing, n.Name) })
 		if n.Status.Up() {
 			asking.Go(func() { linkFaults[i] = a.linkFaultsOf(ctx, n.Name) })
 		}
@@ -61,7 +63,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 		})
 	}
 	asking.Wait()
+	s.protocols = map[string]map[string]bool{}
 	for i, n := range nodes {
+		s.protocols[n.Name] = protocols[i]
 		if !open[i] {
 			s.closed = append(s.closed, n.Name)
 		}
@@ -102,6 +106,16 @@ func (a *adapter) serviceOf(ctx context.Context, node string) (open, full bool, 
 		}
 	}
 	return err == nil && (len(refusals) == 0 || full), full, noLogins
+}
+
+// protocolsOf says of each protocol that a node offers whether a new client of it would be served.
+func (a *adapter) protocolsOf(ctx context.Context, node string) map[string]bool {
+	ports, _ := a.prospectsOf(ctx, node) // a node that does not answer counts as closed
+	served := map[string]bool{}
+	for _, p := range ports {
+		served[p.Protocol] = served[p.Protocol] || p.Serves()
+	}
+	return served
 }
 
 func (s *survey) addLogins(nodes []*state.Node, lacking [][]string) {
@@ -163,7 +177,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // them counts as failed: the one that is to go anyway, or else the one with more broken links.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed, c.Full, c.Unwritable = s.closed, s.full, s.unwritable
-	c.NoLogins = s.noLogins
+	c.NoLogins, c.Protocols = s.noLogins, s.protocols
 	for _, node := range s.mute {
 		if !slices.Contains(c.Silent, node) {
 			c.Silent = append(c.Silent, node)

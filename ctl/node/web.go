@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -93,11 +94,18 @@ func (w *web) filesOf(protocol string) *clienttls.Files {
 }
 
 // httpsFiles reads the certificates of an HTTP server; nil: it has no listener with TLS.
-func httpsFiles(h config.HTTP, log *slog.Logger) (*clienttls.Files, error) {
+func httpsFiles(cfg *config.Config, group string, h config.HTTP, log *slog.Logger) (*clienttls.Files, error) {
 	if h.SSL.Port == 0 {
 		return nil, nil
 	}
-	return clienttls.Open(h.TLS, log)
+	return clienttls.OpenGroup(group+".ssl", h.TLS, cfg.ClientTLS, log)
+}
+
+// checkHTTPS reads the certificates of the HTTP API and the metrics as a start does.
+func checkHTTPS(cfg *config.Config, log *slog.Logger) error {
+	_, ofAPI := httpsFiles(cfg, "management", cfg.Management.HTTP, log)
+	_, ofMetrics := httpsFiles(cfg, "prometheus", cfg.Prometheus.HTTP, log)
+	return errors.Join(ofAPI, ofMetrics)
 }
 
 // withCertificateCheck checks a client's certificate at each request. Each request is a login, and a connection that is
@@ -120,8 +128,8 @@ func withCertificateCheck(secure *tls.Config, next http.Handler) http.Handler {
 }
 
 // serve serves handler on the configured listeners until close. names are those of the protocol without and with TLS.
-func (w *web) serve(h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
-	files, err := httpsFiles(h, w.cfg.Log)
+func (w *web) serve(group string, h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
+	files, err := httpsFiles(w.cfg.Config, group, h, w.cfg.Log)
 	if err != nil {
 		return err
 	}
@@ -298,13 +306,14 @@ func serveWeb(a *adapter) (stop func(), err error) {
 		api.Close()
 	}
 	page := console.New(cfg.Management.Path, cfg.Management.Headers, api)
-	if err := a.web.serve(cfg.Management.HTTP, page, "HTTP API", [2]string{"http", "https"}); err != nil {
+	if err := a.web.serve("management", cfg.Management.HTTP, page, "HTTP API", [2]string{"http", "https"}); err != nil {
 		stop()
 		return nil, fmt.Errorf("HTTP API: %w", err)
 	}
 	about := metrics.About{Node: a.cfg.Node, Version: version, ProductVersion: a.cfg.Version}
 	names := [2]string{"http/prometheus", "https/prometheus"}
-	if err := a.web.serve(cfg.Prometheus.HTTP, metrics.New(cfg.Prometheus, a.node(), about, a.cfg.Log), "Prometheus exporter API over HTTP", names); err != nil {
+	exporter := metrics.New(cfg.Prometheus, a.node(), about, a.cfg.Log)
+	if err := a.web.serve("prometheus", cfg.Prometheus.HTTP, exporter, "Prometheus exporter API over HTTP", names); err != nil {
 		stop()
 		return nil, fmt.Errorf("metrics: %w", err)
 	}

@@ -105,6 +105,9 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 		return say("Queue '%s' is mirrored to all nodes: policy '%s' sets ha-mode to all.", queue.Name, r.Policy)
 	case "exactly":
 		all := say("Queue '%s' has %d copies, the master included: policy '%s' sets ha-mode to exactly.", queue.Name, r.Count, r.Policy)
+		if r.Policy == "" {
+			all = say("Queue '%s' has %d copies, the master included: it has the argument x-warren-copies.", queue.Name, r.Count)
+		}
 		if n := len(r.Members); r.Status == "running" && n < r.Count {
 			has := map[bool]string{true: "has", false: "have"}[n == 1]
 			all = append(all, Reason{Kind: Warn, Text: fmt.Sprintf("Only %d of them %s a node to be on.", n, has)})

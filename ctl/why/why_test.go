@@ -122,3 +122,11 @@ func TestNoPolicyIsBlamedForAMirrorThatIsAway(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesByArgumentNameNoPolicy(t *testing.T) {
+	r := ringOfThree()
+	r.Policy = ""
+	if text := Explain(admin.Named{VHost: "/", Name: "q"}, r)[0].Text; !strings.Contains(text, "the argument x-warren-copies") {
+		t.Error(text)
+	}
+}

@@ -5,7 +5,7 @@ import { chosen, inVHost, remember } from './choices.js';
 import { check, dialog } from './dialog.js';
 import { h } from './dom.js';
 import { count, plural } from './format.js';
-import { button, empty, head, panel, table } from './parts.js';
+import { button, empty, head, notice, panel, table } from './parts.js';
 import { nothingFound, searchField } from './search.js';
 import { View, amend } from './view.js';
 
@@ -37,9 +37,11 @@ export class ListView extends View {
     const onSort = (by, down) => amend({ sort: by, down: down ? 'true' : '', page: '' });
     const body = data.items.length > 0
       ? table(this.shown(data), data.items, { key: this.key, sorted, onSort, label: this.title })
+      : data.warren_incomplete ? empty(`No ${this.word} is known`, null)
       : query.name ? nothingFound(this.word, query) : inVHost() ? empty(`There is no ${this.word}${inVHost()}`, null) : this.nothing();
     return [
       head(this.title, { about: this.about?.(data), actions: this.actions?.(data) }),
+      data.warren_incomplete && notice('warn', data.warren_incomplete),
       this.above?.(data),
       panel(null, {}, (data.total_count > 0 || query.name) && this.bar(data, query), body),
     ];

@@ -1,0 +1,26 @@
+package logoutput
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// CheckFile says why OpenFile would fail, and creates nothing.
+func CheckFile(path string) error {
+	const writable = 2 // W_OK
+	if about, err := os.Stat(path); err == nil && about.IsDir() {
+		return &fs.PathError{Op: "open", Path: path, Err: syscall.EISDIR}
+	}
+	for at := path; ; at = filepath.Dir(at) {
+		err := syscall.Access(at, writable)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, fs.ErrNotExist) || at == filepath.Dir(at) {
+			return &fs.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
+}

@@ -268,8 +268,8 @@ func purgeQueueCommand() command {
 			case "":
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
-				if e := new(admin.Error); errors.As(err, &e) && e.Code == admin.CodeNotFound && !strings.HasPrefix(e.Text, "no queue") {
-					return errorf(exitUnavailable, "not_found: %s", e.Text) // it exists, and is down
+				if e := new(admin.Error); errors.As(err, &e) && strings.HasSuffix(e.Text, "is down or inaccessible") {
+					return errorf(exitUnavailable, "not_found: %s", e.Text)
 				}
 				return errorf(exitUnavailable, "not_found")
 			}

@@ -91,7 +91,7 @@ func exportDefinitions(ctx context.Context, c *call, node Client) error {
 func importDefinitionsCommand() command {
 	return command{
 		name: "import_definitions", tools: []string{toolCtl}, group: groupDefinitions,
-		summary: "Imports a JSON file of definitions, exported by Warren or RabbitMQ 3.x",
+		summary: "Imports a JSON file of definitions, exported by Warren or RabbitMQ 3.8 to 4.x",
 		usage: `<file_path | "-"> [--dry-run] [--skip-unsupported] [--map-node <old=new,…>] [--vhost <vhost>] ` +
 			`[--format <json | erlang>] [--skip-if-unchanged] [--timeout <timeout>]`,
 		details: []string{

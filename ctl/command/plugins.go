@@ -49,7 +49,7 @@ func pluginCommands() []command {
 				return c.message(fmt.Sprintf("%s enabled on node %s", upperFirst(pluginsAre(c.args)), c.node))
 			},
 		},
-		changePlugins("enable", "Succeeds if the function of the plugins is built in", "Enabling"),
+		changePlugins("enable", "Turns on MQTT, STOMP or the event exchange; for other plugins it succeeds if their function is built in", "Enabling"),
 		changePlugins("disable", "Turns off MQTT, STOMP or the event exchange; other plugins keep working, as implicitly enabled", "Disabling"),
 		changePlugins("set", "Enables plugins, and lists all others as implicitly enabled", "Enabling"),
 		absent("directories", group, "Not supported: Warren has no plugin files", "", 0, 0, nil,

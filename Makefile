@@ -56,6 +56,7 @@ test: build ## run the fast tests, which need nothing but Go
 
 ci-test: ## run the slower tests with real processes (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus
+	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const compatibility = "../docs/compatibility.md"
+const compatibility = "clients/differences.md"
 
 // normalRules lists the differences that are ignored.
 var normalRules = []struct {
@@ -62,7 +62,7 @@ func parseTranscript(text string) (all []said, err error) {
 	return all, nil
 }
 
-// readKnown reads the differences on purpose: the rows | client | scenario | what | why | of the table in docs/compatibility.md.
+// readKnown reads the differences on purpose: the rows | client | scenario | what | why | of the table of differences.
 func readKnown(text string) map[[2]string]string {
 	known := map[[2]string]string{}
 	for line := range strings.Lines(text) {
@@ -99,6 +99,6 @@ func TestCompareReadsItsFiles(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := strings.Count(table, "\n| `")
 	if known := readKnown(string(doc)); len(known) != rows {
-		t.Errorf("docs/compatibility.md has %d rows, of which %d are read", rows, len(known))
+		t.Errorf("clients/differences.md has %d rows, of which %d are read", rows, len(known))
 	}
 }

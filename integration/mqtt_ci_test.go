@@ -3,10 +3,8 @@
 package integration
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
@@ -28,7 +26,7 @@ func mqttExample(t *testing.T, block int) string {
 // TestMQTTPage runs the first example of docs/mqtt.md with Debian's Mosquitto clients.
 func TestMQTTPage(t *testing.T) {
 	t.Parallel()
-	var hosts []string
+	hosts := []string{"rabbitmqctl", "bin/rabbitmqctl -n rabbit1@localhost"}
 	c := cluster.StartEachConfigured(t, 3, func(node int) string {
 		port := freePort(t)
 		hosts = append(hosts, fmt.Sprint("-h host", node), fmt.Sprint("-h 127.0.0.1 -p ", port))
@@ -36,9 +34,7 @@ func TestMQTTPage(t *testing.T) {
 	})
 	run := func(lines string) string {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), hang)
-		defer cancel()
-		out, err := exec.CommandContext(ctx, "sh", "-ec", strings.NewReplacer(hosts...).Replace(lines)).CombinedOutput()
+		out, err := c.Shell("set -e\n" + strings.NewReplacer(hosts...).Replace(lines)).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v:\n%s", lines, err, out)
 		}
@@ -52,7 +48,7 @@ func TestMQTTPage(t *testing.T) {
 
 	c.Ctl(2, "add_vhost", "mapped")
 	c.Ctl(2, "set_permissions", "-p", "mapped", "guest", ".*", ".*", ".*")
-	c.Ctl(2, "set_global_parameter", "mqtt_port_to_vhost_mapping", `{"`+strings.Fields(hosts[3])[3]+`":"mapped"}`)
+	c.Ctl(2, "set_global_parameter", "mqtt_port_to_vhost_mapping", `{"`+strings.Fields(hosts[5])[3]+`":"mapped"}`)
 	run("mosquitto_sub -h host2 -i other -c -q 1 -t a -E")
 	hasAll(t, c.Ctl(2, "list_queues", "-p", "mapped", "name"), "mqtt-subscription-otherqos1")
 }

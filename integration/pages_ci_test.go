@@ -1,0 +1,194 @@
+//go:build ci
+
+package integration
+
+import (
+	"bufio"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+)
+
+// examples runs the blocks of the manual's pages on one site, with another one as its peer. Only hosts and paths are translated.
+type examples struct {
+	t           *testing.T
+	here, there *cluster.Cluster
+	dir         string
+	words       *strings.Replacer
+	unused      map[string][]string // blocks by page; "" once a block has been run
+}
+
+// pagesWithOwnTests have their blocks run by other tests, or are for contributors.
+var pagesWithOwnTests = []string{
+	"backup.md", "benchmarks.md", "benchmarks-clusters.md", "install.md", "operations.md", "start.md", "stomp.md", "testing.md",
+}
+
+func newExamples(t *testing.T) *examples {
+	e := &examples{t: t, dir: t.TempDir(), unused: map[string][]string{}}
+	e.here, e.there = cluster.StartConfigured(t, 1, "mqtt.listeners.tcp.1 = "+loopback(freePort(t))), cluster.Start(t, 1)
+	_, port, _ := strings.Cut(e.here.Address(1), ":")
+	words := []string{
+		`ConnectionParameters("localhost"`, `ConnectionParameters("127.0.0.1", ` + port,
+		"ConnectionParameters(host", `ConnectionParameters("127.0.0.1", ` + port,
+		"http://localhost:15672", e.here.HTTPAddress(1), "/tmp/", e.dir + "/",
+		"rabbit@old", e.here.Name(1), "rabbit@new", e.here.Name(1),
+	}
+	for _, host := range []string{"site-b", "b1", "b2", "old1", "old2"} {
+		words = append(words, "user:password@"+host, "guest:guest@"+e.there.Address(1))
+	}
+	e.words = strings.NewReplacer(words...)
+	pages, _ := filepath.Glob("../docs/*.md") // the pattern is valid
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+			e.unused[filepath.Base(page)] = append(e.unused[filepath.Base(page)], m[1])
+		}
+	}
+	return e
+}
+
+// take returns blocks of a page, counted from 0.
+func (e *examples) take(page string, blocks ...int) (text string) {
+	for _, block := range blocks {
+		text += e.words.Replace(e.unused[page][block])
+		e.unused[page][block] = ""
+	}
+	return text
+}
+
+func (e *examples) shell(script string, prints ...string) {
+	e.t.Helper()
+	cmd := e.here.Shell("set -e\n" + script)
+	cmd.Dir = e.dir
+	cmd.Env = append(cmd.Env, "RABBITMQ_NODENAME="+e.here.Name(1), "PATH="+filepath.Dir(cluster.Binary(e.t))+":"+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		e.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	hasAll(e.t, string(out), prints...)
+}
+
+// python starts a program, and returns what waits until it has printed a text, and ends it.
+func (e *examples) python(program string) (prints func(string)) {
+	ctx, cancel := context.WithTimeout(e.t.Context(), hang)
+	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "-uc", program) // Debian's, which has pika
+	out, err := cmd.StdoutPipe()
+	cmd.Stderr = cmd.Stdout
+	if err = firstOf(err, cmd.Start()); err != nil {
+		e.t.Fatal(err)
+	}
+	return func(want string) {
+		e.t.Helper()
+		defer func() { cancel(); _ = cmd.Wait() }() // it is killed
+		printed := ""
+		for lines := bufio.NewScanner(out); !strings.Contains(printed, want); printed += lines.Text() + "\n" {
+			if !lines.Scan() {
+				e.t.Fatalf("%s printed no %q, but:\n%s", program, want, printed)
+			}
+		}
+	}
+}
+
+func (e *examples) publish(c *cluster.Cluster, exchange, key string) {
+	e.t.Helper()
+	ch := channelOf(e.t, dial(e.t, c.URI(1)))
+	if err := firstOf(ch.Publish(exchange, key, false, false, amqp.Publishing{Body: []byte("x")}), ch.Close()); err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+func (e *examples) lists(c *cluster.Cluster, text string, command ...string) {
+	e.t.Helper()
+	cluster.Eventually(e.t, hang, command[0]+" has "+text, func() bool { return strings.Contains(c.Ctl(1, command...), text) })
+}
+
+func (e *examples) applications() {
+	worker := e.take("applications.md", 0)
+	setUp, _, _ := strings.Cut(worker, "while True:")
+	works := e.python(worker)
+	e.lists(e.here, "tasks\t1", "list_queues", "name", "consumers")
+	e.python(setUp + "channel = pika.BlockingConnection(nodes).channel()\n" + e.take("applications.md", 1, 2) + "print('done')")("done")
+	works("order-17 b'two pizzas'")
+	e.python(e.take("streams.md", 0))("0 b'created'")
+	e.python(e.take("delayed.md", 0))("call back")
+	e.shell(e.take("delayed.md", 1), "amq.delayed.later\t")
+
+	e.shell(e.take("tracing.md", 0))
+	traces := e.python(e.take("tracing.md", 1))
+	e.lists(e.here, "amq.rabbitmq.trace", "list_bindings")
+	e.publish(e.here, "amq.direct", "")
+	traces("publish.amq.direct b'x'")
+}
+
+func (e *examples) sites() {
+	declareQueue(e.t, e.here, 1, "orders")
+	e.shell(e.take("shovels.md", 0, 1))
+	e.lists(e.here, "order.#", "list_bindings")
+	e.publish(e.here, "", "orders")
+	e.publish(e.here, "amq.topic", "order.new")
+	e.lists(e.there, "orders\t2", "list_queues", "name", "messages")
+	e.here.Ctl(1, "delete_shovel", "orders-to-b")
+	e.shell(e.take("moving.md", 9))
+	e.lists(e.here, "orders\t2", "list_queues", "name", "messages")
+
+	e.here.Ctl(1, "set_policy", "ha-all", "^", `{"ha-mode":"all"}`) // as after the installation
+	declareQueue(e.t, e.here, 1, "jobs")
+	for _, c := range []*cluster.Cluster{e.here, e.there} {
+		if err := channelOf(e.t, dial(e.t, c.URI(1))).ExchangeDeclare("events", "topic", true, false, false, false, nil); err != nil {
+			e.t.Fatal(err)
+		}
+	}
+	e.shell(e.take("federation.md", 0, 1) + e.take("moving.md", 8))
+	cluster.Eventually(e.t, hang, "the three links run", func() bool {
+		return strings.Count(e.here.Ctl(1, "federation_status"), "running") == 3
+	})
+}
+
+func (e *examples) settings() {
+	files := newAuthority(e.t, "ca").issue("server")
+	paths := strings.NewReplacer("/etc/warren/ca.pem", files.CA, "/etc/warren/server.pem", files.Cert, "/etc/warren/server.key", files.Key)
+	for page, block := range map[string]int{"tls.md": 0, "security.md": 1, "console.md": 0, "configuration.md": 0} {
+		if err := os.WriteFile(filepath.Join(e.dir, "example.conf"), []byte(paths.Replace(e.take(page, block))), 0o600); err != nil {
+			e.t.Fatal(err)
+		}
+		e.shell("warren check-config --config example.conf", "is valid")
+	}
+}
+
+// TestExamplesOfThePages runs each block of the manual that has no test of its own.
+func TestExamplesOfThePages(t *testing.T) {
+	t.Parallel()
+	e := newExamples(t)
+	e.shell(e.take("troubleshooting.md", 0, 2)+"test -s warren-bundle.tar.gz", "warren-bundle.tar.gz")
+	e.applications()
+	e.sites()
+	e.settings()
+	e.shell(e.take("http-api.md", 0), `"name":"orders"`)
+	e.shell(e.take("limits.md", 0), "Memory")
+	e.shell(e.take("mirroring.md", 0)+"rabbitmqctl list_policies", "ha-min-in-sync")
+	e.shell(e.take("moving.md", 6), "definitions.json")
+	e.shell(e.take("mqtt.md", 3))
+
+	e.take("moving.md", 0, 1, 2, 3, 4, 5) // TestAdoption
+	e.take("mqtt.md", 0, 1, 2)            // TestMQTTPage
+	e.take("security.md", 0)              // TestCookieIsReplacedUnderLoad
+	e.take("moving.md", 7)                // output
+	e.take("troubleshooting.md", 1)       // output
+	for page, blocks := range e.unused {
+		if left := strings.Join(blocks, ""); left != "" && !slices.Contains(pagesWithOwnTests, page) {
+			t.Errorf("no test runs this of docs/%s:\n%s", page, left)
+		}
+	}
+}

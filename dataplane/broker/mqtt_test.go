@@ -313,6 +313,55 @@ func TestMQTTSharedSubscriptions(t *testing.T) {
 	})
 }
 
+func TestMQTTGroupLastsAsLongAsADisconnectSays(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		const filter = "$share/g/a"
+		long, short := n[0].device(hello{id: "long", expiry: 2}).on(filter, 1), n[0].device(hello{id: "short", expiry: 2}).on(filter, 1)
+		long.leave(packet.Property{ID: packet.SessionExpiry, Number: 300})
+		short.leave(packet.Property{ID: packet.SessionExpiry, Number: 20})
+		n[0].device(hello{}).put(note("a", "while away", 1))
+		time.Sleep(290 * time.Second)
+		n[0].device(lasting("long")).isPresent(true).gets("while away")
+	})
+}
+
+func TestMQTTSessionWithoutQueuesIsItsUsers(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		as := func(user string, h hello) hello {
+			h.user, h.password = user, user
+			return h
+		}
+		for _, user := range []string{"owner", "stranger"} {
+			n[0].do(&state.PutUser{User: state.User{Name: user, PasswordHash: state.HashPassword([4]byte{}, user)}},
+				&state.SetPermission{Permission: state.Permission{User: user, Vhost: "/", Write: "topic"}})
+		}
+		watcher, owner, held := n[0].device(hello{}).on("a", 2), n[0].device(as("owner", lasting("d"))), note("a", "held", 2)
+		owner.must(held, packet.PubRec)
+		owner.leave()
+		for _, h := range []hello{lasting("d"), {id: "d"}} {
+			_, err := n[0].tryDevice(as("stranger", h))
+			refusedWith(t, err, packet.NotAuthorized)
+		}
+		watcher.gets()
+		n[0].device(as("owner", lasting("d"))).isPresent(true).leave()
+		n[0].device(lasting("d")).isPresent(true).must(&packet.Packet{Type: packet.PubRel, ID: held.ID}, packet.PubComp)
+		watcher.gets("held")
+	})
+}
+
+func TestMQTTUserPropertiesWithTheNamesOfTheBrokersHeaders(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		d := n[0].device(lasting("d")).on("a", 2)
+		for _, name := range []string{"x-mqtt", "x-warren-row"} {
+			sent := note("a", "x", 2)
+			sent.Properties = packet.Properties{{ID: packet.UserProperty, Text: name, Value: "v"}}
+			if got := d.put(sent).gets("x")[0].Properties; !slices.Equal(got, sent.Properties) {
+				t.Errorf("got %+v, want %+v", got, sent.Properties)
+			}
+		}
+	})
+}
+
 func TestMQTTRights(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		permit := func(read string) {
@@ -337,6 +386,12 @@ func TestMQTTRights(t *testing.T) {
 			}
 		}
 		watcher.gets("mine")
+		n[0].do(&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
+		for id, filter := range map[string]string{"*": "+/x", "d.*": "d/*/x", "d.|.*": "d2/x"} {
+			refusedWith(t, n[0].device(as(hello{id: id})).trySubscribe(packet.Filter{Text: filter}), packet.NotAuthorized)
+		}
+		n[0].device(as(hello{id: "d*"})).on("d*/x", 0)
+		permit("-d|topic")
 
 		owner := n[0].device(lasting("owner")).on("a", 1)
 		for _, h := range []hello{lasting("owner"), {id: "owner"}} {

@@ -98,6 +98,13 @@ type Question struct {
 	ClientID   string // see User
 }
 
+// FillsClientID reports whether the client identifier may stand for its variable in a pattern of a permission. A permission to read sees
+// a binding key, in which an identifier with the word * or # would be a wildcard, and so stand for the topics of all clients.
+func (q Question) FillsClientID() bool {
+	wildcard := slices.ContainsFunc(strings.Split(q.ClientID, "."), func(word string) bool { return word == "*" || word == "#" })
+	return q.ClientID != "" && !(wildcard && q.Kind == KindTopic && q.Permission == "read")
+}
+
 // Kinds of questions.
 const (
 	KindVHost    = "vhost" // whether the virtual host may be used at all

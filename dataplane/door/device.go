@@ -69,7 +69,8 @@ type SessionQueue struct {
 // any goroutine and do not wait. A change's done, which may be nil, is told whether it is stored; it must not wait.
 type DeviceMemory interface {
 	// Recall reads what earlier connections have left, and cancels their wills. With clean it sends those that were delayed.
-	Recall(ctx context.Context, clean bool) (Memory, error)
+	// A session that another user has left, and that has no queues to guard it, is taken only if seize returns nil.
+	Recall(ctx context.Context, clean bool, seize func() error) (Memory, error)
 	// Describe says for how long the memory outlasts the connection, and whether the session has queues. 0 ends it at Close.
 	Describe(expiry time.Duration, subscribed bool)
 	// Forget ends what Recall has read.

@@ -19,6 +19,7 @@ type flight struct {
 	door.Sent
 	qos      byte
 	delivery uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
+	resumed  bool   // an earlier connection has begun it
 	counted  bool   // in the window
 	noting   bool   // its PUBLISH waits for the device's memory
 	complete bool   // the client has said its last word
@@ -49,7 +50,7 @@ func (o *outbox) resume(lasting bool, left []door.Sent) {
 	o.change(func() {
 		o.flights.lasting = lasting
 		for _, sent := range left {
-			f := &flight{Sent: sent, qos: 2, settled: sent.Message == ""}
+			f := &flight{Sent: sent, qos: 2, resumed: true, settled: sent.Message == ""}
 			o.flights.add(f)
 			if !f.settled {
 				o.flights.leftOver = append(o.flights.leftOver, f)

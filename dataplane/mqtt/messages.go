@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode"
 
 	"warren/dataplane/amqp"
@@ -145,10 +146,15 @@ func (cfg *Config) storeProperties(stored *amqp.Properties, own packet.Propertie
 			stored.Present |= amqp.PropCorrelationID
 		case p.ID == packet.CorrelationData:
 			setHeader(stored, headerCorrelation, p.Text)
-		case p.ID == packet.UserProperty && short && !taken && p.Text != "CC" && p.Text != "BCC": // those would be routing keys
+		case p.ID == packet.UserProperty && short && !taken && !isReserved(p.Text):
 			setHeader(stored, p.Text, p.Value)
 		}
 	}
+}
+
+// isReserved reports whether the broker would take a header of this name for routing keys, or overwrite it with one of its own.
+func isReserved(name string) bool {
+	return name == "CC" || name == "BCC" || name == headerExtras || strings.HasPrefix(name, "x-warren-")
 }
 
 func isASCII(s string) bool {

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -229,6 +230,19 @@ func (o *outbox) consumers() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.sources)
+}
+
+// groups are the queues of the session's shared subscriptions.
+func (o *outbox) groups() (queues []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for queue, from := range o.sources {
+		if !from.own {
+			queues = append(queues, queue)
+		}
+	}
+	slices.Sort(queues)
+	return queues
 }
 
 // Deliver implements door.Sink.

@@ -170,6 +170,9 @@ func (o *outbox) skip(out *outgoing, outcome door.Outcome) {
 		o.dropped++
 	}
 	switch {
+	case out.flight != nil && out.flight.resumed: // the client may hold its identifier
+		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
+		o.releaseFlight(out.flight)
 	case out.flight != nil:
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
 		o.completeFlight(out.flight)

@@ -56,7 +56,7 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
 		return false, err
 	}
-	memory, err := c.device.Recall(c.ctx, clean)
+	memory, err := c.device.Recall(c.ctx, clean, func() error { return c.mayQueue(seizing(clean), SessionQueue(c.id, 1)) })
 	if err != nil {
 		return false, err
 	}
@@ -89,18 +89,22 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	return present, err
 }
 
+// seizing is the permission on a session's queues that it takes to end the session, or to resume it.
+func seizing(clean bool) string {
+	if clean {
+		return "configure"
+	}
+	return "read"
+}
+
 // maySeize refuses a user who may not resume or end the session, before its connection is disturbed.
 func (c *conn) maySeize(clean bool) error {
-	permission := "read"
-	if clean {
-		permission = "configure"
-	}
 	for qos := range byte(2) {
 		name := SessionQueue(c.id, qos)
 		if _, exists := c.device.SessionQueue(name); !exists {
 			continue
 		}
-		if err := c.mayQueue(permission, name); err != nil {
+		if err := c.mayQueue(seizing(clean), name); err != nil {
 			return err
 		}
 	}
@@ -185,6 +189,9 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 		if from != nil && seconds > 0 {
 			err = errors.Join(err, c.device.Provide(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
 		}
+	}
+	for _, queue := range c.out.groups() {
+		err = errors.Join(err, c.provideGroup(ctx, queue))
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"context"
 	"maps"
 	"time"
 
@@ -51,18 +52,12 @@ func (c *conn) resumeShared(s *subscription, filter string) error {
 
 func (c *conn) joinGroup(s *subscription) error {
 	name := sharedQueue(s.shared)
-	q, exists := c.device.SessionQueue(name)
+	_, exists := c.device.SessionQueue(name)
 	if err := c.maySubscribe(name, !exists, s.key); err != nil {
 		return err
 	}
-	expires := c.session.queueExpiry()
-	if expires != 0 {
-		expires = max(expires, groupExpiry)
-	}
-	if !exists || q.Expires != 0 && (expires == 0 || expires > q.Expires) {
-		if err := c.device.Provide(c.ctx, name, c.cfg.Quorum, expires); err != nil {
-			return err
-		}
+	if err := c.provideGroup(c.ctx, name); err != nil {
+		return err
 	}
 	err := c.ask(func(ch *door.Channel) error {
 		return ch.QueueBind(c.ctx, door.Binding{Source: c.cfg.Exchange, Destination: name, RoutingKey: s.key})
@@ -72,6 +67,18 @@ func (c *conn) joinGroup(s *subscription) error {
 	}
 	s.from = &source{queue: name, qos: 1}
 	return c.consume(s.from)
+}
+
+// provideGroup has a group's queue last at least as long as the session. It never shortens that: other members may need more.
+func (c *conn) provideGroup(ctx context.Context, queue string) error {
+	expires := c.session.queueExpiry()
+	if expires != 0 {
+		expires = max(expires, groupExpiry)
+	}
+	if q, exists := c.device.SessionQueue(queue); exists && (q.Expires == 0 || expires != 0 && expires <= q.Expires) {
+		return nil
+	}
+	return c.device.Provide(ctx, queue, c.cfg.Quorum, expires)
 }
 
 func (c *conn) markOf(s *subscription) door.Binding {

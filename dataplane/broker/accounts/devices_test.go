@@ -55,4 +55,8 @@ func TestDirectoryQueriesSeeTheClientIdentifier(t *testing.T) {
 			}
 		}
 	}
+	wildcard := amqp.Question{Kind: amqp.KindTopic, Permission: "read", RoutingKey: "#", ClientID: "#"}
+	if got, err := d.decider(directoryUser{name: "u"})(t.Context(), wildcard); got || err != nil {
+		t.Errorf("the client # may read all topics: %v, %v", got, err)
+	}
 }

@@ -120,7 +120,7 @@ func (d *directory) decider(user directoryUser) func(context.Context, amqp.Quest
 	return func(ctx context.Context, q amqp.Question) (bool, error) {
 		vars := userVariables(user.name, user.dn)
 		vars["vhost"] = q.VHost
-		if q.ClientID != "" {
+		if q.FillsClientID() {
 			vars[clientIDVariable(q)] = q.ClientID
 		}
 		query := d.cfg.VHostQuery

@@ -16,6 +16,7 @@ type Device struct {
 	session *session.Session
 	sink    door.DeviceSink
 	id      identity
+	user    string
 	gone    chan struct{} // closed when it can change nothing any more
 
 	// Of the connection's goroutine.
@@ -40,7 +41,8 @@ var _ door.Device = (*Device)(nil)
 func (s *Service) Device(of *session.Session, sink door.DeviceSink) *Device {
 	about := of.Info()
 	return &Device{
-		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, gone: make(chan struct{}),
+		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, user: about.User.Name,
+		gone: make(chan struct{}),
 	}
 }
 

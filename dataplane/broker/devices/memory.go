@@ -33,7 +33,7 @@ const (
 )
 
 // Recall implements door.Device.
-func (d *Device) Recall(ctx context.Context, clean bool) (m door.Memory, err error) {
+func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m door.Memory, err error) {
 	s := d.service
 	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists {
 		return m, nil
@@ -47,6 +47,9 @@ func (d *Device) Recall(ctx context.Context, clean bool) (m door.Memory, err err
 		switch {
 		case part == sessionPart:
 			m.Known, m.Subscribed = true, isSet(r.Body)
+			if len(r.Body) > 1 && !m.Subscribed && string(r.Body[1:]) != d.user {
+				return seize()
+			}
 		case strings.HasPrefix(part, sentPart) && len(r.Body) > 0:
 			id, _ := strconv.ParseUint(part[len(sentPart):], 10, 16)
 			m.Sent = append(m.Sent, door.Sent{ID: uint16(id), Received: isSet(r.Body), Message: string(r.Body[1:])})
@@ -127,7 +130,7 @@ func (d *Device) renew() {
 }
 
 func (d *Device) writeSession(margin time.Duration) {
-	m := message.Message{Body: flag(d.subscribed)}
+	m := message.Message{Body: append(flag(d.subscribed), d.user...)}
 	if d.subscribed {
 		margin += queueMargin
 	}

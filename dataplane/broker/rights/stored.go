@@ -50,16 +50,22 @@ func loadPermissions(meta Metadata, login amqp.User, vhost string, version uint6
 	}
 	if len(topics) > 0 {
 		s.topics = map[string]patterns{}
-		variables := []string{"{username}", user, "{vhost}", vhost}
-		if login.ClientID != "" { // the client chooses it, so it must not be a pattern
-			variables = append(variables, "{client_id}", regexp.QuoteMeta(login.ClientID))
-		}
-		expand := strings.NewReplacer(variables...).Replace
+		read, write := variables(login, vhost, Read), variables(login, vhost, Write)
 		for _, t := range topics {
-			s.topics[t.Exchange] = patterns{Write: {text: expand(t.Write)}, Read: {text: expand(t.Read)}}
+			s.topics[t.Exchange] = patterns{Write: {text: write.Replace(t.Write)}, Read: {text: read.Replace(t.Read)}}
 		}
 	}
 	return s
+}
+
+// variables fills those of a topic permission.
+func variables(login amqp.User, vhost, permission string) *strings.Replacer {
+	pairs := []string{"{username}", login.Name, "{vhost}", vhost}
+	q := amqp.Question{Kind: amqp.KindTopic, Permission: permission, ClientID: login.ClientID}
+	if q.FillsClientID() { // the client chooses it, so it must not be a pattern
+		pairs = append(pairs, "{client_id}", regexp.QuoteMeta(login.ClientID))
+	}
+	return strings.NewReplacer(pairs...)
 }
 
 func (s *storedPermissions) allows(q amqp.Question) bool {

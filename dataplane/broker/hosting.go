@@ -33,6 +33,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		ReplaceLeader: n.replaceLeader(),
 		Deaths:        &n.Traffic.Deaths,
 		RetainedLimit: n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
+		WillGrace: n.cfg.MQTT.WillGrace, Paused: func() bool { return n.Paused() != "" },
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -210,5 +212,91 @@ func TestMQTTClientIdentifierIsConnectedOnce(t *testing.T) {
 				t.Fatalf("%d connections have the identifier", answering)
 			}
 		}
+	})
+}
+
+func TestMQTTQoS2ThatIsTooLargeForTheNextConnection(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		reader, large := n[0].device(lasting("reader")).on("a", 2), strings.Repeat("x", 100)
+		n[0].device(hello{}).put(note("a", large, 2))
+		sent := reader.peek(large)
+		reader.leave()
+		h := lasting("reader")
+		h.more = packet.Properties{{ID: packet.MaximumPacketSize, Number: 64}}
+		reader = n[0].device(h)
+		if release := next(t, reader.Answers); release.Type != packet.PubRel || release.ID != sent.ID {
+			t.Fatalf("got %+v, want the PUBREL of %d", release, sent.ID)
+		}
+		check(t, reader.Send(&packet.Packet{Type: packet.PubComp, ID: sent.ID}))
+		reader.gets()
+		reader.leave()
+		reader = n[0].device(lasting("reader"))
+		if reader.gets(); len(reader.Answers) > 0 {
+			t.Errorf("the exchange is not over: %+v", <-reader.Answers)
+		}
+	})
+}
+
+func TestMQTTWillsWaitForTheClusterToServeAgain(t *testing.T) {
+	outages := map[string]func(n []*member) (ends func()){
+		"each node is alone": func(n []*member) func() {
+			heal := n[1].cutOff()
+			time.Sleep(time.Second)
+			stopAll(n[2])
+			return func() { heal(); n[2].launch() }
+		},
+		"all stop": func(n []*member) func() {
+			stopAll(n[0])
+			stopAll(n[1:]...)
+			return func() { startAll(n...) }
+		},
+	}
+	for name, begins := range outages {
+		t.Run(name, func(t *testing.T) {
+			withMQTT(t, 3, "warren.mqtt_will_grace = 20s", func(t *testing.T, n []*member) {
+				n[0].device(lasting("watcher")).on("will", 1).leave()
+				for _, m := range n {
+					m.device(hello{id: "returns" + m.name, will: note("will", "returns to "+m.name, 1)})
+					m.device(hello{id: m.name, will: note("will", m.name, 1)})
+				}
+				time.Sleep(5 * time.Second)
+				ends := begins(n)
+				time.Sleep(time.Minute)
+				ends()
+				watcher := n[0].comeBack(lasting("watcher")).isPresent(true)
+				time.Sleep(12 * time.Second)
+				for _, m := range n {
+					n[0].comeBack(hello{id: "returns" + m.name})
+				}
+				watcher.gets()
+				time.Sleep(20 * time.Second)
+				if got := slices.Sorted(slices.Values(bodiesOf(watcher.rest()))); !slices.Equal(got, []string{"a", "b", "c"}) {
+					t.Errorf("the wills %q are sent", got)
+				}
+			})
+		})
+	}
+}
+
+// The table has no mirror left, so its master misses no lease.
+func TestMQTTWillsWaitWhileTheOnlyCopyIsPaused(t *testing.T) {
+	withComputers(t, 3, allPorts, func(t *testing.T, n []*member) {
+		n[2].config.Witness = true
+		startAll(n...)
+		n[0].device(lasting("watcher")).on("will", 1).leave()
+		for _, id := range []string{"returns", "stays away"} {
+			n[0].device(hello{id: id, will: note("will", id, 1)})
+		}
+		stopAll(n[1])
+		time.Sleep(10 * time.Second)
+		heal := n[0].cutOff()
+		until(t, "the node is paused", func() bool { return n[0].Paused() != "" })
+		time.Sleep(time.Minute)
+		heal()
+		watcher := n[0].comeBack(lasting("watcher"))
+		time.Sleep(5 * time.Second)
+		n[0].comeBack(hello{id: "returns"})
+		time.Sleep(10 * time.Second)
+		watcher.gets("stays away")
 	})
 }

@@ -69,6 +69,7 @@ type rows struct {
 	spent   []backingqueue.Range // to be removed together: a later master must not find a row without the change that ended it
 	causes  map[uint64]*cause    // by the position of a letter
 	leaving map[string]int       // causes, by owner
+	respite respite
 }
 
 func newRows() *rows { return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}} }
@@ -272,6 +273,8 @@ func (p *Process) expireRows() {
 	for len(t.timed) > 0 && t.timed[0].due <= p.now && p.discarded < discardBudget && p.readAll() {
 		p.discarded++
 		switch r := t.timed[0]; {
+		case r.release != 0 && p.releaseTime(r) > p.now:
+			t.setDue(r, p.releaseTime(r))
 		case r.release != 0:
 			p.releaseRows([]*row{r}, 0)
 		case r.held:
@@ -286,14 +289,16 @@ func (p *Process) expireRows() {
 	p.removeSpent()
 	p.nextExpiry = 0
 	if len(t.timed) > 0 {
-		p.nextExpiry = t.timed[0].due
+		p.nextExpiry = p.nextLook(t.timed[0].due)
 	}
 }
 
 // rereadRows has the table read from its beginning, after its messages have changed in another way than by a publish.
 func (p *Process) rereadRows() {
 	p.removeSpent()
+	kept := p.rows.respite
 	p.rows = newRows()
+	p.rows.respite = kept
 }
 
 // judgeChange refuses a row that would take the table beyond its limits. Rows can always be removed, or made smaller.

@@ -40,6 +40,8 @@ type Settings struct {
 	Majority bool
 	// Retention needs Options.Log.
 	Retention Retention
+	// Respite is for how many milliseconds after an interruption a table releases no row by its time (respite.go).
+	Respite int64
 }
 
 // Configure changes the settings; what follows from it happens at the next Flush.

@@ -106,6 +106,10 @@ type Config struct {
 
 	// RetainedLimit and RetainedBytes bound the retained messages of each virtual host.
 	RetainedLimit, RetainedBytes int64
+	// WillGrace is how long clients have to come back once a table of sessions serves again.
+	WillGrace time.Duration
+	// Paused reports whether this node serves no clients for want of a majority. nil: never.
+	Paused func() bool
 }
 
 // ErrKept means that an unused queue stays, because it is protected or a restore keeps it.

@@ -241,6 +241,7 @@ func (c *queueCopy) EndBatch() {
 		return
 	}
 	held := c.replica.Role() == mirror.Master && c.leases.held()
+	c.noteService(held)
 	outs, more, err := c.process.Flush(held, func() bool {
 		if held = c.leases.check(); !held { // it has read from the disk, too
 			c.log.Warn("lease expired while messages were read: nothing delivered, all nodes attach to the queue again", "epoch", c.q.Epoch)

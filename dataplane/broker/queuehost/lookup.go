@@ -96,8 +96,16 @@ func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 func (h *Host) limitTable(name string, s *queue.Settings) {
 	if name != state.RetainedTable {
 		s.MaxLength = queue.Limit{Set: true, Value: maxSessionRows}
+		s.Respite = h.cfg.WillGrace.Milliseconds()
 		return
 	}
 	s.MaxLength = queue.Limit{Set: true, Value: h.cfg.RetainedLimit}
 	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
+}
+
+// noteService tells a table whether clients can use it. A master without mirrors needs no lease, so the node's pause counts, too.
+func (c *queueCopy) noteService(leased bool) {
+	if paused := c.host.cfg.Paused; c.q.IsTable() {
+		c.process.NoteService(leased && (paused == nil || !paused()))
+	}
 }

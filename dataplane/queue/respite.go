@@ -1,0 +1,46 @@
+package queue
+
+// A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the table does not
+// serve, so after an interruption the rows that were held before it are not released for Settings.Respite.
+
+// respiteLook is every how many milliseconds a table looks whether it serves while a row is nearly due. An idle one would not notice.
+const respiteLook = 500
+
+// respite is what a table's master knows of the last interruption. The beginning of its term is one.
+type respite struct {
+	known   bool   // before is set
+	serving bool   // the interruption is over
+	before  uint64 // the first position after it began
+	until   int64  // Unix milliseconds
+}
+
+// NoteService tells a table, before each Flush, whether clients can use it: its master holds its leases, and the node is not paused.
+func (p *Process) NoteService(usable bool) {
+	if !p.keyed() || !p.active() {
+		return
+	}
+	r := &p.rows.respite
+	serves := usable && p.delivers()
+	if !r.known || r.serving && !serves {
+		*r = respite{known: true, before: p.b.Stats().NextSeq}
+	}
+	if serves && !r.serving {
+		r.serving, r.until = true, p.now+p.set.Respite
+	}
+}
+
+// releaseTime is when a row that is due for its release may leave.
+func (p *Process) releaseTime(of *row) int64 {
+	switch r := p.rows.respite; {
+	case of.seq >= r.before:
+		return of.due
+	case r.serving:
+		return r.until
+	}
+	return p.now + p.set.Respite
+}
+
+// nextLook is when a table wakes whose first row is due at a time.
+func (p *Process) nextLook(due int64) int64 {
+	return min(due, max(due-p.set.Respite, p.now+respiteLook))
+}

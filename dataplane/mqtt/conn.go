@@ -68,7 +68,7 @@ type conn struct {
 
 // Serve implements door.Conn.
 func (c *conn) Serve() {
-	if err := c.client.Handshake(); err != nil {
+	if err := aside(c.client.Handshake); err != nil {
 		c.logRefusal(err)
 		return
 	}
@@ -94,17 +94,38 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
-		p, err := packet.Decode(head, body, c.version)
-		if head.Type == packet.Connect {
-			err = c.connect(&p, err)
-		} else if err == nil {
-			err = c.handle(&p)
-		}
-		if err != nil {
+		if err := c.take(head, body); err != nil {
 			return err
 		}
 	}
 	return door.ErrGone
+}
+
+// take carries out a packet. A device may send nothing but its CONNECT and SUBSCRIBE for days.
+func (c *conn) take(head packet.Head, body []byte) error {
+	if head.Type == packet.Connect || head.Type == packet.Subscribe {
+		return aside(func() error { return c.carryOut(head, body) })
+	}
+	return c.carryOut(head, body)
+}
+
+// aside runs f on another stack, and waits for it. The reader would keep the deepest stack that it has ever needed.
+func aside(f func() error) (err error) {
+	var running sync.WaitGroup
+	running.Go(func() { err = f() })
+	running.Wait()
+	return err
+}
+
+func (c *conn) carryOut(head packet.Head, body []byte) error {
+	p, err := packet.Decode(head, body, c.version)
+	switch {
+	case head.Type == packet.Connect:
+		return c.connect(&p, err)
+	case err != nil:
+		return err
+	}
+	return c.handle(&p)
 }
 
 // checkHead refuses a packet before its body is read.

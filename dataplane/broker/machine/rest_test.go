@@ -19,7 +19,28 @@ func TestMemoryIsReturnedOnceAfterWork(t *testing.T) {
 		{60 << 20, 1 << 30, false},
 		{0, 1 << 30, true},
 	} {
-		if allocated += step.allocates; r.due(allocated, step.live) != step.due {
+		if allocated += step.allocates; r.due(allocated, step.live, 0) != step.due {
+			t.Errorf("interval %d: want %t", i, step.due)
+		}
+	}
+}
+
+func TestIdleConnectionsDoNotKeepMemoryFromBeingReturned(t *testing.T) {
+	const connections, live = 10_000, 130 << 20
+	var r rest
+	allocated := uint64(0)
+	for i, step := range []struct {
+		allocates uint64
+		due       bool
+	}{
+		{400 << 20, false}, // they connect
+		{23 << 20, true},   // their figures are gathered
+		{23 << 20, false},
+		{23 << 20, false},
+		{23 << 20, true},
+		{100 << 20, false}, // at work
+	} {
+		if allocated += step.allocates; r.due(allocated, live, connections) != step.due {
 			t.Errorf("interval %d: want %t", i, step.due)
 		}
 	}

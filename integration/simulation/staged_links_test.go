@@ -8,8 +8,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
 
-// flood publishes to the queue q, one message at a time, until one is not confirmed or the connection ends.
-func flood(ch *rabbit.Channel) {
+// fillLink publishes to the queue q, one message at a time, until one is not confirmed or the connection ends.
+func fillLink(ch *rabbit.Channel) {
 	for range 20 {
 		d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{Body: make([]byte, 16<<10)})
 		if err != nil || !d.Wait() {
@@ -32,7 +32,7 @@ func TestStagedNarrowLinksCostNoHealthyNode(t *testing.T) {
 				others := []*rabbit.Connection{a.Connect(), b.Connect()}
 				c.paths(narrow.touches, func(p *Path, _ bool) { p.Bandwidth = 250e3 })
 				for range 100 {
-					go flood(either(publishes).channel())
+					go fillLink(either(publishes).channel())
 				}
 				time.Sleep(time.Minute)
 				for i, conn := range others {

@@ -174,6 +174,9 @@ func (s sessionNode) CatchUp(ctx context.Context) error {
 	return nil
 }
 
+// AwaitRoutes implements session.Node.
+func (s sessionNode) AwaitRoutes(ctx context.Context) { s.inc.node.AwaitRoutes(ctx) }
+
 // Calm implements session.Node.
 func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }
 

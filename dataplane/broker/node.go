@@ -313,7 +313,13 @@ func (n *Node) Deposed(incarnation uint64) {
 	}
 }
 
-var errDeposed = errors.New("this incarnation was declared down by the cluster")
+var errDeposed error = deposedError{}
+
+// deposedError is a case of ErrNotUp, so that a call which it cuts short gets the same code as the node's other clients.
+type deposedError struct{}
+
+func (deposedError) Error() string { return "this incarnation was declared down by the cluster" }
+func (deposedError) Unwrap() error { return ErrNotUp }
 
 // Pause implements detector.Events.
 func (n *Node) Pause(paused bool, why string) {

@@ -51,3 +51,61 @@ func TestStagedCallOfANodeThatIsDeclaredDown(t *testing.T) {
 		})
 	}
 }
+
+// routes publishes through a node, and fails the test if that confirms a message which does not reach the queue q.
+func (n *Node) routes(publisher *rabbit.Channel, exchange, key string, reader *Node) {
+	n.c.t.Helper()
+	d, err := publisher.PublishWithDeferredConfirm(exchange, key, false, false, rabbit.Publishing{})
+	confirmed := err == nil && d.Wait()
+	time.Sleep(15 * time.Second)
+	if _, got, err := reader.channel().Get("q", true); err != nil || confirmed && !got {
+		n.c.t.Errorf("the message that %s has confirmed is not in the queue: %v", n.Name(), err)
+	}
+}
+
+func TestStagedPausedNodeCatchesUpBeforeItServes(t *testing.T) {
+	for lasts := 5 * time.Second; lasts < 9*time.Second; lasts += 1300 * time.Millisecond {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, behind, _ := c.roles()
+			c.fill(leader, "q", 0)
+			mend := c.cut(behind.touches)
+			time.Sleep(lasts)
+			must(t, leader.channel().QueueBind("q", "new", "amq.direct", false, nil))
+			time.AfterFunc(3*time.Second, behind.disk.hang()) // so it applies its log late
+			mend()
+			for ; ; time.Sleep(time.Millisecond) { // at the first moment at which it serves
+				if conn, err := behind.Dial(); err == nil {
+					if ch, err := conn.Channel(); err == nil && ch.Confirm(false) == nil {
+						behind.routes(ch, "amq.direct", "new", leader)
+						return
+					}
+				}
+			}
+		})
+	}
+}
+
+// A client that finds what another one is still declaring may rely on it at every node.
+func TestStagedRepeatedDeclarationWaitsLikeTheFirst(t *testing.T) {
+	for name, repeat := range map[string]func(*rabbit.Channel) (rabbit.Queue, error){
+		"passive": func(ch *rabbit.Channel) (rabbit.Queue, error) {
+			return ch.QueueDeclarePassive("q", true, false, false, false, nil)
+		},
+		"repeated": func(ch *rabbit.Channel) (rabbit.Queue, error) {
+			return ch.QueueDeclare("q", true, false, false, false, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, behind, _ := c.roles()
+				first, second, publisher := leader.channel(), leader.channel(), behind.channel()
+				time.AfterFunc(2500*time.Millisecond, c.cut(behind.touches))
+				must(t, func() error { _, err := first.QueueDeclare("q", true, false, false, true, nil); return err }())
+				time.Sleep(100 * time.Millisecond)
+				_, err := repeat(second)
+				must(t, err)
+				behind.routes(publisher, "", "q", leader)
+			})
+		})
+	}
+}

@@ -34,6 +34,7 @@ type core struct {
 	t           Timing
 	started     time.Duration
 	lastTick    time.Duration
+	inMinority  bool // as of the last tick, at which the node has paused for it
 
 	seq  uint64
 	sent [sentKept]time.Duration // by seq modulo sentKept
@@ -87,6 +88,7 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 		leader = "" // this node does not reach it either: nobody has to pause for not reaching it
 	}
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
+	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
 	p := c.peer(now, to)
 	if p.ever {
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq
@@ -95,7 +97,7 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 		h.Holder, h.Answers = p.incarnation, p.lastSeq
 		// The holder counts from when it sent the heartbeat that is answered, which was before it was heard. So a node that fell silent
 		// cannot act for longer than this after its last heartbeat, however often it is granted a lease since.
-		c.given[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.t.Grant
+		c.given[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantTo(to)
 	}
 	return h
 }
@@ -185,7 +187,7 @@ func (c *core) heldUntil(of state.Place) time.Duration {
 // outstanding is how long a grant of this node to that incarnation still runs; 0 if none does. A process that has just
 // started cannot know what the one before it granted, and counts as having granted everything at its start.
 func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
-	left := c.started + c.t.Grant - now
+	left := c.started + c.grantTo(to.Node) - now
 	if until, ok := c.given[to]; ok {
 		left = max(left, until-now)
 	}

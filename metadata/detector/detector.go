@@ -63,6 +63,8 @@ type Config struct {
 	// Unfit says why this node cannot do its part at present, as when its disk hangs; "" if it can. While it cannot, it is silent, so that
 	// the others go on without it, and paused. May be nil.
 	Unfit func() string
+	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
+	CatchUp func(context.Context) error
 	// Yield asks that work which nobody waits for stands for a while, because heartbeats are late. May be nil.
 	Yield  func(time.Duration)
 	Timing Timing // zero: DefaultTiming
@@ -86,6 +88,8 @@ type Detector struct {
 	heard    chan struct{} // closed and replaced at each heartbeat
 	applied  uint64        // the index of the last command that it has taken
 	taken    chan struct{} // closed and replaced at each command
+
+	resumption resumption
 
 	stalls stalls
 	events sync.Mutex // one event at a time
@@ -121,6 +125,10 @@ func (d *Detector) Run(ctx context.Context) {
 			return
 		case fn := <-d.work:
 			d.idle.Go(func() { fn(ctx) })
+		case ok := <-d.resumption.caughtUp:
+			if d.resumption = (resumption{done: ok}); ok {
+				d.tick()
+			}
 		case <-tick.C:
 			d.tick()
 		}
@@ -157,17 +165,23 @@ func (d *Detector) tick() {
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
 	why, late := d.core.minority(now, voters, term), d.core.late(now)
+	paused := d.paused != ""
+	d.core.inMinority = paused && why != ""
 	d.mu.Unlock()
 	if late && d.cfg.Yield != nil {
 		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
 	}
 	d.beat()
 	d.declare(down)
-	if unfit := d.unfit(); unfit != "" {
+	switch unfit := d.unfit(); {
+	case unfit != "":
 		d.setPaused(unfit, "repair or replace this node's disk")
-	} else {
+	case why == "" && paused && !d.mayResume():
+		return
+	default:
 		d.setPaused(why, MajorityCure)
 	}
+	d.resumption = resumption{}
 }
 
 // beat sends every known node a heartbeat.

@@ -29,6 +29,11 @@ type heartbeat struct {
 	Over uint64 `msgpack:"v,omitempty"`
 	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
 	Time int64 `msgpack:"s,omitempty"`
+	// Grant and Interval are the sender's Timing in milliseconds; 0: it is of a version that does not say.
+	Grant    int64 `msgpack:"g,omitempty"`
+	Interval int64 `msgpack:"n,omitempty"`
+	// Paused: the sender serves no clients, and will catch up with the leader before it does.
+	Paused bool `msgpack:"p,omitempty"`
 	// Ask: send a heartbeat back at once.
 	Ask bool `msgpack:"k"`
 }

@@ -13,12 +13,3 @@ func (d *Detector) Quiet(node string) time.Duration {
 	}
 	return now - d.core.started
 }
-
-// MayServeAlone says whether a node has answered so lately that it need not have paused, even if it has been cut off
-// from all others since. Its last answer may be two intervals older than the cut, and it pauses at a tick.
-func (d *Detector) MayServeAlone(node string) bool {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	p, t := d.core.peers[node], d.cfg.Timing
-	return p != nil && p.ever && d.core.quiet(d.cfg.Clock(), p) < t.Grant+3*t.Interval
-}

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,8 +29,9 @@ type fsm struct {
 	mu sync.RWMutex
 	st *state.State
 
-	changed  atomic.Int64 // changes since the last snapshot
-	progress progress     // a command counts only once the subscribers, the failure detector among them, know of it
+	routed   atomic.Uint64 // see Store.Routed
+	changed  atomic.Int64  // changes since the last snapshot
+	progress progress      // a command counts only once the subscribers, the failure detector among them, know of it
 }
 
 func newFSM() *fsm { return &fsm{st: state.New()} }
@@ -43,15 +45,28 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	if !f.st.Lengthy(l.Data) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return f.st.Apply(l.Index, l.Data)
+		r, changes = f.st.Apply(l.Index, l.Data)
+		f.noteRoutes(l.Index, changes)
+		return r, changes
 	}
 	next := f.st.Clone()
 	r, changes = next.Apply(l.Index, l.Data)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.st = next
+	f.noteRoutes(l.Index, changes)
 	return r, changes
 }
+
+// noteRoutes is called with mu held, so that whoever sees a route also sees its index.
+func (f *fsm) noteRoutes(index uint64, changes []state.Change) {
+	if slices.ContainsFunc(changes, state.Change.AddsRoute) {
+		f.routed.Store(index)
+	}
+}
+
+// Routed is the newest command applied here that may have added a way for messages.
+func (s *Store) Routed() uint64 { return s.fsm.routed.Load() }
 
 // Apply implements raft.FSM; the value is a state.Result.
 func (f *fsm) Apply(l *raft.Log) any {
@@ -91,6 +106,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer f.notify.Unlock()
 	f.mu.Lock()
 	f.st = st
+	f.routed.Store(st.Index())
 	f.mu.Unlock()
 	for _, fn := range f.subs {
 		fn(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}})

@@ -51,3 +51,12 @@ type Change struct {
 	Exchange *Exchange
 	Binding  *Binding
 }
+
+// AddsRoute reports whether a change may open a way for messages that would be dropped without it.
+func (c Change) AddsRoute() bool {
+	switch c.Kind {
+	case QueueCreated, ExchangeCreated, BindingAdded, ExchangeChanged: // a policy can name an alternate exchange
+		return true
+	}
+	return false
+}

@@ -35,15 +35,6 @@ func OnlyAdds(cmd Command) bool {
 	return false
 }
 
-// AddsRoutes reports whether a command may open a way for messages that would be dropped without it.
-func AddsRoutes(cmd Command) bool {
-	switch cmd.(type) {
-	case *DeclareQueue, *DeclareExchange, *Bind, *Import, *SetPolicy: // a policy can name an alternate exchange
-		return true
-	}
-	return false
-}
-
 // Twin is the same for commands of which only the first that succeeds has an effect, however late the others come.
 type Twin struct {
 	command uint16

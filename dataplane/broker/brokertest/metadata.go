@@ -67,6 +67,9 @@ func (m *Metadata) Applied() uint64 {
 // CatchUp returns at once: these metadata are never behind.
 func (m *Metadata) CatchUp(context.Context) error { return nil }
 
+// Routed is the newest command, whatever it has added.
+func (m *Metadata) Routed() uint64 { return m.Applied() }
+
 // Refresh returns at once, as CatchUp does.
 func (m *Metadata) Refresh(context.Context) error { return nil }
 

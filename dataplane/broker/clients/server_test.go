@@ -147,6 +147,8 @@ func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, err
 }
 func (n node) CatchUp(context.Context) error { return nil }
 
+func (n node) AwaitRoutes(context.Context) {}
+
 func (n node) Calm() <-chan struct{}   { return nil }
 func (n node) Up(protocol.NodeID) bool { return true }
 func (n node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) {

@@ -35,6 +35,8 @@ type Metadata interface {
 	CatchUp(context.Context) error
 	Refresh(context.Context) error
 	Applied() uint64
+	// Routed is the newest command applied here that may have added a way for messages.
+	Routed() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
@@ -42,8 +44,8 @@ type Metadata interface {
 type Nodes interface {
 	PeerApplied(node string) uint64
 	Reachable(node string) bool
-	// MayServeAlone: the node has answered so lately that it need not have paused, even if it is cut off from all others.
-	MayServeAlone(node string) bool
+	// MayServe: the node is not known to have paused, and need not have by now.
+	MayServe(*state.Node) bool
 }
 
 // Links are the links to the other nodes; see link.Transport.
@@ -137,8 +139,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	case revokes:
 		p.warnOfOlderNodes()
 		err = p.awaitRevocation(ctx, r.Index)
-	case state.AddsRoutes(cmd):
-		p.awaitRoute(ctx, r.Index, true)
+	case declares(cmd):
+		p.awaitServing(ctx, r.Index)
 	default:
 		p.await(ctx, r.Index)
 	}
@@ -156,7 +158,7 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	}
 	if p.View(look); answered {
 		r.Index = p.cfg.Metadata.Applied()
-		p.awaitRoute(ctx, r.Index, false) // the first declaration may still be on its way to other nodes
+		p.AwaitRoutes(ctx)
 	}
 	return r, answered, nil
 }
@@ -210,6 +212,6 @@ func (p *Proposer) ProposeAll(ctx context.Context, cmds []state.Command) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	p.awaitRoute(ctx, last, true)
+	p.awaitServing(ctx, last)
 	return nil
 }

@@ -40,7 +40,7 @@ func (c *cluster) PeerApplied(node string) uint64 {
 
 func (c *cluster) Reachable(node string) bool { return node != "d" }
 
-func (c *cluster) MayServeAlone(string) bool { return false }
+func (c *cluster) MayServe(*state.Node) bool { return false }
 
 func (c *cluster) HandleCall(method string, h link.CallHandler) {
 	if method == callApplied {

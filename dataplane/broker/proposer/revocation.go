@@ -28,7 +28,7 @@ func (e *LaggingError) Error() string {
 		"'warren doctor' says what is wrong", strings.Join(e.Nodes, " and "))
 }
 
-// awaitRevocation returns when every node has acted on an entry, or has been declared down and so serves nobody. A node
+// awaitRevocation returns when every node has acted on an entry, or has been declared down and has paused. A node
 // that stalls for a moment would otherwise go on delivering to a user whom the operator believes to be gone.
 func (p *Proposer) awaitRevocation(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
@@ -47,6 +47,7 @@ func (p *Proposer) awaitRevocation(ctx context.Context, index uint64) error {
 	if lagging = slices.DeleteFunc(lagging, func(node string) bool { return node == "" }); len(lagging) > 0 {
 		return &LaggingError{lagging}
 	}
+	p.awaitServing(ctx, index)
 	return p.cfg.Settle(ctx)
 }
 

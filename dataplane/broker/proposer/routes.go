@@ -14,19 +14,22 @@ const (
 	routeLook    = 20 * time.Millisecond
 )
 
-// awaitRoute returns when every node has applied an entry, or has paused. A node that is cut off goes on serving for a
-// moment, and would confirm and drop the messages for a queue or a binding that it does not know. Nodes that were
-// declared down count if orDown is set: they may pause a little after that decision.
-func (p *Proposer) awaitRoute(ctx context.Context, index uint64, orDown bool) {
+// AwaitRoutes returns when every node that serves knows the queues, exchanges and bindings that this one knows. Whoever
+// is told that one of them exists may publish through any node next, although its declaration is still under way.
+func (p *Proposer) AwaitRoutes(ctx context.Context) { p.awaitServing(ctx, p.cfg.Metadata.Routed()) }
+
+// awaitServing returns when every node has applied an entry, or has paused. A node that is cut off goes on serving for
+// a moment, also after it was declared down. It would confirm and drop the messages for a binding that it does not know.
+func (p *Proposer) awaitServing(ctx context.Context, index uint64) {
 	p.await(ctx, index)
-	if !p.servesWithout(index, orDown) {
+	if !p.servesWithout(index) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
 	look := time.NewTicker(routeLook)
 	defer look.Stop()
-	for p.servesWithout(index, orDown) {
+	for p.servesWithout(index) {
 		select {
 		case <-look.C:
 		case <-ctx.Done():
@@ -36,15 +39,19 @@ func (p *Proposer) awaitRoute(ctx context.Context, index uint64, orDown bool) {
 }
 
 // servesWithout reports whether another node may have clients, and is not known to have applied an entry.
-func (p *Proposer) servesWithout(index uint64, orDown bool) bool {
+func (p *Proposer) servesWithout(index uint64) bool {
 	var nodes []*state.Node
 	p.View(func(s *state.State) { nodes = slices.Clone(s.Nodes()) })
 	return slices.ContainsFunc(nodes, func(n *state.Node) bool {
-		if n.Name == p.cfg.Self || n.Witness || p.appliedBy(n.Name) >= index {
-			return false
-		}
-		// One that is down and heard again is starting anew.
-		cutOff := orDown && !n.Fenced && !p.cfg.Nodes.Reachable(n.Name)
-		return (n.Status.Up() || cutOff) && p.cfg.Nodes.MayServeAlone(n.Name)
+		return n.Name != p.cfg.Self && p.appliedBy(n.Name) < index && p.cfg.Nodes.MayServe(n)
 	})
+}
+
+// declares reports whether the author of a command may rely on a way for messages afterwards.
+func declares(cmd state.Command) bool {
+	switch cmd.(type) {
+	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
+		return true
+	}
+	return false
 }

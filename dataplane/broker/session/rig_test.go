@@ -79,6 +79,8 @@ func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, err
 }
 func (n node) CatchUp(context.Context) error { return nil }
 
+func (n node) AwaitRoutes(context.Context) {}
+
 func (n node) Calm() <-chan struct{} { return n.calm }
 func (n node) Up(id protocol.NodeID) (up bool) {
 	n.meta.View(func(s *state.State) {

@@ -31,6 +31,8 @@ type Node interface {
 	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
 	// Like Propose, it fails on a node that has been declared down, and so may have missed that a right was taken away.
 	CatchUp(context.Context) error
+	// AwaitRoutes returns when every node that serves knows the queues, exchanges and bindings that this one knows.
+	AwaitRoutes(context.Context)
 	// Calm is closed when the node's store can take more messages; nil: it can.
 	Calm() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.

@@ -130,13 +130,16 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 
 // find answers a passive declaration. What this node lacks may have been declared through another one.
 func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
-	if c.missingDestination(name, kind) == nil {
-		return nil
+	if c.missingDestination(name, kind) != nil {
+		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+			return refusalOr(ctx, err)
+		}
+		if err := c.missingDestination(name, kind); err != nil {
+			return err
+		}
 	}
-	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
-		return refusalOr(ctx, err)
-	}
-	return c.missingDestination(name, kind)
+	c.service.cfg.Node.AwaitRoutes(ctx)
+	return nil
 }
 
 func (c *topology) missingDestination(name string, kind state.Kind) error {

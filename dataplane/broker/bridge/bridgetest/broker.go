@@ -143,3 +143,6 @@ func (node) Calm() <-chan struct{}                                              
 func (node) Up(protocol.NodeID) bool                                             { return true }
 func (node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) { return false, nil }
 func (node) AwaitsReplies(context.Context, protocol.NodeID, string) bool         { return false }
+
+// AwaitRoutes has no other node to wait for.
+func (node) AwaitRoutes(context.Context) {}

@@ -1,0 +1,71 @@
+package detector
+
+import (
+	"context"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// MayServe says whether another node may have clients: it has not said that it is paused, and has answered so lately
+// that it need not have paused, even if it has been cut off from all others since.
+func (d *Detector) MayServe(n *state.Node) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.core.mayServe(d.cfg.Clock(), n)
+}
+
+func (c *core) mayServe(now time.Duration, n *state.Node) bool {
+	p := c.peers[n.Name]
+	if n.Witness || p == nil || !p.ever || p.last.Paused {
+		return false
+	}
+	quiet, interval := c.quiet(now, p), max(c.t.Interval, time.Duration(p.last.Interval)*time.Millisecond)
+	if !n.Status.Up() {
+		// An earlier version does not say that it is paused, and may never learn that it was declared down.
+		untold := p.last.Grant == 0 && quiet < 2*interval
+		if n.Fenced || p.incarnation != n.Incarnation || untold {
+			return false
+		}
+	}
+	// Its last answer may be two intervals older than the cut, and it pauses at a tick.
+	return quiet < c.grantTo(n.Name)+3*interval
+}
+
+// grantTo is how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own.
+func (c *core) grantTo(node string) time.Duration {
+	p := c.peers[node]
+	switch {
+	case p == nil || !p.ever:
+		return c.t.Grant
+	case p.last.Grant == 0:
+		return max(c.t.Grant, DefaultTiming().Grant)
+	}
+	return max(c.t.Grant, time.Duration(p.last.Grant)*time.Millisecond)
+}
+
+// resumption is how a paused node comes back. Only Run's goroutine uses it.
+type resumption struct {
+	caughtUp chan bool // the outcome of the catch-up that is under way; nil: none is
+	done     bool
+}
+
+// mayResume says whether a paused node that reaches a majority again has caught up with the leader, and sees to it. Others have not
+// waited for it, so its users, permissions and bindings may be old, and it may have been declared down.
+func (d *Detector) mayResume() bool {
+	r := &d.resumption
+	if d.cfg.CatchUp == nil || r.done {
+		return true
+	}
+	if r.caughtUp == nil {
+		outcome := make(chan bool, 1)
+		if d.start(func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Unreachable)
+			defer cancel()
+			outcome <- d.cfg.CatchUp(ctx) == nil
+		}) {
+			r.caughtUp = outcome
+		}
+	}
+	return false
+}

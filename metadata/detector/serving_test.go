@@ -1,0 +1,34 @@
+package detector
+
+import (
+	"testing"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// A node with a short lease counts for a peer what that peer counts.
+func TestPeerWithALongerLease(t *testing.T) {
+	short := Timing{Interval: 200 * time.Millisecond, Grant: time.Second, Lease: 900 * time.Millisecond, Unreachable: time.Second}
+	const now = time.Minute
+	record := &state.Node{Name: "b", Incarnation: 1, Status: state.NodeRunning}
+	for name, c := range map[string]struct {
+		peer          Timing
+		grant, serves time.Duration
+	}{
+		"the same":           {short, time.Second, 1600 * time.Millisecond},
+		"longer":             {DefaultTiming(), 3 * time.Second, 4500 * time.Millisecond},
+		"an earlier version": {Timing{}, 3 * time.Second, 3600 * time.Millisecond},
+	} {
+		a := newCore("a", 1, short, 0)
+		a.setNode(now, record)
+		a.hear(now, "b", newCore("b", 1, c.peer, 0).compose(now, "a", "", 0, 0, false))
+		a.compose(now, "b", "", 0, 0, false)
+		if got := a.outstanding(now, state.Place{Node: "b", Incarnation: 1}); got != c.grant {
+			t.Errorf("%s: the grant runs for %v", name, got)
+		}
+		if !a.mayServe(now+c.serves-1, record) || a.mayServe(now+c.serves, record) {
+			t.Errorf("%s: it does not count as serving for %v", name, c.serves)
+		}
+	}
+}

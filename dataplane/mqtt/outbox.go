@@ -187,12 +187,14 @@ func (o *outbox) close(failure *packet.Error) {
 func (o *outbox) pause() { o.change(func() { o.paused = true }) }
 
 // subscribed ends a pause with a SUBACK. The retained messages of the subscriptions come before all others.
-func (o *outbox) subscribed(subAck *packet.Packet, retained []*subscription) {
+func (o *outbox) subscribed(subAck *packet.Packet, retained []retainedRun) {
 	o.change(func() {
 		o.push(subAck)
-		for _, s := range retained {
-			o.dropRetained(s.name())
-			o.retained = append(o.retained, retainedRun{subscription: s})
+		for _, run := range retained {
+			o.dropRetained(run.subscription.name())
+			if !run.last || len(run.page) > 0 {
+				o.retained = append(o.retained, run)
+			}
 		}
 		o.paused = false
 	})

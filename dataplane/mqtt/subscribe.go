@@ -34,8 +34,33 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		c.out.send(&answer)
 		return c.reasonOf(failure)
 	}
-	c.out.subscribed(&answer, retained)
+	c.out.subscribed(&answer, c.firstPages(retained))
 	return nil
+}
+
+// readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
+const readAheadBytes = 1 << 20
+
+// firstPages reads retained messages before the SUBACK. One that is published after the SUBACK would otherwise come twice,
+// as a retained and as a live message.
+func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
+	room := readAheadBytes
+	for _, s := range subscriptions {
+		run := retainedRun{subscription: s}
+		if room > 0 {
+			page, next, err := c.device.Retained(c.ctx, s.key, "")
+			if err != nil { // the writer tries again, and ends the connection with the reason
+				room = 0
+			} else {
+				run = retainedRun{s, page, next, next == ""}
+			}
+		}
+		for i := range run.page {
+			room -= len(run.page[i].RoutingKey) + len(run.page[i].Properties) + len(run.page[i].Body)
+		}
+		runs = append(runs, run)
+	}
+	return runs
 }
 
 func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew bool, err error) {

@@ -279,7 +279,7 @@ func TestRolling(t *testing.T) {
 		name   string
 		faults fakebroker.Faults
 		want   error
-	}{{"well", fakebroker.Faults{HangUp: 70}, nil}, {"a confirmed message is lost", fakebroker.Faults{Lose: 30}, load.ErrLost}} {
+	}{{"well", fakebroker.Faults{HangUp: 70}, nil}, {"a confirmed message is lost", fakebroker.Faults{Lose: 1}, load.ErrLost}} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			tg, c := target(t, tc.faults, Mirrored)

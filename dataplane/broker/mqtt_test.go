@@ -407,6 +407,21 @@ func TestMQTTRights(t *testing.T) {
 	})
 }
 
+func TestMQTTReaderCannotShortenASession(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].do(&state.PutUser{User: state.User{Name: "reader", PasswordHash: state.HashPassword([4]byte{}, "reader")}},
+			&state.SetPermission{Permission: state.Permission{User: "reader", Vhost: "/", Configure: "^$", Write: "^$", Read: ".*"}})
+		n[0].device(lasting("owner")).on("a", 1).leave()
+		n[0].device(hello{}).put(note("a", "waits", 1))
+		for expiry := range uint32(2) {
+			_, err := n[0].tryDevice(hello{id: "owner", resume: true, expiry: expiry, user: "reader", password: "reader"})
+			refusedWith(t, err, packet.NotAuthorized)
+			time.Sleep(time.Minute)
+		}
+		n[0].device(lasting("owner")).gets("waits")
+	})
+}
+
 func TestMQTTLogins(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].do(&state.AddVhost{Name: "a:b"}, &state.AddVhost{Name: "closed"},

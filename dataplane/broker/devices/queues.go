@@ -26,9 +26,7 @@ func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) 
 	if !exists {
 		return out, false
 	}
-	args, _ := declare.Arguments(q.Arguments) // what cannot be read has no effect
-	expires, _ := args["x-expires"].(int64)
-	out = door.SessionQueue{Exclusive: q.Exclusive, Expires: time.Duration(expires) * time.Millisecond}
+	out = door.SessionQueue{Exclusive: q.Exclusive, Expires: expiryOf(q)}
 	for _, b := range bindings {
 		args, _ := declare.Arguments(b.Arguments)
 		out.Bindings = append(out.Bindings, door.Binding{Destination: name, Source: b.Source, RoutingKey: b.RoutingKey, Arguments: args})
@@ -36,11 +34,18 @@ func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) 
 	return out, true
 }
 
+// expiryOf is 0 for a queue that never expires.
+func expiryOf(q *state.Queue) time.Duration {
+	args, _ := declare.Arguments(q.Arguments) // what cannot be read has no effect
+	expires, _ := args["x-expires"].(int64)
+	return time.Duration(expires) * time.Millisecond
+}
+
 func (d *Device) mayQueue(permission, name string) error {
 	return d.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
-// Provide implements door.Device. As in RabbitMQ, whoever may read a session's queue may change its expiry.
+// Provide implements door.Device. Whoever may read a session's queue may lengthen its expiry. A shorter one can end the session.
 func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires time.Duration) error {
 	routes := d.service.cfg.Routes
 	if _, exists := routes.Queue(d.id.VHost, name); !exists {
@@ -59,6 +64,11 @@ func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires 
 	cmd, err := declare.SessionExpiry(q, expires.Milliseconds())
 	if cmd == nil {
 		return err
+	}
+	if was := expiryOf(q); expires > 0 && (was == 0 || expires < was) {
+		if err := d.mayQueue(rights.Configure, name); err != nil {
+			return err
+		}
 	}
 	return d.session.Propose(ctx, cmd)
 }

@@ -197,6 +197,7 @@ var rules = []struct {
 		r.gets(s, "1")
 		_, err := s.receive()
 		r.fails(err, "delivery acknowledgement on channel 1 timed out")
+		time.Sleep(time.Second) // the client hears of its end before its message is back in the queue
 		r.client().empties(r.q, "1", "2")
 	}},
 	{"alarms", "", func(r ruleTest) {

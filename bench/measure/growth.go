@@ -25,6 +25,10 @@ type Step struct {
 	WaitMS      float64 // the longest for the confirm of a small message while they were made; 0: not measured
 }
 
+// restSpan is how long resting nodes are watched. Both brokers sample their statistics every five seconds, and a shorter span would
+// see either all of that work or none.
+const restSpan = 5 * time.Second
+
 // growers is how many clients make things at the same time.
 const growers = 15
 
@@ -141,9 +145,9 @@ func (s *scene) rest(ctx context.Context, step *Step) error {
 	if err != nil {
 		return err
 	}
-	paused := pause(ctx, s.p.Duration)
+	paused := pause(ctx, restSpan)
 	usage, err := watch.Stop()
-	step.IdlePercent, step.MB = 100*usage.Total().Seconds()/s.p.Duration.Seconds(), 0
+	step.IdlePercent, step.MB = 100*usage.Total().Seconds()/restSpan.Seconds(), 0
 	for _, bytes := range usage.PeakRSS {
 		step.MB = max(step.MB, float64(bytes)/1e6)
 	}

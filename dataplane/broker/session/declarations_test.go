@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
@@ -177,6 +178,36 @@ func TestAutoDelete(t *testing.T) {
 		}
 		if err := r.service.NoteConsumer(ctx, q); err != nil {
 			t.Errorf("a consumer of a queue that is gone: %v", err)
+		}
+	})
+}
+
+func TestDeclarationOutlivesADeletion(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		ctx := context.Background()
+		c := r.client()
+		c.declare("q", nil)
+		old, _ := r.service.cfg.Routes.Queue("/", "q")
+		deleter := r.service.cfg.Queues.NewInternalChannel(nil)
+		defer deleter.Close(ctx)
+		if _, err := deleter.PrepareDelete(ctx, r.service.proxy(old), false, false); err != nil {
+			t.Fatal(err)
+		}
+		answered := make(chan error)
+		go func() {
+			_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Durable: old.Durable})
+			answered <- err
+		}()
+		synctest.Wait()
+		if _, err := r.service.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: "/", Name: "q", ID: old.ID}); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-answered; err != nil {
+			t.Fatalf("the declaration is refused: %v", err)
+		}
+		if q, ok := r.service.cfg.Routes.Queue("/", "q"); !ok || q.ID == old.ID {
+			t.Error("there is no new queue")
 		}
 	})
 }

@@ -190,35 +190,53 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 		}
 		return amqp.QueueInfo{Name: d.Name, Consumers: 1}, nil
 	}
-	if d.Passive {
-		if err := c.access.enter(); err != nil {
+	for attempt := 1; ; attempt++ {
+		if err := c.provideQueue(ctx, d); err != nil {
 			return amqp.QueueInfo{}, err
 		}
-		if err := c.find(ctx, d.Name, state.KindQueue); err != nil {
-			return amqp.QueueInfo{}, err
+		about, gone, err := c.describeQueue(ctx, d)
+		if !gone || d.Passive || attempt == declareAttempts {
+			return about, err
 		}
-	} else if err := c.createQueue(ctx, d); err != nil {
-		return amqp.QueueInfo{}, err
 	}
+}
+
+// declareAttempts is how often a queue is declared that is deleted before the answer, as one is that has just lost its last consumer.
+const declareAttempts = 5
+
+// provideQueue creates a queue, or finds it for a passive declaration.
+func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) error {
+	if !d.Passive {
+		return c.createQueue(ctx, d)
+	}
+	if err := c.access.enter(); err != nil {
+		return err
+	}
+	return c.find(ctx, d.Name, state.KindQueue)
+}
+
+// describeQueue answers a declaration. With an error, gone says whether the queue has been deleted meanwhile.
+func (c *topology) describeQueue(ctx context.Context, d amqp.QueueDeclare) (_ amqp.QueueInfo, gone bool, _ error) {
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
-		return amqp.QueueInfo{}, err
+		var e *amqp.Error
+		return amqp.QueueInfo{}, errors.As(err, &e) && e.Code == amqp.NotFound, err
 	}
 	if c.sess.info.Mover() {
 		c.into = q
 	}
 	if q.Status == state.QueueDown {
-		return amqp.QueueInfo{}, down(q)
+		return amqp.QueueInfo{}, false, down(q)
 	}
 	// This comes before the count, which then includes what a copy has brought back.
 	if err := c.checkWhole(ctx, q, d); err != nil {
-		return amqp.QueueInfo{}, err
+		return amqp.QueueInfo{}, false, err
 	}
 	messages, consumers, err := c.queues.Depth(ctx, c.service.proxy(q))
 	if err != nil {
-		return amqp.QueueInfo{}, callError(q, err)
+		return amqp.QueueInfo{}, errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed), callError(q, err)
 	}
-	return amqp.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, nil
+	return amqp.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
 }
 
 // checkWhole refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.

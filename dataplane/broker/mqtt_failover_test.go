@@ -215,6 +215,30 @@ func TestMQTTClientIdentifierIsConnectedOnce(t *testing.T) {
 	})
 }
 
+func TestMQTTOneOfTwoConnectionsToANodeGoesOn(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		for range 10 {
+			tried := make(chan *device, 2)
+			for range cap(tried) {
+				go func() {
+					d, _ := n[1].tryDevice(hello{id: "d"})
+					tried <- d
+				}()
+			}
+			all, answering := []*device{<-tried, <-tried}, 0
+			time.Sleep(time.Second)
+			for _, d := range all {
+				if _, err := d.ask(&packet.Packet{Type: packet.PingReq}, packet.PingResp); err == nil {
+					answering++
+				}
+			}
+			if answering != 1 {
+				t.Fatalf("%d connections have the identifier", answering)
+			}
+		}
+	})
+}
+
 func TestMQTTQoS2ThatIsTooLargeForTheNextConnection(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		reader, large := n[0].device(lasting("reader")).on("a", 2), strings.Repeat("x", 100)

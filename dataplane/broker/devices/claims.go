@@ -14,7 +14,7 @@ import (
 )
 
 // A new connection notes its claim on its own node, and then has every node that is up end the others of its identity. Of two
-// that do so at the same moment at least one finds the other, so never both go on.
+// that do so at the same moment at least one finds the other, so never both go on. On one node the later of them does.
 
 const callEvict = "devices.evict"
 
@@ -82,11 +82,14 @@ func (s *Service) evictAt(ctx context.Context, node protocol.NodeID, id identity
 	return nil
 }
 
-// evict ends this node's connections of an identity, but for one, and waits until they are gone.
-func (s *Service) evict(ctx context.Context, id identity, spared *Device) error {
+// evict ends this node's connections of an identity that have claimed it before one, or all for nil, and waits until they are gone.
+func (s *Service) evict(ctx context.Context, id identity, before *Device) error {
 	s.mu.Lock()
-	claims := slices.DeleteFunc(slices.Clone(s.claims[id]), func(d *Device) bool { return d == spared })
+	claims := slices.Clone(s.claims[id])
 	s.mu.Unlock()
+	if i := slices.Index(claims, before); i >= 0 {
+		claims = claims[:i]
+	}
 	for _, d := range claims {
 		d.sink.TakenOver()
 	}

@@ -207,6 +207,16 @@ func TestMQTTProperties(t *testing.T) {
 	})
 }
 
+func TestMQTTPassesOverKeysThatAreNoTopics(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		d, other := n[0].device(hello{}).on("#", 1), n[0].client()
+		for _, key := range []string{"", "s.#", "s.a+b", "s.t"} {
+			check(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
+		}
+		d.gets("s.t")
+	})
+}
+
 func TestMQTTKeepsToTheClientsLimits(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d := n[0].device(hello{more: packet.Properties{

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"slices"
+	"strings"
 
 	"warren/dataplane/door"
 	"warren/dataplane/message"
@@ -149,7 +150,7 @@ func (o *outbox) prepareArrival(a arrival) {
 	case !wanted, a.redelivered && (a.delivery == 0 || out.extras.qos(a.message) == 0): // QoS 0 is at most once
 		o.skip(&out, door.Acked)
 	case !isTopic(a.message.RoutingKey):
-		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty, or not UTF-8")
+		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty, has a wildcard, or is not UTF-8")
 		o.skip(&out, door.Rejected)
 	case out.qos > 0:
 		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
@@ -161,7 +162,10 @@ func (o *outbox) prepareArrival(a arrival) {
 	o.ready.Push(out)
 }
 
-func isTopic(key string) bool { return key != "" && packet.IsText(key) }
+// isTopic is false for a key for which a client would close its connection, and then again at each redelivery.
+func isTopic(key string) bool {
+	return key != "" && packet.IsText(key) && !strings.ContainsAny(key, "+#")
+}
 
 // skip settles a message that is not sent.
 func (o *outbox) skip(out *outgoing, outcome door.Outcome) {

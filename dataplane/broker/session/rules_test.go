@@ -80,6 +80,9 @@ func TestStaleMetadataDecideNothing(t *testing.T) {
 		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "unknown"}); !errors.Is(err, noLeader) {
 			t.Errorf("delete: %v", err)
 		}
+		if err := c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: "amq.topic", Passive: true}); !errors.Is(err, noLeader) {
+			t.Errorf("passive declaration of an exchange: %v", err)
+		}
 
 		elsewhere := r.open(r.connectTo(r.other, "guest"))
 		r.service.cfg.Node = behind{node{r}, func() error {

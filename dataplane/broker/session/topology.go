@@ -128,9 +128,10 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 	return refusal(err)
 }
 
-// find answers a passive declaration. What this node lacks may have been declared through another one.
+// find answers a passive declaration. What this node lacks may have been declared through another one, and what it has may have been
+// deleted. A queue's master tells that; an exchange has none.
 func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
-	if c.missingDestination(name, kind) != nil {
+	if kind == state.KindExchange || c.missingDestination(name, kind) != nil {
 		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
 			return refusalOr(ctx, err)
 		}

@@ -432,6 +432,34 @@ func TestMQTTReaderCannotShortenASession(t *testing.T) {
 	})
 }
 
+func TestMQTTReaderCannotEndTheHandshakesOfASession(t *testing.T) {
+	for _, subscribed := range []bool{false, true} {
+		withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+			n[0].do(&state.PutUser{User: state.User{Name: "reader", PasswordHash: state.HashPassword([4]byte{}, "reader")}},
+				&state.SetPermission{Permission: state.Permission{User: "reader", Vhost: "/", Configure: "^$", Write: "^$", Read: ".*"}})
+			watcher, owner, held := n[0].device(hello{}).on("a", 2), n[0].device(lasting("owner")), note("a", "held", 2)
+			reader := lasting("owner")
+			reader.user, reader.password = "reader", "reader"
+			brief := reader
+			brief.expiry = 0
+			if owner.must(held, packet.PubRec); subscribed {
+				owner.on("b", 1)
+			}
+			_, err := n[0].tryDevice(brief)
+			refusedWith(t, err, packet.NotAuthorized)
+			if subscribed {
+				owner.must(&packet.Packet{Type: packet.PingReq}, packet.PingResp)
+				end := &packet.Packet{Type: packet.Disconnect, Properties: packet.Properties{{ID: packet.SessionExpiry}}}
+				check(t, n[0].device(reader).Send(end))
+			}
+			time.Sleep(time.Second)
+			watcher.gets()
+			n[0].device(lasting("owner")).isPresent(true).must(&packet.Packet{Type: packet.PubRel, ID: held.ID}, packet.PubComp)
+			watcher.gets("held")
+		})
+	}
+}
+
 func TestMQTTLogins(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].do(&state.AddVhost{Name: "a:b"}, &state.AddVhost{Name: "closed"},

@@ -65,6 +65,11 @@ type SessionQueue struct {
 	Bindings  []Binding
 }
 
+// Outlasts reports whether the queue is kept for longer than it would be with an expiry, where 0 is for ever.
+func (q SessionQueue) Outlasts(expiry time.Duration) bool {
+	return expiry > 0 && (q.Expires == 0 || expiry < q.Expires)
+}
+
 // DeviceMemory is what outlives a device's node beside its queues. Changes are stored in the order of the calls, which may come from
 // any goroutine and do not wait. A change's done, which may be nil, is told whether it is stored; it must not wait.
 type DeviceMemory interface {

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -56,7 +57,7 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
 		return false, err
 	}
-	memory, err := c.device.Recall(c.ctx, clean, func() error { return c.mayQueue(seizing(clean), SessionQueue(c.id, 1)) })
+	memory, err := c.device.Recall(c.ctx, clean, c.mayInherit)
 	if err != nil {
 		return false, err
 	}
@@ -89,23 +90,29 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 	return present, err
 }
 
-// seizing is the permission on a session's queues that it takes to end the session, or to resume it.
-func seizing(clean bool) string {
-	if clean {
-		return "configure"
-	}
-	return "read"
+// mayInherit refuses a user who may not take a session without queues from another user. It becomes his own, and he can then end it.
+func (c *conn) mayInherit() error {
+	name := SessionQueue(c.id, 1)
+	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))
 }
 
 // maySeize refuses a user who may not resume or end the session, before its connection is disturbed.
 func (c *conn) maySeize(clean bool) error {
 	for qos := range byte(2) {
 		name := SessionQueue(c.id, qos)
-		if _, exists := c.device.SessionQueue(name); !exists {
+		q, exists := c.device.SessionQueue(name)
+		if !exists {
 			continue
 		}
-		if err := c.mayQueue(seizing(clean), name); err != nil {
-			return err
+		if !clean {
+			if err := c.mayQueue("read", name); err != nil {
+				return err
+			}
+		}
+		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
+			if err := c.mayQueue("configure", name); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -180,6 +187,13 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 	s := &c.session
 	if s.expiry == 0 && seconds > 0 {
 		return packet.Errorf(packet.ProtocolError, "a session that began without an expiry cannot get one in DISCONNECT")
+	}
+	for _, from := range s.queues {
+		if from != nil && seconds < s.expiry {
+			if err := c.mayQueue("configure", from.queue); err != nil {
+				return err
+			}
+		}
 	}
 	s.expiry = seconds
 	c.device.Describe(s.life(), s.hasQueues())

@@ -65,7 +65,7 @@ func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires 
 	if cmd == nil {
 		return err
 	}
-	if was := expiryOf(q); expires > 0 && (was == 0 || expires < was) {
+	if (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
 		if err := d.mayQueue(rights.Configure, name); err != nil {
 			return err
 		}

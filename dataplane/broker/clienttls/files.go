@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,6 +29,8 @@ type Files struct {
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
 	shown   sync.Map // by the name of a stored certificate's issuer: the authorities that clients have sent with it
+	// proven is the last configuration with which a handshake in memory has succeeded.
+	proven atomic.Pointer[tls.Config]
 
 	mu      sync.Mutex
 	current *tls.Config

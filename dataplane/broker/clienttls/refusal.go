@@ -24,6 +24,9 @@ func (f *Files) Refusal(now time.Time) string {
 	if chain := parsed(used.Chain); len(validAt(chain, now)) < len(chain) {
 		return "its certificate is not valid now"
 	}
+	if why := f.trialRefusal(); why != "" {
+		return why
+	}
 	if !f.options.VerifyPeer || !f.options.FailIfNoPeerCert {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package clienttls
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
@@ -51,6 +52,24 @@ func TestErrorsNameTheKeysThatAreSet(t *testing.T) {
 	for want, node := range map[string]config.ClientTLS{"web_mqtt.ssl.certfile": {}, "ssl_options.certfile": own} {
 		if _, err := OpenGroup("web_mqtt.ssl", own, node, slog.New(slog.DiscardHandler)); !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+func TestOwnCertificateMustSuitCiphersAndServers(t *testing.T) {
+	for _, tc := range []struct {
+		cipher uint16
+		usage  x509.ExtKeyUsage
+		want   string
+	}{
+		{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, x509.ExtKeyUsageServerAuth, ""},
+		{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, x509.ExtKeyUsageServerAuth, "no handshake succeeds"},
+		{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, x509.ExtKeyUsageClientAuth, "not for servers"},
+	} {
+		own := issue(t, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{tc.usage}})
+		f := verifyingListener(t, own, func(o *config.ClientTLS) { o.MaxVersion, o.Ciphers = tls.VersionTLS12, []uint16{tc.cipher} })
+		if got := f.Refusal(time.Now()); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			t.Errorf("got %q, want %q", got, tc.want)
 		}
 	}
 }

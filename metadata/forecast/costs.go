@@ -22,7 +22,8 @@ func (o Outcome) ClusterCosts() []string {
 	case o.LostLogins != "":
 		return []string{"no node would serve clients who log in through " + o.LostLogins + ", since the others cannot use that service"}
 	case o.LostProtocol != "":
-		return []string{"no node would serve clients of " + o.LostProtocol + ", since the others turn them away"}
+		return []string{"no node would serve clients of " + o.LostProtocol + ", since the others that may have that listener are down, " +
+			"out of service or turn them away"}
 	case o.NoService:
 		return []string{"no node would serve clients"}
 	}

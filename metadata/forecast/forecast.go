@@ -29,8 +29,10 @@ type Cluster struct {
 	Full []string
 	// NoLogins are, by node, the login services that it cannot use.
 	NoLogins map[string][]string
-	// Protocols says, by node, of each protocol that it offers whether a new client of it would be served.
+	// Protocols says, by node, of each protocol that it is configured for whether a new client of it would be served.
 	Protocols map[string]map[string]bool
+	// Unasked are the nodes that could not say which protocols they are configured for. They may have any.
+	Unasked []string
 	// Cuts are the broken links between nodes that run. Which of their ends count as Silent is the caller's choice.
 	Cuts []Cut
 }
@@ -102,7 +104,7 @@ type Outcome struct {
 	NoService bool
 	// LostLogins names a login service if NoService is only because no node that is left can use it.
 	LostLogins string
-	// LostProtocol names a protocol if NoService is only because the nodes that are left turn its clients away.
+	// LostProtocol names a protocol if NoService is only because no node that is left serves its clients.
 	LostProtocol string
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
@@ -173,13 +175,17 @@ func (c Cluster) serviceLost(before, after []string) (lost bool, logins string) 
 	return false, ""
 }
 
-// protocolLost names a protocol that was served, and that the nodes which are left offer only to turn its clients away.
-// One that none of them offers was never meant to outlast its node.
+// protocolLost names a protocol that was served and is no longer, whatever keeps the other nodes from serving it.
+// One for which only a single node is configured was never meant to outlast that node.
 func (c Cluster) protocolLost(before, after []string) string {
-	for _, node := range after {
+	for _, node := range before {
 		for _, protocol := range slices.Sorted(maps.Keys(c.Protocols[node])) {
 			serves := func(node string) bool { return c.Protocols[node][protocol] && !slices.Contains(c.Full, node) }
-			if slices.ContainsFunc(before, serves) && !slices.ContainsFunc(after, serves) {
+			shares := func(other *state.Node) bool {
+				_, configured := c.Protocols[other.Name][protocol]
+				return other.Name != node && !other.Witness && (configured || slices.Contains(c.Unasked, other.Name))
+			}
+			if serves(node) && !slices.ContainsFunc(after, serves) && slices.ContainsFunc(c.Nodes, shares) {
 				return protocol
 			}
 		}

@@ -197,3 +197,17 @@ func TestLastNodeThatServesAProtocol(t *testing.T) {
 		}
 	}
 }
+
+func TestProtocolOfANodeThatIsOutOfServiceOrUnasked(t *testing.T) {
+	for name, change := range map[string]func(*forecast.Cluster){
+		"out of service": func(c *forecast.Cluster) { c.Protocols["b"] = map[string]bool{"mqtt": false} },
+		"unasked":        func(c *forecast.Cluster) { c.Unasked = []string{"b"} },
+	} {
+		outlook := newCluster(t).outlook()
+		outlook.Closed, outlook.Protocols = []string{"b"}, map[string]map[string]bool{a: {"mqtt": true}}
+		change(&outlook)
+		if o := forecast.Of(outlook, forecast.Stop(a)); o.LostProtocol != "mqtt" {
+			t.Errorf("%s: %q is lost", name, o.LostProtocol)
+		}
+	}
+}

@@ -20,6 +20,9 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	if r := gate(); !strings.Contains(r.Stderr, "not checked: whether the disk of "+c.Name(2)) {
 		t.Errorf("the gate does not say that the disks of older nodes are unknown: %+v", r)
 	}
+	if r := gate(); !strings.Contains(r.Stderr, "would let "+c.Name(1)+" in again") {
+		t.Errorf("the gate does not say that older nodes cannot try its cookie: %+v", r)
+	}
 	c.Ctl(3, "suspend_listeners")
 	refusedWith(t, gate(), 69, "no node would serve clients")
 }

@@ -10,7 +10,8 @@ const (
 	Certificates List[None, Certificate] = "certificates"
 	// RevocationLists lists the newest revocation list of each authority in this node's directories, and the files that are unusable.
 	RevocationLists List[None, RevocationList] = "revocation_lists"
-	// TLSFaults lists what is wrong with this node's files of TLS, beyond what each certificate or list shows by itself.
+	// TLSFaults lists what is wrong with this node's files of TLS and with its next start, beyond what each
+	// certificate or list shows by itself.
 	TLSFaults List[None, TLSFault] = "tls_faults"
 	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
 	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
@@ -82,6 +83,8 @@ type TLSFault struct {
 const (
 	TLSStopsStart = "stops_start" // the error of the next start
 	TLSDistrusted = "distrusted"  // why other nodes would refuse this one after its next start
+	TLSUnserving  = "unserving"   // why it would turn all clients away after its next start
+	TLSUnchecked  = "unchecked"   // no fault: what the node could not find out about its next start
 	TLSUnlisted   = "unlisted"    // an authority whose clients are refused for want of a revocation list
 	TLSLeftOut    = "left_out"    // a file of the trust store that cannot be used
 )

@@ -59,6 +59,8 @@ type StopOutcome struct {
 	Unsafe     []string `msgpack:"unsafe" json:"-"`
 	Lasting    []string `msgpack:"lasting" json:"-"`
 	Replicated []string `msgpack:"replicated" json:"-"`
+	// Cluster is the part of Costs that concerns no single queue. The gates refuse a stop for each of them.
+	Cluster []string `msgpack:"cluster,omitempty" json:"cluster_costs,omitempty"`
 	// Unchecked says in clauses what the forecast has assumed to be well, and could not find out.
 	Unchecked []string `msgpack:"unchecked,omitempty" json:"unchecked,omitempty"`
 }

@@ -8,6 +8,24 @@ const Refusals List[None, Refusal] = "refusals"
 // refusals only if they leave the node without a port that counts.
 const Prospects List[None, Prospect] = "prospects"
 
+// Protocols lists the kinds of listeners for which a node is configured, whether or not it is in service.
+const Protocols List[None, string] = "protocols"
+
+// TryCredentials asks a running node whether it would let another one in. It changes nothing.
+const TryCredentials Query[NodeCredentials, Admission] = "try_credentials"
+
+// NodeCredentials are what a node would show to the others after its next start.
+type NodeCredentials struct {
+	Chain        [][]byte `msgpack:"chain"` // DER; none without TLS between nodes
+	CookieHashes []string `msgpack:"cookie_hashes"`
+}
+
+// Admission is what a running node makes of NodeCredentials.
+type Admission struct {
+	Refusal string   `msgpack:"refusal"` // a clause about the node that answers; "" if it accepts them
+	Chain   [][]byte `msgpack:"chain"`   // its own, which the other node has to accept in turn
+}
+
 // Prospect is what a client that came to a port now would meet.
 type Prospect struct {
 	Protocol string `msgpack:"protocol"`

@@ -32,7 +32,8 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			}
 			s.Check = true
 			checkLogFiles(&s, env)
-			if err := errors.Join(checkCookie(s.CookieFile, env.Getenv(cookieVariable)), run(cc.Context, s)); err != nil {
+			ofCookie := peekCookie(&s, env.Getenv(cookieVariable))
+			if err := errors.Join(ofCookie, run(cc.Context, s)); err != nil {
 				return configError(err)
 			}
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
@@ -46,13 +47,26 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 	}
 }
 
-// checkCookie is cookie without its writing.
-func checkCookie(file, given string) error {
+// peekCookie is cookie without its writing. It leaves the cookie unknown if the start would make one.
+func peekCookie(s *launch.Config, given string) (err error) {
+	s.CookieKnown = true
 	if given != "" {
-		return locate.CheckCookie(file, []byte(given))
+		s.Cookie = []byte(strings.TrimSpace(given))
+		return locate.CheckCookie(s.CookieFile, s.Cookie)
 	}
-	if _, err := locate.ReadCookie(file); !errors.Is(err, os.ErrNotExist) {
-		return err
+	if s.Cookie, err = locate.ReadCookie(s.CookieFile); errors.Is(err, os.ErrNotExist) {
+		s.CookieKnown = false
+		return nil
 	}
-	return nil // the start makes one
+	return err
+}
+
+// nextStart is launch.Config.NextStart.
+func nextStart(cc *cli.Context, env Env) (launch.Config, error) {
+	s, _, err := serverSettings(cc, env)
+	if err != nil {
+		return s, err
+	}
+	err = peekCookie(&s, env.Getenv(cookieVariable))
+	return s, err
 }

@@ -107,6 +107,9 @@ func (d Dialer) connect(ctx context.Context, t Target, p place) (c *admin.Client
 	if err != nil {
 		return nil, cookieFile, err
 	}
+	if tlsConf != nil && p.address == p.entry.Address {
+		tlsConf.ServerName = p.entry.ServerName
+	}
 	conn, err := link.DialAuthenticated(ctx, p.address, link.ProtoAdmin, cookie, tlsConf)
 	if err != nil {
 		return nil, cookieFile, &dialError{err}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,6 +67,9 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if s.Cookie, err = cookie(s.CookieFile, env.Getenv(cookieVariable)); err != nil {
 		return err
 	}
+	if !slices.ContainsFunc(s.ConfigFiles, isPipe) {
+		s.NextStart = func() (launch.Config, error) { return nextStart(cc, env) }
+	}
 	unregister, err := register(s, env)
 	if err != nil {
 		return err
@@ -80,6 +84,12 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		s.Log.Info("node has stopped", "node", s.Node)
 	}
 	return errors.Join(err, removePIDFile(), unregister(), s.CloseLog())
+}
+
+// isPipe finds a file that can be read only once.
+func isPipe(file string) bool {
+	about, err := os.Stat(file)
+	return err == nil && about.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
 }
 
 // cookie returns the cookie in file. One that the environment gives is written there first, since tools read the file.
@@ -99,7 +109,7 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	}
 	entry := locate.Entry{Node: s.Node, Address: listen.Address(), DataDir: s.DataDir, CookieFile: s.CookieFile, Process: locate.Self()}
 	if t := s.Config.Internode.TLS; t.On() {
-		entry.TLS = &locate.TLS{}
+		entry.TLS, entry.ServerName = &locate.TLS{}, serverName(s, listen.Host)
 		for _, f := range []struct {
 			to   *string
 			path string
@@ -119,6 +129,20 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 		return func() error { return nil }, nil
 	}
 	return unregister, nil
+}
+
+// serverName is the host under which other nodes know this one, unless its certificate also names the host that tools dial.
+func serverName(s launch.Config, dialled string) string {
+	in := s.Config.Internode
+	own, err := tls.LoadX509KeyPair(in.TLS.CertFile, in.TLS.KeyFile)
+	if err != nil || own.Leaf.VerifyHostname(dialled) == nil { // the start reports the error
+		return ""
+	}
+	if host, _, err := net.SplitHostPort(in.Address); err == nil {
+		return host
+	}
+	_, host, _ := strings.Cut(s.Node, "@")
+	return host
 }
 
 // serverSettings reads flags, environment and configuration. It leaves the log to its caller.

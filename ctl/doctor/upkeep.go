@@ -91,9 +91,14 @@ func (e *examination) tlsFaults() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, fault := range report.TLSFaults {
-			if !report.tells(fault, e.Now) {
-				e.add(tlsFinding(n.Name, fault))
+			// A peer that is silent or older has a finding of its own.
+			if fault.Kind == admin.TLSUnchecked || report.tells(fault, e.Now) {
+				continue
 			}
+			if e.Limited && fault.Kind == admin.TLSStopsStart { // the error may quote definitions of any virtual host
+				fault.Text = "One of its files cannot be used"
+			}
+			e.add(tlsFinding(n.Name, fault))
 		}
 	}
 }
@@ -125,8 +130,12 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 		Command: "warren check-config",
 	}
 	switch fault.Kind {
+	case admin.TLSUnserving:
+		f.Summary = node + " would turn all clients away after its next start"
 	case admin.TLSDistrusted:
 		f.Summary = "The other nodes would refuse " + node + " after its next start"
+		f.Cure = "Before it stops, give it a cookie and a certificate that the running nodes accept. " +
+			"They learn of a new authority only when they restart."
 	case admin.TLSUnlisted:
 		f.Summary, f.Cause = "A revocation list of "+node+" is missing", "It has no current list of "+fault.Text+", whose clients are refused."
 		f.Cure = "Put the authority's current list into warren.crl.directories, or take the authority out of cacertfile."

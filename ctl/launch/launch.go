@@ -38,6 +38,9 @@ type Config struct {
 	Version   string
 	// ListedPlugins reads the lists of enabled plugins again; nil: there are none.
 	ListedPlugins func() Plugins
+	// NextStart reads the configuration and the cookie as a start would now, and changes nothing. The result has no
+	// Cookie if that start would make one. nil: the configuration cannot be read again.
+	NextStart func() (Config, error)
 	// Machine is what the node runs on; nil: this computer.
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports; nil: all of this version.

@@ -35,6 +35,8 @@ type Entry struct {
 	CookieFile string  `json:"cookie_file"`
 	Process    Process `json:"process"`
 	TLS        *TLS    `json:"tls,omitempty"` // nil: the node's inter-node listener is without TLS
+	// ServerName is the host that the node's certificate names, if that is not the host of Address.
+	ServerName string `json:"server_name,omitempty"`
 }
 
 // TLS names the PEM files, by absolute paths, that a tool needs for the node's inter-node listener.

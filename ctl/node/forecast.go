@@ -58,7 +58,9 @@ func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome
 	asked := a.survey(ctx)
 	outlook := asked.outlook(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
 	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
-	out.Unchecked = asked.unchecked()
+	restarts, unchecked := a.restartCosts(ctx, slices.Concat(p.Fail, p.Stop)...)
+	out.Cluster, out.Costs = append(out.Cluster, restarts...), append(out.Costs, restarts...)
+	out.Unchecked = append(asked.unchecked(), unchecked...)
 	return unlessCutShort(ctx, out)
 }
 
@@ -79,6 +81,7 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
 		Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Refuse: noFates(), Alone: noFates(),
+		Cluster:    append([]string{}, o.ClusterCosts()...),
 		Costs:      append([]string{}, o.Costs()...),
 		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
 		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes || f.Homeless && f.Loses }).Costs(),
@@ -148,8 +151,10 @@ func (a *adapter) critical(ctx context.Context, judge func(forecast.Cluster) mas
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
 	}
-	if cost := a.restartCost(); cost != "" && !danger.Alone {
-		out.Cluster, out.Costs = slices.Concat(out.Cluster, []string{cost}), slices.Concat(out.Costs, []string{cost})
+	if !danger.Alone {
+		restarts, unchecked := a.restartCosts(ctx, a.cfg.Node)
+		out.Unchecked = append(out.Unchecked, unchecked...)
+		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)
 	}
 	for _, f := range danger.Queues {
 		out.Queues = append(out.Queues, admin.QueueName{VHost: f.Before.Vhost, Name: f.Before.Name})

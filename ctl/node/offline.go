@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +17,7 @@ import (
 	"warren/ctl/launch"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
 	"warren/dataplane/broker/machine"
@@ -56,18 +56,18 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	}
 	definitions, ofDefinitions := definitionsToLoad(settings.Config)
 	faults := []error{
-		ofDefinitions, broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config),
+		ofDefinitions, checkSettings(settings, cookieFile),
 		checkWritable("data directory", settings.DataDir), checkOwnFiles(settings.DataDir),
 	}
-	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
-		faults = append(faults, checkWritable("cookie file", cookieFile))
-	}
-	faults = append(faults, checkHTTPS(settings.Config, settings.Log))
 	p := process{cfg: launch.Config{Config: settings.Config}}
 	certificates := p.certificates()
 	invalid := checkValidity(certificates, time.Now())
 	if invalid == nil {
 		invalid = checkHandshakes(settings)
+		if invalid != nil && clienttls.IsUnsuitable(invalid.Error()) {
+			settings.Log.Warn("the node would start, but its certificate does not suit its listeners", "error", invalid)
+			invalid = nil
+		}
 	}
 	if invalid == nil {
 		invalid = checkInternodeTrust(settings.Config, settings.InternodeAddress())
@@ -87,7 +87,25 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	if err := errors.Join(faults...); err != nil {
 		return err
 	}
-	return rehearseStart(ctx, settings, definitions)
+	return rehearseStart(ctx, settings, cookieFile, definitions)
+}
+
+// checkSettings is the part of checkStart that needs neither the data directory nor the definitions.
+func checkSettings(settings broker.Config, cookieFile string) error {
+	faults := []error{broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config), checkHTTPS(settings.Config, settings.Log)}
+	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
+		faults = append(faults, checkWritable("cookie file", cookieFile))
+	}
+	return errors.Join(faults...)
+}
+
+// checkCookieKept refuses a member of a cluster that would make up a new cookie.
+func checkCookieKept(known bool, cookieFile string, members int) error {
+	if known || members < 2 {
+		return nil
+	}
+	return fmt.Errorf("the cookie file %s is missing, so the node would make a new cookie, which the other nodes refuse; "+
+		"copy the file from one of them", cookieFile)
 }
 
 // checkHandshakes refuses a node that would start and let no client through TLS, and warns of single ports.
@@ -130,18 +148,9 @@ func checkInternodeTrust(cfg *config.Config, address string) error {
 		return nil // broker.Check reports it
 	}
 	own := server.Certificates[0]
-	options := x509.VerifyOptions{Roots: server.ClientCAs, Intermediates: x509.NewCertPool()}
-	for _, der := range own.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			options.Intermediates.AddCert(c)
-		}
-	}
-	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		options.KeyUsages = []x509.ExtKeyUsage{usage}
-		if _, err := own.Leaf.Verify(options); err != nil {
-			return fmt.Errorf("other nodes and the tools would refuse %s; it must be good for servers and clients, "+
-				"and be signed by an authority in %s that is valid now: %w", files.CertFile, files.CACertFile, err)
-		}
+	if err := verifyNode(own.Certificate, server.ClientCAs); err != nil {
+		return fmt.Errorf("other nodes and the tools would refuse %s; it must be good for servers and clients, "+
+			"and be signed by an authority in %s that is valid now: %w", files.CertFile, files.CACertFile, err)
 	}
 	host, _, _ := net.SplitHostPort(address) // the configuration has checked it
 	if err := own.Leaf.VerifyHostname(host); err != nil {

@@ -34,6 +34,13 @@ func (a *adapter) prospects(context.Context, admin.None) ([]admin.Prospect, erro
 	return nil, nil
 }
 
+func (a *adapter) protocols(context.Context, admin.None) (all []string, _ error) {
+	for _, p := range a.n.ListenerProspects() {
+		all = append(all, p.Protocol)
+	}
+	return all, nil
+}
+
 // prospectsOf asks any member. An older version does not say.
 func (a *adapter) prospectsOf(ctx context.Context, name string) ([]admin.Prospect, error) {
 	all, err := admin.Prospects.All(ctx, a.member(name), admin.None{})

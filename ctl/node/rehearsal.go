@@ -71,8 +71,11 @@ func checkOwnFiles(dataDir string) error {
 	return nil
 }
 
+// excusedAtStart: a start waits for feature flags, and other nodes may be up by then.
+var excusedAtStart = []state.Code{state.CodeFeature, state.CodeNoNode}
+
 // rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.
-func rehearseStart(ctx context.Context, settings broker.Config, definitions []admin.Definition) error {
+func rehearseStart(ctx context.Context, settings broker.Config, cookieFile string, definitions []admin.Definition) error {
 	cfg, err := settings.Offline()
 	if err != nil {
 		return err
@@ -86,9 +89,12 @@ func rehearseStart(ctx context.Context, settings broker.Config, definitions []ad
 		if err := checkListed(ctx, settings); err != nil {
 			return err
 		}
+	} else if err := checkCookieKept(settings.CookieKnown, cookieFile, len(stored.Nodes())); err != nil {
+		// The start itself succeeds, and the service may have an option or a variable that this command was not given.
+		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
+			"it will be locked out", "error", err)
 	}
-	// A start waits for feature flags, and other nodes may be up by then.
-	excused := []state.Code{state.CodeFeature, state.CodeNoNode}
+	excused := slices.Clone(excusedAtStart)
 	if stored == nil && (unread != nil || len(settings.Peers) > 1) { // it may join a cluster that has more
 		excused = append(excused, state.CodeNotFound)
 	}
@@ -100,7 +106,7 @@ func rehearseStart(ctx context.Context, settings broker.Config, definitions []ad
 		definitions = nil
 	}
 	if len(definitions) > 0 {
-		err = rehearseImport(settings, s, definitions, excused)
+		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, excused)
 	}
 	definesUsers := slices.ContainsFunc(definitions, func(d admin.Definition) bool { return d.Section == admin.SectionUsers })
 	if err == nil && unread == nil && len(s.Users()) == 0 && !definesUsers && onlyOwnUsers(settings.Config) {
@@ -124,13 +130,15 @@ func checkListed(ctx context.Context, settings broker.Config) error {
 		"add it to the list, give --node the name that the list has, or start the cluster that it is to join", settings.Node)
 }
 
-// rehearseImport is loadDefinitions on metadata that no node serves.
-func rehearseImport(settings broker.Config, s *state.State, all []admin.Definition, excused []state.Code) error {
+// rehearseImport is loadDefinitions without its changes. view lends it the metadata for short whiles.
+func rehearseImport(settings broker.Config, view func(func(*state.State)), all []admin.Definition, excused []state.Code) error {
 	nodes, err := config.ParseNodeMap(settings.DefinitionsNodes)
 	if err != nil {
 		return err
 	}
-	r := check.File(all, s.Image(), check.Options{
+	var image *state.Image
+	view(func(s *state.State) { image = s.Image() })
+	r := check.File(all, image, check.Options{
 		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip, Hash: hasher(settings.Config), Excused: excused,
 	})
 	if r.Report.Refused > 0 && !settings.DefinitionsSkip {
@@ -140,11 +148,14 @@ func rehearseImport(settings broker.Config, s *state.State, all []admin.Definiti
 	if err != nil {
 		return err
 	}
-	refused := settings.Quotas.Check(s, whole)
-	if refused == nil {
+	var refused *state.Error
+	view(func(s *state.State) {
+		if refused = settings.Quotas.Check(s, whole); refused != nil {
+			return
+		}
 		limit := raftstore.QueueCounts{Ordinary: settings.Replication.MaxQueues(), Sessions: settings.MQTT.SessionLimit}
 		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), raftstore.QueueCounts{}, limit)
-	}
+	})
 	if refused != nil {
 		return fmt.Errorf("import the definitions that load_definitions names: nothing was imported: %w", refused)
 	}

@@ -30,10 +30,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		defer returnMemoryAtRest(ctx)()
 	}
 	cfg.Machine = machine.Or(cfg.Machine)
-	settings := broker.Config{
-		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
-		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies, CookieKnown: cfg.CookieKnown,
-	}
+	settings := brokerSettings(cfg)
 	switch {
 	case cfg.Recover != nil:
 		return recoverNode(ctx, settings, cfg.Recover)
@@ -193,5 +190,12 @@ func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	return func() {
 		cancel()
 		running.Wait()
+	}
+}
+
+func brokerSettings(cfg launch.Config) broker.Config {
+	return broker.Config{
+		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
+		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies, CookieKnown: cfg.CookieKnown,
 	}
 }

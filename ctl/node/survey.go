@@ -23,6 +23,7 @@ type survey struct {
 	noLogins         map[string][]string
 	noLoginsAnywhere bool
 	protocols        map[string]map[string]bool // see forecast.Cluster
+	unasked          []string                   // see forecast.Cluster
 	// ownCuts lead to the nodes that this node has missed for long, and that another one hears.
 	ownCuts []forecast.Cut
 }
@@ -46,7 +47,7 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 			continue
 		}
 		asking.Go(func() { open[i], full[i], noLogins[i] = a.serviceOf(hearing, n.Name) })
-		asking.Go(func() { protocols[i] = a.protocolsOf(hearing, n.Name) })
+		asking.Go(func() { protocols[i] = a.protocolsOf(hearing, n) })
 		if n.Status.Up() {
 			asking.Go(func() { linkFaults[i] = a.linkFaultsOf(ctx, n.Name) })
 		}
@@ -66,6 +67,9 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 	s.protocols = map[string]map[string]bool{}
 	for i, n := range nodes {
 		s.protocols[n.Name] = protocols[i]
+		if protocols[i] == nil {
+			s.unasked = append(s.unasked, n.Name)
+		}
 		if !open[i] {
 			s.closed = append(s.closed, n.Name)
 		}
@@ -108,10 +112,24 @@ func (a *adapter) serviceOf(ctx context.Context, node string) (open, full bool, 
 	return err == nil && (len(refusals) == 0 || full), full, noLogins
 }
 
-// protocolsOf says of each protocol that a node offers whether a new client of it would be served.
-func (a *adapter) protocolsOf(ctx context.Context, node string) map[string]bool {
-	ports, _ := a.prospectsOf(ctx, node) // a node that does not answer counts as closed
+// protocolsOf says of each protocol for which a node is configured whether a new client of it would be served. It is
+// nil if the node does not answer.
+func (a *adapter) protocolsOf(ctx context.Context, n *state.Node) map[string]bool {
+	configured, err := admin.Protocols.All(ctx, a.member(n.Name), admin.None{})
 	served := map[string]bool{}
+	if admin.CodeOf(err) == admin.CodeUnsupported && n.Status.Up() { // an older version, of which the metadata know this much
+		for protocol, address := range map[string]string{"amqp": n.Addresses.AMQP, tlsOfAMQP: n.Addresses.AMQPS} {
+			if address != "" {
+				served[protocol] = true
+			}
+		}
+	} else if err != nil {
+		return nil
+	}
+	for _, protocol := range configured {
+		served[protocol] = false
+	}
+	ports, _ := a.prospectsOf(ctx, n.Name) // a node that does not answer counts as closed
 	for _, p := range ports {
 		served[p.Protocol] = served[p.Protocol] || p.Serves()
 	}
@@ -162,7 +180,7 @@ func (s survey) unchecked() (all []string) {
 			" takes writes, which an older version cannot say")
 	}
 	if s.noLoginsAnywhere {
-		all = append(all, "whether the clients of a node that stops can log in again: a login service is down for all nodes")
+		all = append(all, "whether the clients of a node that stops can log in again: no node that is in service can use all login services")
 	}
 	return all
 }
@@ -177,7 +195,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // them counts as failed: the one that is to go anyway, or else the one with more broken links.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed, c.Full, c.Unwritable = s.closed, s.full, s.unwritable
-	c.NoLogins, c.Protocols = s.noLogins, s.protocols
+	c.NoLogins, c.Protocols, c.Unasked = s.noLogins, s.protocols, s.unasked
 	for _, node := range s.mute {
 		if !slices.Contains(c.Silent, node) {
 			c.Silent = append(c.Silent, node)

@@ -42,6 +42,9 @@ const (
 
 // web is what a node serves over HTTP. A port that is in use keeps nothing else from working: it is tried again.
 type web struct {
+	// definitions is kept here because a web lasts as long as its node, and an adapter does not.
+	definitions definitionsVerdict
+
 	cfg    launch.Config
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -1,11 +1,14 @@
 package broker
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
+	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/info"
 )
@@ -63,6 +66,12 @@ func (n *Node) InternodeAddress() string { return n.cfg.InternodeAddress() }
 
 // LinkCertificates are those that the node shows to other nodes and to tools.
 func (n *Node) LinkCertificates() clienttls.InUse { return clienttls.InUse{Chain: n.linkChain} }
+
+// LinkAuthorities are those by which the node judges other nodes; nil without TLS between them.
+func (n *Node) LinkAuthorities() *x509.CertPool { return n.linkAuthorities }
+
+// ListenerProspects has each port for clients that the node is configured for, whether or not it is in service.
+func (n *Node) ListenerProspects() []clients.Prospect { return n.listeners.Prospects(time.Now()) }
 
 // EnabledPlugins are those of info.ProtocolPlugins that were enabled by name, at the start or since.
 func (n *Node) EnabledPlugins() []string { return n.listeners.Plugins() }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"slices"
@@ -83,8 +84,9 @@ type Node struct {
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
 	transfers *amqp.Budget
 
-	// linkChain is the certificate that links show. It is read only at the start.
-	linkChain [][]byte
+	// linkChain is the certificate that links show. It is read only at the start, as linkAuthorities are.
+	linkChain       [][]byte
+	linkAuthorities *x509.CertPool
 
 	links     *link.Transport
 	meta      *raftstore.Store

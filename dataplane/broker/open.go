@@ -56,6 +56,7 @@ func (n *Node) open() (err error) {
 	}
 	if links.ServerTLS != nil {
 		n.linkChain = links.ServerTLS.Certificates[0].Certificate
+		n.linkAuthorities = links.ServerTLS.ClientCAs
 	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
 	links.Called = func(h link.Hello) { n.members.Called(h) }

@@ -1,0 +1,161 @@
+//go:build ci
+
+package integration
+
+import (
+	"crypto/x509"
+	"math/big"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/integration/cluster"
+)
+
+func replaceFile(t *testing.T, file, content string, mode os.FileMode) {
+	t.Helper()
+	if err := os.WriteFile(file+".new", []byte(content), mode); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(file+".new", mode); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(file+".new", file); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func contentOf(t *testing.T, file string) string {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// stopOfFirstCosts asks the gate on node 1, and the doctor and what-if on node 2.
+func stopOfFirstCosts(t *testing.T, c *cluster.Cluster, cost, cause string) {
+	t.Helper()
+	ask := func(node int, path string) func() string {
+		return func() string { _, text := httpAPI(t, c, node, "GET", path, ""); return text }
+	}
+	comesToHave(t, ask(1, "health/checks/node-is-quorum-critical"), cost)
+	comesToHave(t, ask(2, "what-if/stop/"+c.Name(1)), "cluster_costs", cost)
+	comesToHave(t, ask(2, "findings"), cause)
+}
+
+func firstMayStop(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	cluster.Eventually(t, hang, "the node may stop", func() bool {
+		status, _ := httpAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", "")
+		return status == 200
+	})
+}
+
+func TestFilesOfTheNextStartAreJudged(t *testing.T) {
+	t.Parallel()
+	definitions := filepath.Join(t.TempDir(), "definitions.json")
+	const sound = `{"queues":[{"name":"q","vhost":"/","durable":true}]}`
+	replaceFile(t, definitions, sound, 0o600)
+	c := cluster.StartEachConfigured(t, 3, func(int) string { return "" })
+	file := filepath.Join(filepath.Dir(c.DataDir(1)), "rabbitmq.conf")
+	settings := contentOf(t, file) + "load_definitions = " + definitions + "\n"
+	replaceFile(t, file, settings, 0o600)
+	firstMayStop(t, c)
+	cookie := contentOf(t, c.CookieFile())
+	replaceFile(t, c.CookieFile(), cookie, 0o644)
+	stopOfFirstCosts(t, c, "would not start again", "lets other users read it")
+	if err := os.Remove(c.CookieFile()); err != nil {
+		t.Fatal(err)
+	}
+	stopOfFirstCosts(t, c, "would not be let back", "would make a new cookie")
+	replaceFile(t, c.CookieFile(), cookie, 0o600)
+	replaceFile(t, definitions, `{"queues":[{"name":"q","vhost":"nowhere","durable":true}]}`, 0o600)
+	stopOfFirstCosts(t, c, "would not start again", "nowhere")
+	replaceFile(t, definitions, `{"parameters":[{"vhost":"/","component":"shovel","name":"s",
+		"value":{"src-uri":"amqp://","src-queue":"q","dest-uri":{"typo":"amqp://mover:hunter2@127.0.0.1"}}}]}`, 0o600)
+	stopOfFirstCosts(t, c, "would not start again", "mover:(hidden)@")
+	replaceFile(t, definitions, sound, 0o600)
+	firstMayStop(t, c)
+	replaceFile(t, file, settings+"heartbeat = often\n", 0o600)
+	stopOfFirstCosts(t, c, "would not start again", "heartbeat")
+	hasAll(t, c.Tool("rabbitmq-upgrade", 1, "drain").Stderr, "would not start again")
+}
+
+func TestRunningNodesAreAskedAboutANewAuthority(t *testing.T) {
+	t.Parallel()
+	files, renewed := newAuthority(t, "old").issue("node"), newAuthority(t, "new").issue("node")
+	c := cluster.StartEachConfigured(t, 3, func(int) string {
+		return "warren.internode.tls.cacertfile = " + files.CA + "\nwarren.internode.tls.certfile = " + files.Cert +
+			"\nwarren.internode.tls.keyfile = " + files.Key + "\n"
+	})
+	replaceFile(t, files.CA, contentOf(t, files.CA)+contentOf(t, renewed.CA), 0o600)
+	firstMayStop(t, c)
+	replaceFile(t, files.Cert, contentOf(t, renewed.Cert), 0o600)
+	replaceFile(t, files.Key, contentOf(t, renewed.Key), 0o600)
+	stopOfFirstCosts(t, c, "would not be let back", "authorities that it has read at its start")
+}
+
+func TestLastNodeThatServesMQTTMayNotStop(t *testing.T) {
+	t.Parallel()
+	c := cluster.StartEachConfigured(t, 3, func(node int) string {
+		if node == 3 {
+			return ""
+		}
+		return "mqtt.listeners.tcp.1 = " + freeAddress(t) + "\n"
+	})
+	firstMayStop(t, c)
+	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
+	c.Tool("rabbitmq-upgrade", 2, "drain")
+	refusedWith(t, gate(), 69, "no node would serve clients of mqtt")
+	c.StopNode(2)
+	refusedWith(t, gate(), 69, "no node would serve clients of mqtt")
+}
+
+func TestToolsReachANodeWhoseCertificateNamesOnlyItsHost(t *testing.T) {
+	t.Parallel()
+	ours := newAuthority(t, "ours")
+	files, key := ours.issue("node"), ours.newKey()
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der := ours.sign(&x509.Certificate{
+		SerialNumber: big.NewInt(3), DNSNames: []string{"localhost"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+	}, key)
+	h := cluster.PrepareHosts(t, 1)
+	h.SetConfig(1, "warren.internode.tls.cacertfile = "+files.CA+"\nwarren.internode.tls.certfile = "+ours.write("host.pem", "CERTIFICATE", der)+
+		"\nwarren.internode.tls.keyfile = "+ours.write("host.key", "PRIVATE KEY", secret)+"\n")
+	replaceFile(t, h.ConfigFile(1), strings.Replace(contentOf(t, h.ConfigFile(1)), "address = 127.0.0.1", "address = localhost", 1), 0o600)
+	h.Launch(1)
+	cluster.Eventually(t, hang, "a tool reaches the node", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+}
+
+// The command cannot know whether the service names a cookie file.
+func TestCheckConfigOnlyWarnsAMemberWithoutItsCookie(t *testing.T) {
+	t.Parallel()
+	c := cluster.StartEachConfigured(t, 2, func(int) string { return "" })
+	c.StopNode(1)
+	said, err := exec.Command(cluster.Binary(t), "check-config", "--node", c.Name(1), "--data", c.DataDir(1),
+		"--config", filepath.Join(filepath.Dir(c.DataDir(1)), "rabbitmq.conf")).CombinedOutput()
+	if err != nil {
+		t.Errorf("check-config refuses a node that starts: %v", err)
+	}
+	hasAll(t, string(said), "would make a new cookie", "is valid")
+}
+
+func TestNodeWhoseKeySuitsNoCipherIsNotInService(t *testing.T) {
+	t.Parallel()
+	keys := certificateLoginKeys(freeAddress(t), newAuthority(t, "ours").issue("node")) +
+		"ssl_options.versions.1 = tlsv1.2\nssl_options.ciphers.1 = ECDHE-RSA-AES256-GCM-SHA384\n"
+	h := outOfServiceWithoutTCP(t, keys, "no handshake succeeds")
+	said, err := h.Command(1, "warren check-config --data "+h.DataDir(1)).CombinedOutput()
+	if err != nil {
+		t.Errorf("check-config refuses a node that starts: %v", err)
+	}
+	hasAll(t, string(said), "does not suit its listeners")
+}

@@ -22,7 +22,7 @@ func consoleWithoutMajority(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.sees("One more failure would pause the whole cluster", "queues are down")
 	keep("node-down")
 	b.open("nodes/rabbit3%40localhost")
-	b.sees("The cluster would be without its majority.")
+	b.sees("The cluster would be without its majority")
 
 	c.Kill(3)
 	b.open("")

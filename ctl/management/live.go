@@ -19,7 +19,7 @@ const (
 	liveQuestions = 16 // of one page
 	liveUsual     = 5  // seconds between two answers to a question
 	liveLongest   = 300
-	liveHeartbeat = 15 * time.Second // after which something is sent though nothing changed, so that both sides see that the other one is there
+	liveHeartbeat = 5 * time.Second  // after which something is sent though nothing changed, so that both sides see that the other one is there
 	livePatience  = 30 * time.Second // for a client that does not read
 )
 

@@ -6,7 +6,8 @@
 import * as api from './api.js';
 import { parse } from './json.js';
 
-const silence = 40_000; // ms; the node says something every 15 s
+const doubt = 12_000; // ms after which the page warns; the node says something every 5 s, unless an answer takes longer
+const silence = 40_000; // ms after which the stream is given up
 const longestPause = 5000; // ms before the next try
 
 const parts = new Set(); // {asks: Map of path → seconds, heard(fresh), lost(error)}
@@ -70,6 +71,11 @@ async function listen(asks, signal, alive) {
   let text = '';
   for (;;) {
     const timer = setTimeout(() => quiet.abort(api.refusal(0, 'The node does not answer.')), silence);
+    let doubted = false;
+    const warning = setTimeout(() => {
+      doubted = true;
+      for (const part of parts) part.lost(api.refusal(0, 'The node does not answer.'));
+    }, doubt);
     let piece;
     try {
       piece = await reader.read();
@@ -77,12 +83,14 @@ async function listen(asks, signal, alive) {
       throw signal.aborted ? error : api.refusal(0, 'The node does not answer.');
     } finally {
       clearTimeout(timer);
+      clearTimeout(warning);
     }
     if (piece.done) throw api.refusal(0, 'The node does not answer.');
     alive();
     const events = (text + piece.value).split('\n\n');
     text = events.pop();
     take(events, asks);
+    if (doubted) for (const part of parts) part.heard(new Set(), true);
   }
 }
 

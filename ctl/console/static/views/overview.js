@@ -39,7 +39,7 @@ class Overview extends View {
         about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers), inVHost(),
           overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet'],
       }),
-      troubles(overview, diagnosis, growing, !!nodes),
+      troubles(overview, { ...diagnosis, healthy: diagnosis.healthy && !this.failure }, growing, !!nodes),
       h('div', { class: 'columns pairs' },
         chart('Messages a second', [
           { name: 'Published', points: rates(stats.publish_details), shape: 'area' },

@@ -24,7 +24,7 @@ const sentences = {
   delete: (n) => [`${plural('queue', n)} would be deleted`, 'They are not durable and have no mirror.'],
   refuse: (n) => [`${plural('queue', n)} would refuse publishes`, 'Too few copies would be left to confirm them.'],
   alone: (n) => [`${plural('queue', n)} would have no spare until it is back`, 'One synchronised copy is left: one more fault stops the queue, or costs messages.'],
-  move: (n) => [`${plural('queue', n)} would go on elsewhere`, 'A synchronised mirror becomes the master. Nothing is lost.'],
+  move: (n, harmless) => [`${plural('queue', n)} would go on elsewhere`, `A synchronised mirror becomes the master.${harmless ? ' Nothing is lost.' : ''}`],
 };
 
 const named = 12;
@@ -37,17 +37,22 @@ function names({ count: n, queues }) {
 
 // verdict says in a list what would become of queues, the worst first.
 function verdict({ outcome }) {
-  if (outcome.no_majority) return notice('bad', h('strong', {}, 'The cluster would be without its majority. '), 'All nodes would pause, and no queue could be used.');
-  return [outcome.no_service && notice('bad', 'No node would serve clients: all others are down or out of service.'), fates(outcome)];
+  const costs = clusterCosts(outcome).map((cost) => notice('bad', sentence(cost)));
+  return [costs, !outcome.no_majority && fates(outcome)];
 }
+
+// clusterCosts are those for which the checks before a stop refuse it, in their words.
+const clusterCosts = (outcome) => outcome.cluster_costs ?? [];
+const sentence = (clause) => (/^[^ ]*@/.test(clause) ? clause : clause[0].toUpperCase() + clause.slice(1)) + '.';
+const unchecked = (outcome) => (outcome.unchecked ?? []).map((what) => notice('warn', `Not checked: ${what}.`));
 
 function fates(outcome) {
   const kinds = ['lose', 'delete', 'stop', 'refuse', 'alone', 'move'].filter((k) => outcome[k]?.count > 0 && !(k === 'move' && outcome.move.count === outcome.lose.count));
-  if (kinds.length === 0) return notice('ok', 'No queue has its master there: nothing changes for clients of other nodes.');
+  if (kinds.length === 0) return clusterCosts(outcome).length === 0 && notice('ok', 'No queue has its master there: nothing changes for clients of other nodes.');
   return h('ul', { class: 'why' }, kinds.map((kind) => {
     const lossless = kind === 'move'; // those that move and lose messages have their own line
     const n = outcome[kind].count - (lossless ? outcome.lose.count : 0);
-    const [first, then] = sentences[kind](n);
+    const [first, then] = sentences[kind](n, clusterCosts(outcome).length === 0);
     const loses = (q) => outcome.lose.queues?.some((l) => l.name === q.name && l.vhost === q.vhost);
     const shown = outcome[kind].queues.filter((q) => !lossless || !loses(q));
     return h('li', { key: kind }, mark({ lose: 'bad', delete: 'bad', stop: 'warn', refuse: 'warn', alone: 'warn', move: 'ok' }[kind]), h('div', {},
@@ -56,8 +61,7 @@ function fates(outcome) {
   }));
 }
 
-const clusterSuffers = (outcome) => outcome.no_majority || outcome.no_service;
-const isSafe = ({ outcome }) => !clusterSuffers(outcome) && outcome.lose.count + outcome.stop.count + outcome.delete.count + outcome.refuse.count === 0;
+const isSafe = ({ outcome }) => outcome.costs.length === 0 && outcome.lose.count + outcome.stop.count + outcome.delete.count + outcome.refuse.count === 0;
 
 // outcome is the panel above the grid of copies.
 export function outcome(trial, nodes) {
@@ -116,10 +120,11 @@ function maintained(view, { node: n, trial, behind }) {
     about: 'It serves no clients and gets no new masters', actions: admin && button('Take it out of maintenance', () => post(view, n, 'revive', `${n.name} serves clients again`), left > 0 ? '' : 'primary'),
   }, inside(h('div', { class: 'stack' },
     stoppable && notice('ok', 'No master is left on the node. It can be stopped.'),
-    left === 0 && !stoppable && notice('warn', h('strong', {}, 'Do not stop it yet. '), 'No master is left on the node, but others need it.'),
+    left === 0 && !stoppable && notice('warn', h('strong', {}, 'Do not stop it yet. '), 'No master is left on the node, but its stop has a cost.'),
     stuck.length > 0 && notice('warn', h('strong', {}, `Do not stop it yet: ${plural('master', left - ready)} could not move away. `), 'No other node has a synchronised mirror.'),
     left > 0 && verdict(trial),
     left === 0 && (o.alone?.count > 0 || !stoppable) && verdict(trial),
+    unchecked(o),
     admin && stuck.length > 0 && cures(view, behind, stuck),
     admin && ready > 0 && h('div', { class: 'actions' }, button('Move the rest away', () => post(view, n, 'drain', 'The masters have moved'), 'primary')),
     stoppable && command(`rabbitmqctl -n ${n.name} stop`))));
@@ -147,12 +152,13 @@ function before(view, { node: n, trial, failure, behind }) {
   return panel('Put it into maintenance', { about: 'What becomes of queues if the node is stopped now' }, inside(h('div', { class: 'stack' },
     idle && notice('', 'No masters here yet. ', admin && button('Spread the masters', spread)),
     (!idle || !safe || o.alone?.count > 0) && verdict(trial),
+    unchecked(o),
     failure.no_majority && !o.no_majority && notice('warn', 'If it failed instead, the cluster would lose its majority, and all nodes would pause.'),
     failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lose messages: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
       link(to(['copies'], { without: n.name }), 'Look')),
     admin && !safe && cures(view, behind, o.stop.queues),
     admin && h('div', { class: 'actions' }, button('Put it into maintenance', () => drain(view, n, trial), safe ? 'primary' : '')),
-    h('p', { class: 'second small' }, 'Each master moves to a synchronised mirror, and clients go to other nodes. Then the node can be stopped.'),
+    h('p', { class: 'second small' }, `Each master moves to a synchronised mirror, and clients go to other nodes.${safe ? ' Then the node can be stopped.' : ''}`),
     command(`rabbitmq-upgrade -n ${n.name} drain`))));
 }
 

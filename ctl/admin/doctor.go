@@ -84,7 +84,8 @@ const (
 	TLSStopsStart = "stops_start" // the error of the next start
 	TLSDistrusted = "distrusted"  // why other nodes would refuse this one after its next start
 	TLSUnserving  = "unserving"   // why it would turn all clients away after its next start
-	TLSUnchecked  = "unchecked"   // no fault: what the node could not find out about its next start
+	TLSUnchecked  = "unchecked"   // no fault: which peers did not say whether they would let it in
+	TLSUntried    = "untried"     // no fault: the definitions of its next start are still being tried
 	TLSUnlisted   = "unlisted"    // an authority whose clients are refused for want of a revocation list
 	TLSLeftOut    = "left_out"    // a file of the trust store that cannot be used
 )

@@ -31,6 +31,8 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 		{files(stops), "warning certificate"},
 		{files(stops, admin.Certificate{File: "ca.pem"}), "warning certificate"},
 		{files(stops, admin.Certificate{File: "other.pem"}), "warning certificate, warning certificate"},
+		{files(admin.TLSFault{Kind: admin.TLSUnchecked}), ""},
+		{files(admin.TLSFault{Kind: admin.TLSUntried}), "note certificate"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted}), "warning certificate"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted, All: true}), "critical certificate"},
 		{reporting(func(r *Report) {

@@ -130,6 +130,9 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 		Command: "warren check-config",
 	}
 	switch fault.Kind {
+	case admin.TLSUntried:
+		f.Severity, f.Summary, f.Cause = admin.SeverityNote, "The next start of "+node+" is not fully checked", "It is unknown "+f.Cause
+		f.Cure = "Ask again in a few seconds."
 	case admin.TLSUnserving:
 		f.Summary = node + " would turn all clients away after its next start"
 	case admin.TLSDistrusted:

@@ -24,12 +24,9 @@ import (
 
 // Would this node come back after a stop? The doctor, the gates and what-if all go by comebackFaults.
 
-const (
-	// admissionPatience leaves the doctor, which waits for reportTimeout, time for its other questions.
-	admissionPatience = time.Second
-	// verdictLife is how long unchanged definitions are not tried again, although the metadata may have changed.
-	verdictLife = time.Minute
-)
+// comebackPatience is for the definitions, and again for the peers. It leaves the doctor, which waits for
+// reportTimeout, time for its other questions.
+const comebackPatience = time.Second
 
 var comebackCosts = map[string]string{
 	admin.TLSStopsStart: " would not start again with its files as they are now ('warren doctor' says why)",
@@ -51,7 +48,7 @@ func (a *adapter) restartCosts(ctx context.Context, nodes ...string) (costs, unc
 			if cost, ok := comebackCosts[f.Kind]; ok && !slices.Contains(costs, node+cost) {
 				costs = append(costs, node+cost)
 			}
-			if f.Kind == admin.TLSUnchecked {
+			if f.Kind == admin.TLSUnchecked || f.Kind == admin.TLSUntried {
 				unchecked = append(unchecked, f.Text)
 			}
 		}
@@ -69,7 +66,7 @@ func (a *adapter) comebackFaultsOf(ctx context.Context, node string) ([]admin.TL
 }
 
 // comebackFaults reads the files with the code of check-config, and asks the running nodes whether they would let
-// this one in. patience is for their answers.
+// this one in. patience is for each of the two.
 func (a *adapter) comebackFaults(ctx context.Context, patience time.Duration) (all []admin.TLSFault) {
 	add := func(kind string, err error) {
 		if err != nil {
@@ -90,7 +87,12 @@ func (a *adapter) comebackFaults(ctx context.Context, patience time.Duration) (a
 	}
 	next.Log, next.Machine = quiet, a.cfg.Machine
 	settings := brokerSettings(next)
-	add(admin.TLSStopsStart, errors.Join(checkSettings(settings, next.CookieFile), a.checkNextDefinitions(settings)))
+	known, ofDefinitions := a.checkNextDefinitions(ctx, settings, patience)
+	if !known {
+		all = append(all, admin.TLSFault{Kind: admin.TLSUntried, Text: "whether " + a.cfg.Node +
+			" could load its definitions at its next start, which it has not finished trying"})
+	}
+	add(admin.TLSStopsStart, errors.Join(checkSettings(settings, next.CookieFile), ofDefinitions))
 	members := a.n.Masters.OutlookOf().Nodes
 	err = errors.Join(checkInternodeTrust(next.Config, settings.InternodeAddress()),
 		checkCookieKept(next.CookieKnown, next.CookieFile, len(members)))
@@ -116,28 +118,19 @@ func (a *adapter) failsHandshakes() bool {
 	})
 }
 
-// definitionsVerdict spares a node with large definitions reading them whenever a console asks.
-type definitionsVerdict struct {
-	mu    sync.Mutex
-	about string
-	at    time.Time
-	err   error
-}
-
-// checkNextDefinitions tries the definitions of the next start on the metadata of now.
-func (a *adapter) checkNextDefinitions(settings broker.Config) error {
+// checkNextDefinitions tries the definitions of the next start on the metadata of now. Large ones take seconds, and a
+// node that lets the doctor wait counts as silent, so the result may be unknown.
+func (a *adapter) checkNextDefinitions(ctx context.Context, settings broker.Config, patience time.Duration) (known bool, _ error) {
 	if settings.Definitions == "" {
-		return nil
+		return true, nil
 	}
+	if a.web == nil {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
 	about := fmt.Sprint(stampsOf(settings.Definitions), settings.DefinitionsOnce, settings.DefinitionsSkip, settings.DefinitionsNodes)
-	v := &a.web.definitions
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if about != v.about || v.err != nil || time.Since(v.at) > verdictLife {
-		v.err = a.tryDefinitions(settings)
-		v.about, v.at = about, time.Now()
-	}
-	return v.err
+	return a.web.definitions.of(ctx, about, func() error { return a.tryDefinitions(settings) })
 }
 
 func (a *adapter) tryDefinitions(settings broker.Config) error {

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *adapter) tlsFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
-	all := a.comebackFaults(ctx, admissionPatience)
+	all := a.comebackFaults(ctx, comebackPatience)
 	add := func(f admin.TLSFault) {
 		if !slices.Contains(all, f) { // several listeners may share a file
 			all = append(all, f)

@@ -43,7 +43,7 @@ const (
 // web is what a node serves over HTTP. A port that is in use keeps nothing else from working: it is tried again.
 type web struct {
 	// definitions is kept here because a web lasts as long as its node, and an adapter does not.
-	definitions definitionsVerdict
+	definitions verdicts
 
 	cfg    launch.Config
 	ctx    context.Context
@@ -77,6 +77,7 @@ func newWeb(cfg launch.Config) *web {
 func (w *web) close() {
 	w.cancel()
 	w.wg.Wait()
+	w.definitions.close()
 }
 
 // open returns the listeners that are open.

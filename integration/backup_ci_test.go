@@ -53,7 +53,7 @@ func readBackupPage(t *testing.T) *backupPage {
 func (p *backupPage) shell(c *cluster.Cluster, line string, status int) string {
 	p.t.Helper()
 	here := strings.NewReplacer("rabbit@host1", c.Name(1), "rabbit@new1", c.Name(1), " /backup/", " "+p.root+"/", " /mnt/", " "+p.root+"/")
-	cmd := c.Shell("bin/" + here.Replace(line))
+	cmd := c.Shell("bin/" + here.Replace(strings.TrimSuffix(line, " &&")))
 	out, _ := cmd.CombinedOutput()
 	if got := cmd.ProcessState.ExitCode(); got != status {
 		p.t.Fatalf("%s: exit status %d, want %d\n%s", line, got, status, out)
@@ -201,14 +201,14 @@ func TestBackupPageAsWritten(t *testing.T) {
 	}
 
 	fresh.Ctl(1, "delete_queue", "orders")
-	disks := fileSums(t, filepath.Join(p.root, "host3"), false)
+	disks := fileSums(t, filepath.Join(p.root, "host3", "data"), false)
 	p.says(p.run(fresh, "From data directories"), "is complete: 120 messages")
 	hasOrders(t, fresh, 120)
-	if !maps.Equal(disks, fileSums(t, filepath.Join(p.root, "host3"), false)) {
+	if !maps.Equal(disks, fileSums(t, filepath.Join(p.root, "host3", "data"), false)) {
 		t.Error("--from-data has changed a data directory")
 	}
-	cutJournal(t, filepath.Join(p.root, "host3", "queues"))
-	p.says(p.shell(fresh, "warren backup create /backup/cut --from-data "+filepath.Join(p.root, "host3"), 69),
+	cutJournal(t, filepath.Join(p.root, "host3", "data", "queues"))
+	p.says(p.shell(fresh, "warren backup create /backup/cut --from-data "+filepath.Join(p.root, "host3", "data"), 69),
 		"no digest says how long", "is partial")
 	p.says(p.shell(fresh, "warren backup create /backup/live --from-data "+fresh.DataDir(1), 70), "its node is running")
 	if len(p.blocks) > 0 {
@@ -240,7 +240,7 @@ func copyNodeByNode(t *testing.T, c *cluster.Cluster, to string) {
 	for node := 1; node <= 3; node++ {
 		publishOrders(t, c, node, 30*node, 30*node+30)
 		c.StopNode(node)
-		if err := os.CopyFS(filepath.Join(to, fmt.Sprint("host", node)), os.DirFS(c.DataDir(node))); err != nil {
+		if err := os.CopyFS(filepath.Join(to, fmt.Sprint("host", node), "data"), os.DirFS(c.DataDir(node))); err != nil {
 			t.Fatal(err)
 		}
 		c.StartNode(node)

@@ -115,7 +115,10 @@ func (e *examples) lists(c *cluster.Cluster, text string, command ...string) {
 }
 
 func (e *examples) applications() {
+	e.here.Ctl(1, "add_user", "app", "a long password")
+	e.here.Ctl(1, "set_permissions", "app", ".*", ".*", ".*")
 	worker := e.take("applications.md", 0)
+
 	setUp, _, _ := strings.Cut(worker, "while True:")
 	works := e.python(worker)
 	e.lists(e.here, "tasks\t1", "list_queues", "name", "consumers")

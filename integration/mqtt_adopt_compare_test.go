@@ -114,7 +114,9 @@ func TestMQTTAdoption(t *testing.T) {
 	mourner.getsAs("gone", "wills", 1, false, 0)
 	mourner.leave()
 
-	cleanGadget(t, ours, "writer").put("a/5", "back", 1, false).leave()
+	writer, expires := gadgetAt(t, ours, "writer", packet.V5, nil), packet.Properties{{ID: packet.MessageExpiry, Number: 3000}}
+	writer.did(writer.Publish(writer.patience(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
+	writer.leave()
 	o.back()
 	five := gadgetAt(t, old, "five", packet.V5, nil).resumed()
 	if m := five.gets("back"); m.Topic != "a/5" {

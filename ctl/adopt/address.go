@@ -7,9 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/state"
 )
 
 const (
@@ -105,6 +107,18 @@ func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
 	if user, _ := a.to.URI.Credentials(); cmp.Or(p.Text(amqp.PropUserID), user) != user && !a.impersonates {
 		p.SetHeader("x-original-user-id", p.Text(amqp.PropUserID))
 		p.Delete(amqp.PropUserID)
+	}
+	if state.IsSessionQueue(a.queue.Name) {
+		dateIfExpiring(l.Properties, p)
+	}
+}
+
+// dateIfExpiring gives a message with an expiration a timestamp. RabbitMQ 3.13.7 counts MQTT's expiry from that, and without one
+// crashes the subscriber's connection at each delivery.
+func dateIfExpiring(properties []byte, p *amqp.PropertyEditor) {
+	scan, _ := amqp.ScanProperties(properties) // the editor reports what cannot be read
+	if scan.Present&(amqp.PropExpiration|amqp.PropTimestamp) == amqp.PropExpiration {
+		p.Replace(amqp.Properties{Present: amqp.PropTimestamp, Timestamp: amqp.Timestamp(time.Now().Unix())})
 	}
 }
 

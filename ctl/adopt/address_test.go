@@ -30,3 +30,27 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 		}
 	})
 }
+
+func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		const session = "mqtt-subscription-dqos1"
+		expiring := amqp.Properties{Present: amqp.PropExpiration, Expiration: "1000"}
+		dated := amqp.Properties{Present: amqp.PropExpiration | amqp.PropTimestamp, Expiration: "1000", Timestamp: 7}
+		for _, tc := range []struct {
+			queue string
+			amqp.Properties
+			getsOne bool
+		}{{session, expiring, true}, {session, dated, false}, {session, amqp.Properties{}, false}, {"q", expiring, false}} {
+			to := c.carrier(false).addresser(tc.queue)
+			to.queue.Name = tc.queue
+			var d amqp.Received
+			properties, err := amqp.AppendProperties(nil, tc.Properties)
+			bt.Check(t, err)
+			d.Exchange, d.RoutingKey, d.Properties = "amq.topic", "k", properties
+			p, err := amqp.DecodeProperties(to.address(&d).Properties)
+			if bt.Check(t, err); p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
+				t.Errorf("%+v goes back as %+v", tc, p)
+			}
+		}
+	})
+}

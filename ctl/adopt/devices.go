@@ -162,7 +162,7 @@ func (e estate) deviceFindings(add func(risk, text string, about []string)) {
 	if e.back {
 		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
 		add("", "MQTT sessions go back without retained messages, wills, QoS 2, shared subscriptions, and the options of subscriptions "+
-			"that were made in Warren", sessions)
+			"that were made in Warren. A message with QoS 2 whose publisher has not sent PUBREL stays in Warren", sessions)
 		return
 	}
 	add("", "MQTT clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find their "+

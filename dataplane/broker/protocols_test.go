@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/info"
 	"warren/dataplane/mqtt/mqtttest"
+	"warren/dataplane/mqtt/packet"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -65,8 +66,18 @@ func (r ruleTest) adopt(a parameter.Adoption) {
 	r.do(&state.SetParameter{Vhost: "/", Component: state.ComponentAdoption, Name: state.AdoptionName, Value: a.JSON()})
 }
 
+const withTokens = "auth_backends.1 = oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n" +
+	"auth_oauth2.algorithms.1 = EdDSA\nauth_oauth2.default_key = k\nauth_oauth2.signing_keys.k = KEYFILE"
+
 // tokenKey signs the access tokens of the rules.
 var tokenKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+
+func writeTokenKey(t *testing.T) (path string) {
+	path = filepath.Join(t.TempDir(), "key.pem")
+	public, err := x509.MarshalPKIXPublicKey(tokenKey.Public())
+	check(t, errors.Join(err, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600)))
+	return path
+}
 
 func (r ruleTest) token(life time.Duration) string {
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: tokenKey}, nil)
@@ -242,8 +253,7 @@ var rules = []struct {
 		r.do(&state.DeleteUser{Name: "app"})
 		r.fails(s.ended(), "user 'app' is deleted")
 	}},
-	{"a token expires", "auth_backends.1 = oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n" +
-		"auth_oauth2.algorithms.1 = EdDSA\nauth_oauth2.default_key = k\nauth_oauth2.signing_keys.k = KEYFILE", func(r ruleTest) {
+	{"a token expires", withTokens, func(r ruleTest) {
 		s, err := r.try(login{"", r.token(time.Minute), "/"})
 		check(r.T, err)
 		check(r.T, s.consume(r.q))
@@ -283,9 +293,7 @@ func TestEveryProtocolMeetsTheRules(t *testing.T) {
 	if have := slices.Sorted(maps.Keys(speakers)); !slices.Equal(have, slices.Sorted(slices.Values(info.ProtocolLabels()))) {
 		t.Fatalf("the rules are tried with %v, and the protocols are %v", have, info.ProtocolLabels())
 	}
-	keyFile := filepath.Join(t.TempDir(), "key.pem")
-	public, err := x509.MarshalPKIXPublicKey(tokenKey.Public())
-	check(t, errors.Join(err, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600)))
+	keyFile := writeTokenKey(t)
 	for _, rule := range rules {
 		for _, protocol := range info.ProtocolLabels() {
 			t.Run(rule.name+"/"+protocol, func(t *testing.T) {
@@ -299,4 +307,19 @@ func TestEveryProtocolMeetsTheRules(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestMQTTSessionIsNotThatOfATokensNamesake(t *testing.T) {
+	withMQTT(t, 1, strings.ReplaceAll(withTokens, "KEYFILE", writeTokenKey(t)), func(t *testing.T, n []*member) {
+		n[0].do(&state.PutUser{User: state.User{Name: "visitor", PasswordHash: state.HashPassword([4]byte{}, "visitor")}},
+			&state.SetPermission{Permission: state.Permission{User: "visitor", Vhost: "/", Write: "topic"}})
+		h := lasting("d")
+		h.user, h.password = "visitor", "visitor"
+		owner := n[0].device(h)
+		owner.must(note("a", "held", 2), packet.PubRec)
+		owner.leave()
+		h.password = ruleTest{T: t}.token(time.Minute)
+		_, err := n[0].tryDevice(h)
+		refusedWith(t, err, packet.NotAuthorized)
+	})
 }

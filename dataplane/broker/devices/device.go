@@ -41,9 +41,17 @@ var _ door.Device = (*Device)(nil)
 func (s *Service) Device(of *session.Session, sink door.DeviceSink) *Device {
 	about := of.Info()
 	return &Device{
-		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, user: about.User.Name,
+		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, user: ownerName(about.User),
 		gone: make(chan struct{}),
 	}
+}
+
+// ownerName is how a session's row names its user. One whose rights come from outside is not the cluster's user of that name.
+func ownerName(user door.User) string {
+	if user.Rights != nil {
+		return "\x00" + user.Name
+	}
+	return user.Name
 }
 
 // May implements door.Device.

@@ -117,7 +117,10 @@ func TestMQTTAdoption(t *testing.T) {
 	writer, expires := gadgetAt(t, ours, "writer", packet.V5, nil), packet.Properties{{ID: packet.MessageExpiry, Number: 3000}}
 	writer.did(writer.Publish(writer.patience(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
 	writer.leave()
-	o.back()
+	o.refuses("The way back", "", "stay in Warren: amq.mqtt.retained")
+	if out, err := o.try("The way back", "--accept mqtt"); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	five := gadgetAt(t, old, "five", packet.V5, nil).resumed()
 	if m := five.gets("back"); m.Topic != "a/5" {
 		t.Errorf("a message comes back as %+v", m)

@@ -161,8 +161,9 @@ func (e estate) deviceFindings(add func(risk, text string, about []string)) {
 	clients := e.speaking("MQTT")
 	if e.back {
 		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
-		add("", "MQTT sessions go back without retained messages, wills, QoS 2, shared subscriptions, and the options of subscriptions "+
-			"that were made in Warren. A message with QoS 2 whose publisher has not sent PUBREL stays in Warren", sessions)
+		add("mqtt", "retained messages, wills, and messages with QoS 2 whose publisher has not sent PUBREL stay in Warren", e.tables)
+		add("mqtt", "shared subscriptions lose their members, who have to subscribe again",
+			slices.DeleteFunc(sessions, func(name string) bool { _, own := mqtt.ClientOf(name); return own }))
 		return
 	}
 	add("", "MQTT clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find their "+

@@ -67,3 +67,21 @@ func TestNewSubscriptionsGoBackWithoutOptions(t *testing.T) {
 		t.Errorf("Warren gets %q", got)
 	}
 }
+
+func TestWayBackAsksBeforeItLeavesMQTTBehind(t *testing.T) {
+	session, group := queue{Name: "mqtt-subscription-aqos1"}, queue{Name: "mqtt-subscription-$share/g/a"}
+	for about, e := range map[string]estate{
+		"":                  {stock: stock{queues: []queue{session}}},
+		group.Name:          {stock: stock{queues: []queue{session, group}}},
+		"amq.mqtt.sessions": {tables: []string{"amq.mqtt.sessions"}},
+	} {
+		e.back = true
+		err := e.accepted(nil)
+		if (err == nil) != (about == "") || err != nil && !strings.Contains(err.Error(), ": "+about+" (--accept mqtt)") {
+			t.Errorf("with %q: %v", about, err)
+		}
+		if err := e.accepted([]string{"mqtt"}); err != nil {
+			t.Error(err)
+		}
+	}
+}

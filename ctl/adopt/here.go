@@ -46,6 +46,17 @@ func (h here) queues(ctx context.Context, figures bool) (all []queue, err error)
 	return all, err
 }
 
+// filledTables names the tables that have rows, or cannot be counted.
+func (h here) filledTables(ctx context.Context) (filled []string, err error) {
+	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {
+		if state.IsTable(q.Name) && (q.Messages > 0 || q.State == "down" || q.State == "unknown") {
+			filled = append(filled, q.Name)
+		}
+		return nil
+	})
+	return filled, err
+}
+
 // named counts the messages of one queue, or with "" of all.
 func (h here) named(ctx context.Context, name string) ([]queue, error) {
 	if name == "" {

@@ -15,7 +15,7 @@ import (
 // risks are the names that --accept takes (docs/moving.md, What needs care).
 var risks = []string{
 	"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types",
-	"stream-shovels",
+	"stream-shovels", "mqtt",
 }
 
 // lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
@@ -48,6 +48,8 @@ type estate struct {
 	types []string
 	// mqttPorts are the old cluster's listeners for MQTT, in step 1.
 	mqttPorts []string
+	// tables are Warren's tables of MQTT that may have rows, on the way back.
+	tables []string
 	// there are its queues as the other cluster will have them.
 	there []queue
 	back  bool
@@ -60,6 +62,9 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 	}
 	if err == nil {
 		e.links, err = home.links(ctx)
+	}
+	if warren, isHere := home.(here); isHere && err == nil {
+		e.tables, err = warren.filledTables(ctx)
 	}
 	e.streamShovels = streamShovels(ctx, home, e.links)
 	return e, err

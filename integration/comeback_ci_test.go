@@ -59,7 +59,7 @@ func firstMayStop(t *testing.T, c *cluster.Cluster) {
 func TestFilesOfTheNextStartAreJudged(t *testing.T) {
 	t.Parallel()
 	definitions := filepath.Join(t.TempDir(), "definitions.json")
-	const sound = `{"queues":[{"name":"q","vhost":"/","durable":true}]}`
+	const sound = `{"queues":[{"name":"q","vhost":"/","durable":true},{"name":"r","vhost":"/","durable":true}]}`
 	replaceFile(t, definitions, sound, 0o600)
 	c := cluster.StartEachConfigured(t, 3, func(int) string { return "" })
 	file := filepath.Join(filepath.Dir(c.DataDir(1)), "rabbitmq.conf")
@@ -81,6 +81,10 @@ func TestFilesOfTheNextStartAreJudged(t *testing.T) {
 	stopOfFirstCosts(t, c, "would not start again", "mover:(hidden)@")
 	replaceFile(t, definitions, sound, 0o600)
 	firstMayStop(t, c)
+	replaceFile(t, file, settings+"cluster_queue_limit = 1\n", 0o600)
+	if status, text := httpAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", ""); status == 200 && !strings.Contains(text, "unchecked") {
+		t.Errorf("the verdict on the definitions has outlived the limits that it was for: %s", text)
+	}
 	replaceFile(t, file, settings+"heartbeat = often\n", 0o600)
 	stopOfFirstCosts(t, c, "would not start again", "heartbeat")
 	hasAll(t, c.Tool("rabbitmq-upgrade", 1, "drain").Stderr, "would not start again")

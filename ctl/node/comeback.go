@@ -87,7 +87,7 @@ func (a *adapter) comebackFaults(ctx context.Context, patience time.Duration) (a
 	}
 	next.Log, next.Machine = quiet, a.cfg.Machine
 	settings := brokerSettings(next)
-	known, ofDefinitions := a.checkNextDefinitions(ctx, settings, patience)
+	known, ofDefinitions := a.checkNextDefinitions(ctx, settings, next.ConfigFiles, patience)
 	if !known {
 		all = append(all, admin.TLSFault{Kind: admin.TLSUntried, Text: "whether " + a.cfg.Node +
 			" could load its definitions at its next start, which it has not finished trying"})
@@ -120,7 +120,9 @@ func (a *adapter) failsHandshakes() bool {
 
 // checkNextDefinitions tries the definitions of the next start on the metadata of now. Large ones take seconds, and a
 // node that lets the doctor wait counts as silent, so the result may be unknown.
-func (a *adapter) checkNextDefinitions(ctx context.Context, settings broker.Config, patience time.Duration) (known bool, _ error) {
+func (a *adapter) checkNextDefinitions(
+	ctx context.Context, settings broker.Config, configFiles []string, patience time.Duration,
+) (known bool, _ error) {
 	if settings.Definitions == "" {
 		return true, nil
 	}
@@ -129,7 +131,10 @@ func (a *adapter) checkNextDefinitions(ctx context.Context, settings broker.Conf
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	about := fmt.Sprint(stampsOf(settings.Definitions), settings.DefinitionsOnce, settings.DefinitionsSkip, settings.DefinitionsNodes)
+	about := fmt.Sprint(stampsOf(settings.Definitions))
+	for _, file := range configFiles { // limits and rules for passwords decide, too
+		about += fmt.Sprint(stampsOf(file))
+	}
 	return a.web.definitions.of(ctx, about, func() error { return a.tryDefinitions(settings) })
 }
 

@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -322,5 +324,43 @@ func TestMQTTWillsWaitWhileTheOnlyCopyIsPaused(t *testing.T) {
 		n[0].comeBack(hello{id: "returns"})
 		time.Sleep(10 * time.Second)
 		watcher.gets("stays away")
+	})
+}
+
+func TestMQTTGroupKeepsTheLongestExpiryOfMembersThatJoinAtOnce(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		var joining sync.WaitGroup
+		const groups = 12
+		for g := range groups {
+			for i := range n {
+				expiry := []uint32{3000, 11, 12}[(g+i)%len(n)]
+				d := n[i].device(hello{id: fmt.Sprint(g, "-", expiry), expiry: expiry})
+				joining.Go(func() {
+					time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+					d.on(fmt.Sprint("$share/", g, "/a"), 1).leave()
+				})
+			}
+		}
+		joining.Wait()
+		n[0].device(hello{}).put(note("a", "while away", 1))
+		time.Sleep(time.Minute)
+		for g := range groups {
+			n[0].device(lasting(fmt.Sprint(g, "-3000"))).isPresent(true).gets("while away")
+		}
+	})
+}
+
+func TestMQTTStrangerCannotCancelAWill(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].do(&state.PutUser{User: state.User{Name: "stranger", PasswordHash: state.HashPassword([4]byte{}, "stranger")}},
+			&state.SetPermission{Permission: state.Permission{User: "stranger", Vhost: "/"}})
+		watcher, h := n[0].device(hello{}).on("will", 1), lasting("d")
+		h.will = note("will", "gone", 1)
+		h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: 30}}
+		n[0].device(h).Close()
+		n[0].device(hello{id: "d", resume: true, user: "stranger", password: "stranger"}).leave()
+		watcher.gets()
+		time.Sleep(30 * time.Second)
+		watcher.gets("gone")
 	})
 }

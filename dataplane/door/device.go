@@ -40,6 +40,8 @@ type DeviceQueues interface {
 	// Provide declares a replicated queue that is deleted after so long without use (0: never), or gives that expiry to the one
 	// that exists.
 	Provide(ctx context.Context, queue string, quorum bool, expires time.Duration) error
+	// Prolong is Provide for a queue that several sessions share. It never shortens the expiry.
+	Prolong(ctx context.Context, queue string, quorum bool, expires time.Duration) error
 	// Discard deletes a queue, also if it was left by another connection.
 	Discard(ctx context.Context, queue string) error
 	// Mark adds or removes a binding that is only a note, and so needs no right to its routing key.
@@ -74,7 +76,8 @@ func (q SessionQueue) Outlasts(expiry time.Duration) bool {
 // any goroutine and do not wait. A change's done, which may be nil, is told whether it is stored; it must not wait.
 type DeviceMemory interface {
 	// Recall reads what earlier connections have left, and cancels their wills. With clean it sends those that were delayed.
-	// A session that another user has left, and that has no queues to guard it, is taken only if seize returns nil.
+	// A session that another user has left, and that has no queues to guard it, is taken only if seize returns nil. The same
+	// holds for another user's will, which is left alone otherwise.
 	Recall(ctx context.Context, clean bool, seize func() error) (Memory, error)
 	// Describe says for how long the memory outlasts the connection, and whether the session has queues. 0 ends it at Close.
 	Describe(expiry time.Duration, subscribed bool)

@@ -75,10 +75,7 @@ func (c *conn) provideGroup(ctx context.Context, queue string) error {
 	if expires != 0 {
 		expires = max(expires, groupExpiry)
 	}
-	if q, exists := c.device.SessionQueue(queue); exists && (q.Expires == 0 || expires != 0 && expires <= q.Expires) {
-		return nil
-	}
-	return c.device.Provide(ctx, queue, c.cfg.Quorum, expires)
+	return c.device.Prolong(ctx, queue, c.cfg.Quorum, expires)
 }
 
 func (c *conn) markOf(s *subscription) door.Binding {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,6 +68,8 @@ type SetArguments struct {
 	Queue     uint64     `msgpack:"q"`
 	Arguments []byte     `msgpack:"g"`
 	Compared  []Argument `msgpack:"c"`
+	// OnlyLonger: nothing changes unless the queue would expire later. The members of a group ask at the same time.
+	OnlyLonger bool `msgpack:"l,omitempty"`
 }
 
 func (*SetArguments) number() uint16 { return numSetArguments }
@@ -79,11 +82,23 @@ func (s *State) setArguments(index uint64, c *SetArguments) Result {
 	if declaredType(c.Compared) != q.DeclaredType() {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: "its type cannot change"}}
 	}
+	if c.OnlyLonger && expiresAfter(c.Compared) <= expiresAfter(q.Compared) {
+		return r
+	}
 	q.Arguments, q.Compared = c.Arguments, c.Compared
 	q.setEffective(s.effectiveOrNone(q.Vhost, q.match(), q.setMatch))
 	s.assign(q)
 	s.publish(index, q)
 	return r
+}
+
+// expiresAfter is the argument x-expires in milliseconds, or the longest time if there is none.
+func expiresAfter(compared []Argument) int64 {
+	a, _ := argument(compared, "x-expires")
+	if expires, err := strconv.ParseInt(a.Text, 10, 64); err == nil {
+		return expires
+	}
+	return math.MaxInt64
 }
 
 // servesDevices reports whether a command needs the fields and rules of this file.

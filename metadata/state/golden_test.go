@@ -23,6 +23,7 @@ var laterFields = map[string]bool{
 	"MirrorUnsynchronised.UnlessLast": true,
 	"MirrorUnsynchronised.Unwritten":  true,
 	"MirrorUnsynchronised.Written":    true,
+	"SetArguments.OnlyLonger":         true,
 	"SetGlobalParameter.Once":         true,
 	"SetParameter.Position":           true,
 	"SetParameter.Site":               true,

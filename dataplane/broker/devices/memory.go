@@ -64,7 +64,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 	d.mu.Lock()
 	d.remembered = m.Known
 	d.mu.Unlock()
-	sent, err := d.endWills(ctx, wills, clean)
+	sent, err := d.endWills(ctx, wills, clean, seize)
 	if err == nil && (leaving || sent) {
 		err = d.awaitLeaving(ctx)
 	}

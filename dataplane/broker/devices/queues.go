@@ -47,6 +47,15 @@ func (d *Device) mayQueue(permission, name string) error {
 
 // Provide implements door.Device. Whoever may read a session's queue may lengthen its expiry. A shorter one can end the session.
 func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.provide(ctx, name, quorum, expires, false)
+}
+
+// Prolong implements door.Device.
+func (d *Device) Prolong(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.provide(ctx, name, quorum, expires, true)
+}
+
+func (d *Device) provide(ctx context.Context, name string, quorum bool, expires time.Duration, onlyLonger bool) error {
 	routes := d.service.cfg.Routes
 	if _, exists := routes.Queue(d.id.VHost, name); !exists {
 		err := d.declare(ctx, name, quorum, expires)
@@ -65,7 +74,10 @@ func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires 
 	if cmd == nil {
 		return err
 	}
-	if (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
+	if cmd.OnlyLonger = onlyLonger; (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
+		if onlyLonger {
+			return nil
+		}
 		if err := d.mayQueue(rights.Configure, name); err != nil {
 			return err
 		}

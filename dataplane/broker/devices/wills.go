@@ -28,6 +28,16 @@ type testament struct {
 	Delay       int64  `json:"delay,omitempty"` // milliseconds
 	// User is set if the cluster's metadata hold the user's permissions. Other services cannot be asked without the login.
 	User string `json:"user,omitempty"`
+	// Outsider is the user's name otherwise.
+	Outsider string `json:"outsider,omitempty"`
+}
+
+// isOf reports whether a user has left the will.
+func (t testament) isOf(user door.User) bool {
+	if user.Rights != nil {
+		return t.User == "" && t.Outsider == user.Name
+	}
+	return t.User == user.Name
 }
 
 func readTestament(key string) (clientID string, t testament) {
@@ -43,6 +53,8 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 	t.Cluster = d.service.cluster()
 	if user.Rights == nil {
 		t.User = user.Name
+	} else {
+		t.Outsider = user.Name
 	}
 	text, _ := json.Marshal(t) // numbers and strings always have an encoding
 	key := d.id.ClientID + willPart + string(text)
@@ -92,11 +104,16 @@ func (s *Service) insist(vhost string, c tables.Change) func(ok bool) {
 	}
 }
 
-// endWills deletes the wills of a client that has come back. A clean start ends the session, and so the delay of its will.
-func (d *Device) endWills(ctx context.Context, keys []string, clean bool) (sent bool, err error) {
+// endWills deletes the wills of a client that has come back. A clean start ends the session, and so the delay of its will. The will of
+// another user stays as it is unless seize returns nil.
+func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize func() error) (sent bool, err error) {
 	for _, key := range keys {
+		_, t := readTestament(key)
+		if !t.isOf(d.session.Info().User) && seize() != nil {
+			continue
+		}
 		c := tables.Change{Key: key, Kind: queue.Delete}
-		if _, t := readTestament(key); clean && t.Delay > 0 {
+		if clean && t.Delay > 0 {
 			c.Kind, sent = queue.Release, true
 		}
 		if err := d.changeNow(ctx, c); err != nil {

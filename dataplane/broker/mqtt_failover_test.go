@@ -331,16 +331,19 @@ func TestMQTTGroupKeepsTheLongestExpiryOfMembersThatJoinAtOnce(t *testing.T) {
 	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
 		var joining sync.WaitGroup
 		const groups = 12
+		begin := make(chan struct{})
 		for g := range groups {
+			n[0].device(hello{expiry: 2}).on(fmt.Sprint("$share/", g, "/a"), 1).leave()
 			for i := range n {
 				expiry := []uint32{3000, 11, 12}[(g+i)%len(n)]
 				d := n[i].device(hello{id: fmt.Sprint(g, "-", expiry), expiry: expiry})
 				joining.Go(func() {
-					time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
+					<-begin
 					d.on(fmt.Sprint("$share/", g, "/a"), 1).leave()
 				})
 			}
 		}
+		close(begin)
 		joining.Wait()
 		n[0].device(hello{}).put(note("a", "while away", 1))
 		time.Sleep(time.Minute)

@@ -4,11 +4,13 @@ package integration
 
 import (
 	"crypto/x509"
+	"fmt"
 	"math/big"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -162,4 +164,25 @@ func TestNodeWhoseKeySuitsNoCipherIsNotInService(t *testing.T) {
 		t.Errorf("check-config refuses a node that starts: %v", err)
 	}
 	hasAll(t, string(said), "does not suit its listeners")
+}
+
+func TestNodeWithTheAddressOfAnotherIsFound(t *testing.T) {
+	t.Parallel()
+	s := newManualHosts(t, 3)
+	s.formByHand()
+	own := contentOf(t, s.ConfigFile(3))
+	copied := strings.Replace(own, "address = "+s.InternodeAddress(3), "address = "+s.InternodeAddress(2), 1)
+	restartWith := func(settings string, seconds int) error {
+		s.End(3, syscall.SIGTERM)
+		replaceFile(t, s.ConfigFile(3), settings, 0o600)
+		s.Launch(3)
+		return s.Command(3, fmt.Sprint("rabbitmqctl await_startup --timeout ", seconds)).Run()
+	}
+	// The node comes up only if the leader reaches it before it has heard of the wrong address.
+	for attempts := 20; restartWith(copied, 5) != nil; attempts-- {
+		if err := restartWith(own, 120); err != nil || attempts == 0 {
+			t.Fatalf("the node does not start, with %d attempts left: %v", attempts, err)
+		}
+	}
+	comesToHave(t, func() string { _, text := httpAPI(t, s.Cluster, 1, "GET", "findings", ""); return text }, "no_new_links")
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -148,7 +149,8 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 			continue
 		}
 		dialling.Go(func() {
-			conn, err := n.links.DialNode(ctx, m.Name, m.Addr, link.ProtoMembers)
+			// The address that a member has told wins over that of the Raft group, also in an election.
+			conn, err := n.links.DialNode(ctx, m.Name, cmp.Or(n.members.Address(m.Name), m.Addr), link.ProtoMembers)
 			if err == nil {
 				_ = conn.Close() // the handshake was the test
 			}

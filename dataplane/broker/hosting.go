@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"warren/dataplane/amqp"
@@ -64,7 +65,10 @@ func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	if q.Protected || c.inc.kept.has(q) {
 		return queuehost.ErrKept
 	}
-	_, err := c.inc.sessions.DeleteQueue(ctx, q, true, false)
+	err := c.inc.sessions.DeleteExpired(ctx, q)
+	if errors.Is(err, protocol.ErrInUse) {
+		return queuehost.ErrKept
+	}
 	return err
 }
 

@@ -86,6 +86,11 @@ func (a *Attachment) PrepareDelete(key Channel, ifUnused, ifEmpty bool) (call ui
 	return a.request(key, protocol.Call{Op: protocol.OpPrepareDelete, IfUnused: ifUnused, IfEmpty: ifEmpty}, "")
 }
 
+// PrepareExpiry is PrepareDelete for a queue whose master has found it unused. Replied tells ErrInUse if it has been used since.
+func (a *Attachment) PrepareExpiry(key Channel) (call uint64, err error) {
+	return a.request(key, protocol.Call{Op: protocol.OpPrepareDelete, IfUnused: true, NoAck: true}, "")
+}
+
 // AbortDelete lets the queue go on after a PrepareDelete that succeeded; nothing is answered.
 func (a *Attachment) AbortDelete() {
 	if a.state == open {

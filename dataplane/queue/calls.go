@@ -60,7 +60,9 @@ func (p *Process) serveCalls() (served bool) {
 }
 
 func (p *Process) serve(n *node, m *protocol.Call) {
-	p.used()
+	if !m.IfExpired() {
+		p.used()
+	}
 	switch m.Op {
 	case protocol.OpConsume:
 		p.consume(n, &m.Consumer, m.ID)
@@ -196,7 +198,7 @@ func (p *Process) purgeReady() int {
 // prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.
 func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.readyCount(); {
-	case m.IfUnused && p.consumers.count > 0:
+	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
 	case m.IfEmpty && (count > 0 || p.set.KeepLetters && len(p.deadLetters) > 0):
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)

@@ -95,7 +95,7 @@ func (p *Process) Wake() int64 {
 const retryUnused = 5000
 
 // used restarts the queue's own time to live.
-func (p *Process) used() { p.lastUse = p.now }
+func (p *Process) used() { p.lastUse, p.expiredUnused = p.now, false }
 
 // unused tells that nobody has used the queue for so long that it expires.
 func (p *Process) unused() {
@@ -103,6 +103,6 @@ func (p *Process) unused() {
 	if !e.Set || p.consumers.count > 0 || p.now < p.lastUse+e.Value {
 		return
 	}
-	p.lastUse = p.now - e.Value + retryUnused
+	p.lastUse, p.expiredUnused = p.now-e.Value+retryUnused, true
 	p.outs = append(p.outs, Output{Kind: Unused})
 }

@@ -85,6 +85,22 @@ func TestExpiryFailover(t *testing.T) {
 	r.wantHeld("m1")
 }
 
+func TestQueueThatIsUsedAgainDoesNotExpire(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.at(1000)
+	r.set(queue.Settings{Expires: limit(500)})
+	asks := func(_ uint64, err error) { r.must(err); r.run() }
+	r.at(1500)
+	r.want("expires")
+	asks(r.atts["b"].Depth(ch(1)))
+	asks(r.atts["a"].PrepareExpiry(ch(2)))
+	r.want("a2 failed: queue in use")
+	r.at(2000)
+	r.want("expires")
+	asks(r.atts["a"].PrepareExpiry(ch(2)))
+	r.want()
+}
+
 func TestQueueExpires(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.at(1000)

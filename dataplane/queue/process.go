@@ -128,11 +128,13 @@ type Process struct {
 	pins     map[backingqueue.OriginID]int
 	unpinned []backingqueue.OriginID
 
-	set        Settings
-	now        int64  // Unix milliseconds
-	lastUse    int64  // of the queue
-	tried      uint64 // positions below it had a chance to be delivered
-	nextExpiry int64
+	set     Settings
+	now     int64 // Unix milliseconds
+	lastUse int64 // of the queue
+	// expiredUnused: the owner was told Unused, and nobody has used the queue since.
+	expiredUnused bool
+	tried         uint64 // positions below it had a chance to be delivered
+	nextExpiry    int64
 	// spared are the limits that adopted messages may exceed, until they change or anybody else publishes.
 	spared limits
 

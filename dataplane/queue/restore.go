@@ -64,7 +64,7 @@ func (p *Process) BeginRestore(id backingqueue.OriginID, purge, hold bool) error
 			}
 		}
 	}
-	p.lastUse = p.now + restoreLease
+	p.lastUse, p.expiredUnused = p.now+restoreLease, false
 	if hold { // first, so that no crash leaves the restore open without it
 		p.fail("hold the dead letters of a restore", p.b.AttachOrigin(counterOf(id, holdMark), 1))
 	}
@@ -76,7 +76,7 @@ func (p *Process) BeginRestore(id backingqueue.OriginID, purge, hold bool) error
 // Restore appends messages with the numbers from first on, after RestoreState has succeeded with a lower number. It returns how many it
 // took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
 func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Restoring) (taken int, err error) {
-	p.lastUse = p.now + restoreLease
+	p.lastUse, p.expiredUnused = p.now+restoreLease, false
 	p.fail("continue a restore", p.b.AttachOrigin(id, first))
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && p.active(); taken++ {

@@ -47,7 +47,7 @@ type Settings struct {
 // Configure changes the settings; what follows from it happens at the next Flush.
 func (p *Process) Configure(s Settings) {
 	if s.Expires != p.set.Expires {
-		p.lastUse = p.now
+		p.used()
 	}
 	p.set = s
 }

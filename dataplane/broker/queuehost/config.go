@@ -62,7 +62,7 @@ type Clients interface {
 	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)
 	// NoteConsumer records that an auto-delete queue had a consumer.
 	NoteConsumer(context.Context, *state.Queue) error
-	// DeleteUnused deletes a queue unless it has a consumer by now. Error: ErrKept.
+	// DeleteUnused deletes a queue unless it has been used by now. Error: ErrKept.
 	DeleteUnused(context.Context, *state.Queue) error
 }
 
@@ -112,5 +112,5 @@ type Config struct {
 	Paused func() bool
 }
 
-// ErrKept means that an unused queue stays, because it is protected or a restore keeps it.
+// ErrKept means that an unused queue stays, because it is protected, a restore keeps it, or it has just been used again.
 var ErrKept = errors.New("the queue is kept from expiring")

@@ -304,6 +304,12 @@ func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty
 	return r.Messages, nil
 }
 
+// PrepareExpiry is PrepareDelete for a queue that has expired. Error: protocol.ErrInUse if it has been used since.
+func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) error {
+	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareExpiry(c.key) })
+	return err
+}
+
 // AbortDelete lets a queue go on after PrepareDelete.
 func (c *Channel) AbortDelete(p *Proxy) { p.do((*origin.Attachment).AbortDelete) }
 

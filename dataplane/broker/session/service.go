@@ -125,7 +125,7 @@ func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error
 	return purge(ctx, c, q, s.proxy(q))
 }
 
-// DeleteQueue deletes a queue for an operator, or because it is not used any more, and returns how many ready messages it had. Errors:
+// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors:
 // protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *amqp.Error where a client would get one.
 func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
 	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
@@ -144,9 +144,9 @@ func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, 
 func (s *Service) deleteQueue(
 	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
 ) (messages uint64, counted bool, err error) {
-	at, prepared := s.proxy(q), false
+	prepared := false
 	if q.Status != state.QueueDown {
-		messages, err = c.PrepareDelete(ctx, at, ifUnused, ifEmpty)
+		messages, err = c.PrepareDelete(ctx, s.proxy(q), ifUnused, ifEmpty)
 		if err != nil && !errors.Is(err, protocol.ErrDown) {
 			return 0, false, err
 		}
@@ -156,14 +156,30 @@ func (s *Service) deleteQueue(
 		return 0, false, amqp.Errorf(amqp.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	_, err = s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: owner})
+	return messages, prepared, s.proposeDeletion(ctx, c, q, owner, prepared)
+}
+
+// DeleteExpired deletes a queue whose master has found it unused. Error: protocol.ErrInUse if it has been used since.
+func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) error {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	if err := c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
+		return err
+	}
+	return s.proposeDeletion(ctx, c, q, state.Owner{}, true)
+}
+
+// proposeDeletion lets a master that was prepared go on if the deletion fails.
+func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, prepared bool) error {
+	at := s.proxy(q)
+	_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: owner})
 	if err != nil && prepared {
 		c.AbortDelete(at)
 	}
 	if errors.Is(err, state.ErrNotFound) {
-		return messages, prepared, nil
+		return nil
 	}
-	return messages, prepared, refusal(err)
+	return refusal(err)
 }
 
 func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {

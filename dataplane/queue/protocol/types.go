@@ -218,11 +218,15 @@ type Call struct {
 	ID       uint64
 	Op       Op
 	Consumer Consumer // OpConsume; OpCancel: ID only
-	NoAck    bool     // OpGet
+	NoAck    bool     // OpGet; OpPrepareDelete: see IfExpired
 	IfUnused bool     // OpPrepareDelete
 	IfEmpty  bool     // OpPrepareDelete
 	After    Published
 }
+
+// IfExpired reports whether the call prepares the deletion of a queue that has expired, which any use since forbids. It has no field of
+// its own, so a master of an earlier version reads it as IfUnused.
+func (m *Call) IfExpired() bool { return m.Op == OpPrepareDelete && m.NoAck }
 
 // Published names a publish of this session: that of the Number of the origin Ref. The zero value is none.
 type Published struct{ Ref, Number uint64 }

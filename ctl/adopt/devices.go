@@ -161,7 +161,8 @@ func (e estate) deviceFindings(add func(risk, text string, about []string)) {
 	clients := e.speaking("MQTT")
 	if e.back {
 		add("", "MQTT clients are closed and cannot be passed through; point them to the old cluster afterwards", clients)
-		add("mqtt", "retained messages, wills, and messages with QoS 2 whose publisher has not sent PUBREL stay in Warren", e.tables)
+		add("mqtt", "retained messages and wills stay in Warren, and so do messages with QoS 2 that wait for their publisher's PUBREL, "+
+			"or for a queue that is full or down", e.tables)
 		add("mqtt", "shared subscriptions lose their members, who have to subscribe again",
 			slices.DeleteFunc(sessions, func(name string) bool { _, own := mqtt.ClientOf(name); return own }))
 		return

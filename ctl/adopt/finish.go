@@ -58,6 +58,11 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return cmp.Or(err, fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed))
 	}
 	_, other := s.sides(r)
+	if warren, isHere := other.(here); isHere {
+		if left, err := warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {
+			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", some(left)))
+		}
+	}
 	delayed, err := other.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
 	if err != nil {
 		return err

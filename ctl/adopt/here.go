@@ -46,10 +46,10 @@ func (h here) queues(ctx context.Context, figures bool) (all []queue, err error)
 	return all, err
 }
 
-// filledTables names the tables that have rows, or cannot be counted.
-func (h here) filledTables(ctx context.Context) (filled []string, err error) {
+// tablesWith names the tables of which count is not 0, or that cannot be counted.
+func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {
-		if state.IsTable(q.Name) && (q.Messages > 0 || q.State == "down" || q.State == "unknown") {
+		if state.IsTable(q.Name) && (count(q) > 0 || q.State == "down" || q.State == "unknown") {
 			filled = append(filled, q.Name)
 		}
 		return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"warren/dataplane/exchange"
+	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -64,7 +65,7 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 		e.links, err = home.links(ctx)
 	}
 	if warren, isHere := home.(here); isHere && err == nil {
-		e.tables, err = warren.filledTables(ctx)
+		e.tables, err = warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.Messages })
 	}
 	e.streamShovels = streamShovels(ctx, home, e.links)
 	return e, err

@@ -98,6 +98,9 @@ func (a *adapter) storedSession(_ context.Context, client admin.Named) (out admi
 				continue
 			}
 			arguments, _ := declare.Arguments(b.Arguments) // what cannot be read has no effect
+			if mqtt.MarksPair(b.RoutingKey, arguments) {
+				continue
+			}
 			filter, qos := topics.SubscriptionOf(b.RoutingKey, arguments, queueQoS)
 			out.Subscriptions = append(out.Subscriptions, admin.Subscription{Filter: filter, QoS: int(qos)})
 		}

@@ -367,3 +367,18 @@ func TestMQTTStrangerCannotCancelAWill(t *testing.T) {
 		watcher.gets("gone")
 	})
 }
+
+func TestMQTTSessionThatHasLostAQueueIsNotPresent(t *testing.T) {
+	for _, lost := range []string{"dqos0", "dqos1", "$share/g/c"} {
+		withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+			n[0].device(lasting("d")).on("a", 0).on("b", 1).on("$share/g/c", 1).leave()
+			n[0].device(lasting("d")).isPresent(true).leave()
+			_, err := n[0].client().QueueDelete(state.SessionPrefix+lost, false, false, false)
+			check(t, err)
+			n[0].device(lasting("d")).isPresent(false).leave()
+			n[0].device(lasting("d")).isPresent(true).on("a", 0).on("b", 1).leave()
+			n[0].device(hello{}).put(note("b", "kept", 1))
+			n[0].device(lasting("d")).isPresent(true).gets("kept")
+		})
+	}
+}

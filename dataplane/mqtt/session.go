@@ -73,13 +73,14 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 			kept[qos], present = &q, true
 		}
 	}
-	// A session that has lost its queues must not seem to be present: its client would not subscribe again.
-	present = present || !clean && memory.Known && !memory.Subscribed
+	// A session that has lost a queue must not seem to be present: its client would not subscribe again. What is left of it is kept.
+	resumed := present
+	present = present && c.isWhole(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
 		c.device.Forget()
 		memory.Sent = nil
 	}
-	c.session.lasting = present || c.session.expiry > 0
+	c.session.lasting = present || resumed || c.session.expiry > 0
 	c.device.Describe(c.session.life(), kept != [2]*door.SessionQueue{})
 	c.out.resume(c.session.lasting, memory.Sent)
 	for qos, q := range kept {
@@ -88,6 +89,35 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 		}
 	}
 	return present, err
+}
+
+// isWhole reports whether a session still has all queues that its own ones name. Each expires by itself, and a failover starts the
+// expiry of some anew.
+func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
+	for qos, q := range kept {
+		if q == nil {
+			continue
+		}
+		for _, b := range q.Bindings {
+			if MarksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
+				return false
+			}
+			if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+				if _, exists := c.device.SessionQueue(sharedQueue(shared)); !exists {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
+// markPair notes at one of the session's queues whether it has the other.
+func (c *conn) markPair(qos byte, paired bool) error {
+	b := door.Binding{
+		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: sharedMark, Arguments: door.Table{argumentPaired: true},
+	}
+	return c.device.Mark(c.ctx, b, paired)
 }
 
 // mayInherit refuses a user who may not take a session without queues from another user. It becomes his own, and he can then end it.
@@ -132,6 +162,12 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		if b.Source != c.cfg.Exchange {
 			continue
 		}
+		if MarksPair(b.RoutingKey, b.Arguments) {
+			if err := c.unpairIfAlone(qos); err != nil {
+				return err
+			}
+			continue
+		}
 		s := &subscription{key: b.RoutingKey, options: optionsOf(b.Arguments, qos), from: from, arguments: b.Arguments}
 		if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
 			if err := c.resumeShared(s, shared); err != nil {
@@ -143,6 +179,14 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		}
 	}
 	return nil
+}
+
+// unpairIfAlone makes a session whole again whose client is being told that it has to subscribe anew.
+func (c *conn) unpairIfAlone(qos byte) error {
+	if _, exists := c.device.SessionQueue(SessionQueue(c.id, 1-qos)); exists {
+		return nil
+	}
+	return c.markPair(qos, false)
 }
 
 func (c *conn) consume(from *source) error {
@@ -162,6 +206,9 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	var err error
 	if c.session.lasting {
 		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
+		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) { // others would route by a mark
+			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
+		}
 	} else {
 		err = c.ask(func(ch *door.Channel) error {
 			classic := door.Table{"x-queue-type": "classic"}

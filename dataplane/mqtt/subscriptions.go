@@ -47,6 +47,8 @@ const (
 	// argumentShared is in a binding with the key sharedMark, which only notes that the session is in a group.
 	argumentShared = "x-mqtt-shared"
 	sharedMark     = "$share"
+	// argumentPaired is in such a binding of each queue of a session that has two.
+	argumentPaired = "x-mqtt-paired"
 )
 
 // table returns the arguments for a binding to the queue of a QoS.
@@ -183,6 +185,11 @@ func (all *subscriptions) describe(cfg *Config) []any {
 		list = append(list, door.Table{"filter": filter, "qos": int64(s.qos)})
 	}
 	return list
+}
+
+// MarksPair reports whether a binding to a session's queue is no subscription, but notes that the session has two queues.
+func MarksPair(key string, arguments door.Table) bool {
+	return key == sharedMark && arguments[argumentPaired] != nil
 }
 
 // SubscriptionOf is the subscription that a binding to a session's queue for a QoS stands for.

@@ -123,7 +123,7 @@ simulate-fixed: ## play the histories that CI plays
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
 
-# Takes half an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
+# Takes 25 minutes. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
 # others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq

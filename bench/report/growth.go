@@ -20,7 +20,8 @@ This page shows what a cluster of three nodes costs as it gets more queues, clie
 Hardware: %s.
 
 Each table has a new cluster, with all nodes and the clients on that one machine. Fifteen clients make the things at the same time. Then the
-nodes rest for five seconds, in which their memory and processor time are read. RabbitMQ's rows end where the next size would take minutes.
+nodes rest for five seconds, in which their memory and processor time are read. The processor time is that of all
+nodes, and includes their statistics and what they are still writing to disk. RabbitMQ's rows end where the next size would take minutes.
 
 The throughput is measured as in [Whole clusters](benchmarks-clusters.md), which has the rates themselves: the unmodified Go client publishes
 persistent messages of 1 KiB with confirms to a mirrored queue, while a consumer on another node acknowledges each. The tables give it as a

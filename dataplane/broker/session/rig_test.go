@@ -30,6 +30,7 @@ type rig struct {
 	queues  *brokertest.Queues
 	service *Service
 	calm    chan struct{} // nil: the store has room
+	stall   func()        // if set, it stands for the wait of a proposal or a passive declaration
 
 	other *Service // of another node, for replies
 	asked int      // how often the other node was asked whether it awaits replies
@@ -75,11 +76,16 @@ type node struct{ *rig }
 
 func (n node) View(f func(*state.State)) { n.meta.View(f) }
 func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	n.AwaitRoutes(ctx)
 	return n.meta.Propose(ctx, cmd)
 }
 func (n node) CatchUp(context.Context) error { return nil }
 
-func (n node) AwaitRoutes(context.Context) {}
+func (n node) AwaitRoutes(context.Context) {
+	if n.stall != nil {
+		n.stall()
+	}
+}
 
 func (n node) Calm() <-chan struct{} { return n.calm }
 func (n node) Up(id protocol.NodeID) (up bool) {

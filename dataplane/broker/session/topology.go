@@ -207,6 +207,7 @@ const declareAttempts = 5
 
 // provideQueue creates a queue, or finds it for a passive declaration.
 func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) error {
+	defer c.renewWhileWaiting(ctx, d.Name)()
 	if !d.Passive {
 		return c.createQueue(ctx, d)
 	}

@@ -1,0 +1,58 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"warren/dataplane/broker/declare"
+)
+
+// renewalInterval is how often a queue that can expire is used while its declaration waits. Most declarations are answered sooner.
+const renewalInterval = 100 * time.Millisecond
+
+// renewWhileWaiting keeps a queue from expiring until stop is called. A declaration renews a queue from the moment at which it arrives,
+// but it may wait seconds for a new Raft leader or a silent node, and the queue's master would not hear of it until then.
+func (c *topology) renewWhileWaiting(ctx context.Context, name string) (stop func()) {
+	if _, exists := c.service.cfg.Routes.Queue(c.vhost, name); !exists {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	timer := time.AfterFunc(renewalInterval, func() {
+		defer close(ended)
+		c.renew(ctx, name)
+	})
+	return func() {
+		cancel()
+		if !timer.Stop() {
+			<-ended
+		}
+	}
+}
+
+// renew uses a queue that can expire again and again, until ctx ends or the queue is gone.
+func (c *topology) renew(ctx context.Context, name string) {
+	q, err := c.sess.queue(name)
+	if err != nil {
+		return
+	}
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	expires := declare.SettingsOf(q, args).Expires
+	if !expires.Set {
+		return
+	}
+	channel := c.service.cfg.Queues.NewInternalChannel(nil) // the client's channel belongs to the waiting goroutine
+	defer channel.Close(ctx)
+	ticker := time.NewTicker(max(renewalInterval, time.Duration(expires.Value)*time.Millisecond/4))
+	defer ticker.Stop()
+	for {
+		if _, _, err := channel.Depth(ctx, c.service.proxy(q)); err != nil {
+			return
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

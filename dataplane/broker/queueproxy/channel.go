@@ -38,7 +38,7 @@ type Channel struct {
 
 	mu   sync.Mutex
 	uses map[*Proxy]*use // until the queue is deleted
-	// votes are the publishes that went to more than one queue, by sequence number.
+	// votes are the publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
 	// held is the last publish, for the queues whose proxies could not take it yet; room is closed when they all have.
@@ -110,6 +110,22 @@ func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait
 			c.to.Confirm([]uint64{seq}, true)
 		}
 	}
+	return c.handOver(targets, seq, m)
+}
+
+// PublishMandatory is Publish for a publisher that takes a confirm to mean that some queue has the message. If all targets are deleted
+// before they answer, the message is refused. It cannot be returned, because one of them may have delivered it.
+func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
+	if seq == 0 || c.resends != nil || len(targets) == 0 {
+		return c.Publish(targets, seq, m)
+	}
+	c.mu.Lock()
+	c.votes[seq] = &vote{missing: len(targets), needsQueue: true}
+	c.mu.Unlock()
+	return c.handOver(targets, seq, m)
+}
+
+func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	for _, p := range targets {
 		c.publishTo(p, seq, m)
 		c.cork(p)
@@ -191,9 +207,14 @@ func (c *Channel) Flush() {
 func (c *Channel) output(p *Proxy, o *origin.Output) {
 	switch o.Kind {
 	case origin.Confirmed:
-		c.answered(p, o.First, o.Last, o.Code != protocol.ErrDeleted || c.confirmsDeleted())
+		if o.Code == protocol.ErrDeleted {
+			c.answered(p, o.First, o.Last, answerDeleted)
+		} else {
+			c.answered(p, o.First, o.Last, answerTaken)
+		}
+
 	case origin.Nacked:
-		c.answered(p, o.First, o.Last, false)
+		c.answered(p, o.First, o.Last, answerRefused)
 	case origin.Deliveries:
 		c.to.Deliver(p, o.Deliveries)
 	case origin.Cancelled:

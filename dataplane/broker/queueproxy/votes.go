@@ -15,10 +15,22 @@ type numbering struct {
 // wasAnswered stands in the place of a publish that was answered before an earlier one.
 const wasAnswered = ^uint64(0)
 
+// answer is what one queue says to a publish.
+type answer uint8
+
+const (
+	answerTaken answer = iota
+	answerRefused
+	answerDeleted // the queue was deleted before it answered
+)
+
 // vote gathers the answers for one publish; it is confirmed if every queue took it.
 type vote struct {
 	missing int
 	refused bool
+	// needsQueue is set while no queue has taken a mandatory message.
+	needsQueue bool
+
 	// With resends: the message, and the queues that have it.
 	message *message.Message
 	took    []*Proxy
@@ -32,7 +44,7 @@ func (c *Channel) notePublished(p *Proxy, seq uint64) {
 }
 
 // answered turns answers for publishes first to last to one queue into confirms of the channel.
-func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
+func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 	c.mu.Lock()
 	q := &c.uses[p].published
 	var taken, refused []uint64
@@ -42,7 +54,7 @@ func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
 		if *at = wasAnswered; seq == 0 || seq == wasAnswered {
 			continue
 		}
-		switch complete, all := c.count(p, seq, ok); {
+		switch complete, all := c.count(p, seq, a); {
 		case !complete:
 		case all:
 			taken = append(taken, seq)
@@ -65,13 +77,17 @@ func (c *Channel) answered(p *Proxy, first, last uint64, ok bool) {
 
 // count takes the answer of one queue for a publish: whether all its queues have answered, and whether all have taken it. Called with mu
 // held.
-func (c *Channel) count(p *Proxy, seq uint64, ok bool) (complete, all bool) {
+func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
+	ok := a == answerTaken || a == answerDeleted && c.confirmsDeleted()
+
 	v := c.votes[seq]
 	if v == nil {
 		return true, ok // it went to one queue
 	}
 	v.missing--
 	v.refused = v.refused || !ok
+	v.needsQueue = v.needsQueue && a != answerTaken
+
 	if ok && v.message != nil {
 		v.took = append(v.took, p)
 	}
@@ -82,7 +98,7 @@ func (c *Channel) count(p *Proxy, seq uint64, ok bool) (complete, all bool) {
 		c.resends.note(v)
 	}
 	delete(c.votes, seq)
-	return true, !v.refused
+	return true, !v.refused && !v.needsQueue
 }
 
 // confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to
@@ -92,7 +108,7 @@ func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
 // skipped counts a queue that was deleted after the message had been routed.
 func (c *Channel) skipped(seq uint64) {
 	c.mu.Lock()
-	complete, all := c.count(nil, seq, c.confirmsDeleted())
+	complete, all := c.count(nil, seq, answerDeleted)
 	c.mu.Unlock()
 	if complete {
 		c.to.Confirm([]uint64{seq}, all)

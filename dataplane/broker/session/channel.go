@@ -265,7 +265,12 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 		c.meters.unroutable(info.Returned)
 		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
 	}
-	wait := c.queues.Publish(targets, p.Seq, p.Message)
+	var wait <-chan struct{}
+	if p.Mandatory && c.sess.info.Protocol == "" { // a device's publish does not depend on its subscribers
+		wait = c.queues.PublishMandatory(targets, p.Seq, p.Message)
+	} else {
+		wait = c.queues.Publish(targets, p.Seq, p.Message)
+	}
 	if wait == nil {
 		wait = c.service.cfg.Node.Calm()
 	}

@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -88,4 +89,64 @@ func TestDeletedMeanwhile(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A mandatory message is confirmed only if a queue has taken it, also when its queues are deleted while it is on its way.
+func TestMandatoryMeetsDeletion(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		c := r.client()
+		c.must(c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "fanout"}))
+		publish := func(seq uint64, mandatory bool, want string) {
+			t.Helper()
+			c.declare("doomed", nil)
+			c.must(c.QueueBind(t.Context(), amqp.Binding{Source: "x", Destination: "doomed"}))
+			q, _ := r.service.cfg.Routes.Queue("/", "doomed")
+			r.queues.Hold(q.ID)
+			_, err := c.Publish(amqp.Publish{Seq: seq, Mandatory: mandatory, Message: message.Message{Exchange: "x", Properties: []byte{0, 0}}})
+			c.must(err)
+			c.Flush()
+			c.expect()
+			r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "doomed"})
+			c.expect(want)
+		}
+		publish(1, false, "1 true")
+		publish(2, true, "2 false")
+		c.declare("stays", nil)
+		c.must(c.QueueBind(t.Context(), amqp.Binding{Source: "x", Destination: "stays"}))
+		publish(3, true, "3 true")
+	})
+}
+
+// A queue does not expire while a declaration of it waits for the cluster, however long that takes.
+func TestWaitingDeclarationRenewsQueue(t *testing.T) {
+	for _, passive := range []bool{false, true} {
+		brokertest.Run(t, func(t *testing.T) {
+			r := newRig(t)
+			c := r.client()
+			args := amqp.Table{"x-expires": int32(2000)}
+			c.declare("q", args)
+			c.publish(1, "", "q", "kept")
+			c.Flush()
+			c.expect("1 true")
+			q, _ := r.service.cfg.Routes.Queue("/", "q")
+			idle := func() {
+				for range 50 {
+					time.Sleep(100 * time.Millisecond)
+					r.queues.Release(q.ID) // the master looks at its clock
+				}
+			}
+			r.stall = idle
+			about, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "q", Passive: passive, Durable: true, Arguments: args})
+			if err != nil || about.Messages != 1 {
+				t.Fatalf("passive %t: %+v, %v", passive, about, err)
+			}
+			r.stall = nil
+			time.Sleep(3 * time.Second)
+			r.queues.Release(q.ID)
+			if _, exists := r.service.cfg.Routes.Queue("/", "q"); exists {
+				t.Errorf("passive %t: the queue is still renewed after the answer", passive)
+			}
+		})
+	}
 }

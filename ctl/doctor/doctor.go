@@ -28,6 +28,9 @@ type Facts struct {
 	Empty []string
 	// Apart are the members that run, but in another cluster.
 	Apart []string
+	// Rivals are the nodes of other clusters that call this one as a member of theirs.
+	Rivals []string
+
 	// Unlinked are the other members that run and are not heard, each with the failure of the handshake, if it fails.
 	Unlinked map[string]error
 	// Reports are those of the nodes that have answered.
@@ -78,7 +81,8 @@ type Report struct {
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
-	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links", "alarm",
+	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
+	"two_clusters", "alarm",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
@@ -95,6 +99,8 @@ func Examine(f Facts) admin.Diagnosis {
 	e := &examination{Facts: f}
 	e.majority()
 	e.nodes()
+	e.rivals()
+
 	e.disks()
 	e.newLinks()
 	e.alarms()

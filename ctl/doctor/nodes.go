@@ -88,6 +88,7 @@ func (e *examination) lostMajority() {
 		Cure:    "Start " + strings.Join(missing, " or ") + ", or mend the network to them; nothing else is needed.",
 	}
 	recover := e.RecoverCommand + " --dry-run"
+
 	for _, node := range slices.Concat(missing, e.Empty) {
 		recover += " --lost " + why.Quote(node)
 	}
@@ -162,6 +163,24 @@ func (e *examination) zones(outlook forecast.Cluster) {
 			})
 		}
 	}
+}
+
+// rivals reports nodes that are no members here. A member that runs in another cluster has its own finding.
+func (e *examination) rivals() {
+	strangers := slices.DeleteFunc(slices.Clone(e.Rivals), func(name string) bool {
+		return slices.ContainsFunc(e.Cluster.Nodes, func(n info.Node) bool { return n.Name == name })
+	})
+	if len(strangers) == 0 {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "two_clusters", Severity: admin.SeverityWarning, Node: e.Cluster.Node,
+		Summary: e.Cluster.Node + " is also a member of the cluster of " + strings.Join(strangers, " and "),
+		Cause:   "This cluster was formed from empty disks, or recovered, without those nodes. It lacks what their disks hold.",
+		Cure: "To go on with this cluster, stop those nodes, save their messages with 'warren backup create --from-data', " +
+			"start them empty, and restore the messages.",
+		Command: "warren doctor -n " + why.Quote(strangers[0]),
+	})
 }
 
 func (e *examination) nodes() {

@@ -53,7 +53,7 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && onlyOwnUsers(a.cfg.Config) })
 	f.Reports = a.reports(ctx, cluster.Nodes)
 	unheard := a.n.UnheardMembers(ctx)
-	f.Apart, f.Unlinked = unheard.Apart, unheard.Unlinked
+	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
 		f.Empty = unheard.Empty
 	}

@@ -91,6 +91,14 @@ type Unheard struct {
 	Unlinked map[string]error
 }
 
+// Rivals are the nodes of other clusters that count this node as a member of theirs. A node that has paused for them has none.
+func (n *Node) Rivals() []string {
+	if n.members.Claimed() != "" {
+		return nil
+	}
+	return n.members.Rivals()
+}
+
 // UnheardMembers asks the members that this node does not hear.
 func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 	members, err := n.Members()

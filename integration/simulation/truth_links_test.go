@@ -93,3 +93,33 @@ func TestStagedNoNewConnections(t *testing.T) {
 		}
 	})
 }
+
+// All nodes of a list of peers start empty while the member that is in no list is down.
+func TestStagedOldMemberCallsANewCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := started(t, 1, 4)
+		listed, old := c.Nodes[:3], c.Nodes[3]
+		old.PowerOff()
+		for _, n := range listed {
+			n.wipe()
+			n.conf.Peers = n.conf.Peers[:3]
+		}
+		for _, n := range listed {
+			n.ensure()
+		}
+		time.Sleep(10 * time.Second)
+		listed[0].finds()
+		old.ensure()
+		for _, wait := range []time.Duration{10 * time.Second, time.Minute} {
+			time.Sleep(wait)
+			for _, n := range listed {
+				if found := n.findings(); !slices.Equal(found, []string{"two_clusters"}) {
+					t.Errorf("after %v %s finds %v", wait, n.Name(), found)
+				}
+			}
+		}
+		old.PowerOff()
+		listed[0].finds()
+	})
+}

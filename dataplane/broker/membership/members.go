@@ -84,7 +84,8 @@ type Members struct {
 
 	mu      sync.Mutex
 	callers map[string]datadir.Caller
-	leaving map[string]uint64 // incarnations that are stopping
+	rivals  map[string]time.Time // when each has called last
+	leaving map[string]uint64    // incarnations that are stopping
 
 	remembered []datadir.Member // what the data directory holds; Remember alone uses it
 }

@@ -15,7 +15,7 @@ import (
 func New(cfg Config) *Members {
 	m := &Members{
 		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
-		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{},
+		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
 		called: make(chan struct{}, 1), outdated: make(chan struct{}, 1),
 	}
 	for _, c := range cfg.Data.Identity().Callers {

@@ -64,7 +64,7 @@ func runRecover(cc *cli.Context, env Env, run launch.Run) error {
 func recoveryLosses(r *launch.Recovery, deleted string) string {
 	var b strings.Builder
 	for _, q := range r.Queues {
-		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: it has no copy on this node\n", q[1], q[0], deleted)
+		fmt.Fprintf(&b, "Queue '%s' in vhost '%s' %s: it has no copy on this node, or is transient\n", q[1], q[0], deleted)
 	}
 	down := map[[2]string]bool{}
 	for _, q := range r.Down {

@@ -192,7 +192,8 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	}
 	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
-			"mirror them by a policy, give quorum queues and streams another member, or delete them", n.Name, len(alone), alone[0].Name, alone[0].VHost)
+			"start the nodes of their mirrors, mirror them by a policy, give quorum queues and streams another member, or delete them",
+			n.Name, len(alone), alone[0].Name, alone[0].VHost)
 	}
 	return r.on(ctx, n, func(ctx context.Context, _ *call, node Client) error {
 		if !n.Running() { // its application is stopped, and cannot be asked

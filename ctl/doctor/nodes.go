@@ -92,9 +92,12 @@ func (e *examination) lostMajority() {
 	for _, node := range slices.Concat(missing, e.Empty) {
 		recover += " --lost " + why.Quote(node)
 	}
+	stop := "this node"
 	for _, node := range e.nodesThat(func(n info.Node) bool { return n.Name != e.Cluster.Node }) {
 		if !slices.Contains(missing, node) && !slices.Contains(e.Empty, node) { // a recovery keeps one node
 			recover += " --lost " + why.Quote(node)
+			stop += " and " + node
+
 		}
 	}
 	unlinked := e.nodesThat(func(n info.Node) bool { return n.Voter && e.Unlinked[n.Name] != nil })
@@ -102,7 +105,7 @@ func (e *examination) lostMajority() {
 	switch {
 	case len(emptied) > 0 && e.Votes.Voters-len(emptied) < e.Votes.Needed():
 		f.Cause += strings.Join(emptied, " and ") + " run with empty disks, which have no votes. "
-		f.Cure, f.Command = "If their disks are lost for good, stop this node and see what a recovery would cost.", recover
+		f.Cure, f.Command = "If their disks are lost for good, stop "+stop+", and see what a recovery would cost.", recover
 	case !e.Votes.Majority() && len(unlinked) > 0:
 		f.Cause += "The handshake with " + strings.Join(unlinked, " and ") + " fails. "
 		f.Cure, f.Command = cureOfHandshakes+" Start the nodes that do not run.", "warren check-config"
@@ -116,7 +119,7 @@ func (e *examination) lostMajority() {
 		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
 	default:
-		f.Cure += " Only if their disks are lost for good, stop this node and see what a recovery would cost: " + recover
+		f.Cure += " Only if their disks are lost for good, stop " + stop + ", and see what a recovery would cost: " + recover
 	}
 	f.Cause = strings.TrimSpace(f.Cause + admin.Knowledge{Stale: e.Cluster.Knowledge.Stale, Age: e.Cluster.Knowledge.Age}.Doubt())
 	e.add(f)

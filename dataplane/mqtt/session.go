@@ -206,7 +206,7 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	var err error
 	if c.session.lasting {
 		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
-		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) { // others would route by a mark
+		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) { // other types have rules for a binding's key
 			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
 		}
 	} else {

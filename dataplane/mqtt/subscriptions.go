@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/mqtt/packet"
+	"warren/metadata/state"
 )
 
 // maxSubscriptions is how many a session may have.
@@ -45,10 +46,10 @@ const (
 	argumentRetainAsPublished = "x-mqtt-retain-as-published"
 	argumentID                = "x-mqtt-subscription-id"
 	// argumentShared is in a binding with the key sharedMark, which only notes that the session is in a group.
-	argumentShared = "x-mqtt-shared"
-	sharedMark     = "$share"
+	argumentShared = state.ArgMarkShared
+	sharedMark     = state.MarkKey
 	// argumentPaired is in such a binding of each queue of a session that has two.
-	argumentPaired = "x-mqtt-paired"
+	argumentPaired = state.ArgMarkPaired
 )
 
 // table returns the arguments for a binding to the queue of a QoS.
@@ -170,7 +171,7 @@ func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t
 	if from != nil { // as in RabbitMQ, whatever is in a session's queue goes to its client
 		t.qos = from.qos
 	}
-	return t, m.RoutingKey != sharedMark
+	return t, true
 }
 
 // describe lists the subscriptions for operators.

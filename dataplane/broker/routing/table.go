@@ -153,7 +153,7 @@ func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
 	}
 	return exchange.Binding{
 		Source: b.Source, Destination: b.Destination, ToExchange: b.Kind == state.KindExchange, Key: b.RoutingKey, Args: args,
-	}, true
+	}, !b.IsMark(args)
 }
 
 // Queue finds a queue by its name.

@@ -86,6 +86,8 @@ type DeviceMemory interface {
 	// Hold keeps a message, in place of any other of this packet identifier, until Release sends it on, once.
 	Hold(id uint16, m message.Message, done func(ok bool))
 	Release(id uint16, done func(ok bool))
+	// DropHeld ends a held message without sending it.
+	DropHeld(id uint16)
 	// NoteSent remembers a delivery with QoS 2 until ForgetSent.
 	NoteSent(s Sent, done func(ok bool))
 	ForgetSent(id uint16)

@@ -28,6 +28,7 @@ type answer struct {
 	id     uint16
 	waits  uint8 // for so many confirms
 	repeat bool  // of the last message with this identifier, whose fate it shares
+	holds  bool  // the device keeps the message for its PUBREL
 	held   int   // bytes
 }
 
@@ -42,7 +43,7 @@ func (o *outbox) expectConfirm(p *packet.Packet, held bool) uint64 {
 		a.kind = packet.PubRec
 	}
 	if held {
-		a.waits, a.held = 2, len(p.Payload)
+		a.waits, a.holds, a.held = 2, true, len(p.Payload)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -112,6 +113,9 @@ func (o *outbox) sendAnswers() {
 func (o *outbox) noteRefusal(a answer) {
 	if a.kind == packet.PubRec && !a.repeat {
 		o.answers.refused = append(o.answers.refused, a.id)
+	}
+	if a.holds { // no PUBREL follows, and the end of the session would send it
+		o.conn.device.DropHeld(a.id)
 	}
 	level := slog.LevelDebug // a client must not fill the log
 	if !o.answers.warned {

@@ -184,6 +184,11 @@ func (d *Device) Release(id uint16, done func(bool)) {
 	d.changeChild(heldPart, id, tables.Change{Kind: queue.Release}, done)
 }
 
+// DropHeld implements door.Device.
+func (d *Device) DropHeld(id uint16) {
+	d.changeChild(heldPart, id, tables.Change{Kind: queue.Delete}, nil)
+}
+
 // NoteSent implements door.Device.
 func (d *Device) NoteSent(s door.Sent, done func(bool)) {
 	m := message.Message{Body: append(flag(s.Received), s.Message...)}

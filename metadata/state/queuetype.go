@@ -112,7 +112,9 @@ func (q *Queue) setEffective(d policy.Definition) {
 	_, holding := q.HoldsFor()
 	_, mirrored := d.Raw("ha-mode")
 	switch size := declaredSize(q.Compared); {
-	case holding, q.IsTable():
+	case q.IsTable(): // a policy for all queues must not take copies from what all sessions need
+		q.Effective = mirroredForAll(nil)
+	case holding:
 		q.Effective = mirroredForAll(d)
 	case q.Type.ByMajority():
 		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // it is being declared

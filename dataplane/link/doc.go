@@ -78,7 +78,8 @@
 // Urgent frames ([Transport.Send], small calls and answers) leave before everything that waits. All others belong to a [Flow]
 // ([Transport.Queue]); package fair shares the link among the queues, and tells a flow that is full to wait. Nothing is dropped. What the
 // kernel has taken cannot be overtaken, so it gets no more than the link carries in a few milliseconds (TCP_NOTSENT_LOWAT and
-// writes of a size that follows the measured rate).
+// writes of a size that follows the measured rate). Nor can what waits in the network's buffers, so only urgent frames are written while
+// more is on its way than the link carries in a quarter of a second.
 //
 // # Limits
 //

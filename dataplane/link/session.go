@@ -36,17 +36,18 @@ type session struct {
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
 
-	mu      sync.Mutex
-	closing bool
-	flush   bool      // closing in good order: write what is there, and a goodbye
-	until   time.Time // at the latest
-	cause   Cause
-	urgent  outgoing // written first
-	next    outgoing // written next, while nothing waits
-	waiting *fair.Scheduler
-	pace    fair.Pace
-	nextID  uint64
-	calls   map[uint64]chan answer
+	mu        sync.Mutex
+	closing   bool
+	flush     bool      // closing in good order: write what is there, and a goodbye
+	until     time.Time // at the latest
+	cause     Cause
+	urgent    outgoing // written first
+	next      outgoing // written next, while nothing waits
+	waiting   *fair.Scheduler
+	pace      fair.Pace
+	writeSize int // bytes at a time, as the pace and the bytes on their way allow
+	nextID    uint64
+	calls     map[uint64]chan answer
 }
 
 func (t *Transport) newSession(p *peer, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
@@ -66,7 +67,8 @@ func (t *Transport) newSession(p *peer, conn *trackedConn, data net.Conn, other 
 	if protocol < protocolPieces {
 		s.maxFrame = min(s.maxFrame, wholeFrame)
 	}
-	s.waiting = fair.New(s.pace.Write()/2, protocol < protocolPieces)
+	s.writeSize = fair.LeastWrite
+	s.waiting = fair.New(s.writeSize/2, protocol < protocolPieces)
 	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), MaxFrame: s.maxFrame}
 	s.info.Encrypted = s.records != nil || t.cfg.ClientTLS != nil
 	s.ctx, s.cancel = context.WithCancel(t.ctx)

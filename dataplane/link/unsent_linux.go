@@ -4,6 +4,8 @@ import (
 	"net"
 
 	"golang.org/x/sys/unix"
+
+	"warren/dataplane/link/fair"
 )
 
 // setUnsentLimit limits the bytes that the kernel takes and has not sent yet.
@@ -36,4 +38,22 @@ func deliveryRate(c *net.TCPConn) (rate uint64) {
 		return 0
 	}
 	return rate
+}
+
+// sight asks the kernel what is on its way.
+func sight(c *net.TCPConn) (s fair.Sighting, known bool) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return s, false
+	}
+	err = raw.Control(func(fd uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
+			return
+		}
+		s = fair.Sighting{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
+		s.Unacknowledged, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+		known = err == nil
+	})
+	return s, known && err == nil
 }

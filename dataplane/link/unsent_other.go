@@ -2,10 +2,17 @@
 
 package link
 
-import "net"
+import (
+	"net"
+
+	"warren/dataplane/link/fair"
+)
 
 // setUnsentLimit limits the bytes that the kernel takes and has not sent yet, and here also those on their way.
 func setUnsentLimit(c *net.TCPConn, bytes int) error { return c.SetWriteBuffer(bytes) }
 
 // deliveryRate is not known here.
 func deliveryRate(*net.TCPConn) uint64 { return 0 }
+
+// sight knows nothing here; the write buffer limits what is on its way.
+func sight(*net.TCPConn) (s fair.Sighting, known bool) { return s, false }

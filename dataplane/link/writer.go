@@ -1,7 +1,6 @@
 package link
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -48,7 +47,7 @@ func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err 
 	switch {
 	case s.closing:
 		return 0, fmt.Errorf("%w: %s", ErrNotConnected, s.id.Node)
-	case s.waiting.Waiting() == 0 && s.next.size+size <= s.pace.Write():
+	case s.waiting.Waiting() == 0 && s.next.size+size <= s.writeSize:
 		s.next.frame(kind, size, parts)
 		return s.waiting.Share(), nil
 	}
@@ -73,15 +72,23 @@ func (s *session) signal() {
 }
 
 // take hands the writer what to write next: urgent frames first, and about as much as the link carries in a few milliseconds.
-// drained are the flows that have room again. done: there is nothing, and nothing will come.
-func (s *session) take() (batch outgoing, drained []Flow, share int, done bool) {
+// That is at most most bytes, and nothing else if the way is full. drained are the flows that have room again. done: there is nothing,
+// and nothing will come.
+func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, share int, done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing && !s.flush {
 		return batch, nil, 0, true
 	}
+	if size := min(most, s.pace.Write()); size != s.writeSize {
+		s.writeSize = size
+		s.waiting.SetTurn(size / 2)
+	}
+	if full && !s.closing {
+		return s.urgent.take(), nil, 0, false
+	}
 	s.urgent.append(&s.next)
-	for s.urgent.size < s.pace.Write() {
+	for s.urgent.size < s.writeSize {
 		p, ok := s.waiting.Next()
 		if !ok {
 			break
@@ -100,9 +107,14 @@ func (s *session) writeLoop() error {
 	keepalive := time.NewTicker(s.t.cfg.Keepalive)
 	defer keepalive.Stop()
 	s.limitUnsent(fair.MostWrite)
+	onTheWay := newFlight(s.conn.Conn, s.t.cfg.Timeout)
 	wrote, last := false, time.Time{}
 	for {
-		batch, drained, share, done := s.take()
+		most, full, err := onTheWay.look()
+		if err != nil {
+			return fmt.Errorf("link: write to %s: %w", s.id.Node, err)
+		}
+		batch, drained, share, done := s.take(most, full)
 		for _, f := range drained {
 			for _, w := range s.t.watcherList() {
 				w.LinkRoom(s.id, f, share)
@@ -115,6 +127,7 @@ func (s *session) writeLoop() error {
 			if err := s.write(batch.bufs); err != nil {
 				return err
 			}
+			onTheWay.Wrote(batch.size)
 			batch.recycle()
 			now := time.Now()
 			s.wrote(batch.size, now.Sub(last))
@@ -131,7 +144,12 @@ func (s *session) writeLoop() error {
 		}
 		last = time.Time{}
 		s.idle()
+		var again <-chan time.Time
+		if full {
+			again = time.After(onTheWay.nextLook())
+		}
 		select {
+		case <-again:
 		case <-s.wake:
 			// Go runs a goroutine that was just woken before all others. Those that are ready to run may have frames for this write, too.
 			runtime.Gosched()
@@ -224,7 +242,6 @@ func (s *session) wrote(size int, took time.Duration) {
 	before := s.pace.Write()
 	s.pace.Adapt(delivered)
 	now := s.pace.Write()
-	s.waiting.SetTurn(now / 2)
 	s.mu.Unlock()
 	if now != before {
 		s.limitUnsent(now)
@@ -248,10 +265,6 @@ func (s *session) limitUnsent(bytes int) {
 
 // tcp is the connection under the link, nil if it is none of TCP.
 func (s *session) tcp() *net.TCPConn {
-	conn := s.conn.Conn
-	if t, ok := conn.(*tls.Conn); ok {
-		conn = t.NetConn()
-	}
-	tcp, _ := conn.(*net.TCPConn)
+	tcp, _ := wireOf(s.conn.Conn).(*net.TCPConn)
 	return tcp
 }

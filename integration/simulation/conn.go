@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"warren/dataplane/link/fair"
 )
 
 // window is how many bytes are on their way, or wait to be read, before a writer waits.
@@ -331,6 +333,23 @@ func (c *conn) farewell() error {
 func (c *conn) SetLinger(seconds int) error {
 	c.abrupt.Store(seconds == 0)
 	return nil
+}
+
+// Sight tells a link what the kernel would: how much has not reached the other machine.
+func (c *conn) Sight() (s fair.Sighting, known bool) {
+	p := c.out
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	s.RoundTrip = (p.path.Latency + p.ack.Latency).Nanoseconds()
+	if p.isCut() {
+		s.Unacknowledged = p.unacked
+		return s, true
+	}
+	now := time.Now()
+	for i := len(p.packets) - 1; i >= 0 && p.packets[i].at.After(now); i-- {
+		s.Unacknowledged += len(p.packets[i].data)
+	}
+	return s, true
 }
 
 // drop is the end of a connection without a word to the other side.

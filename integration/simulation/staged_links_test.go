@@ -18,13 +18,16 @@ func fillLink(ch *rabbit.Channel) {
 	}
 }
 
-// A follower whose links are narrow holds up its own work. The two others stay up, wherever the master is.
+// A node whose links are narrow holds up its own work. The two others stay up, wherever the master is.
 func TestStagedNarrowLinksCostNoHealthyNode(t *testing.T) {
-	for role := range 4 {
-		masters, publishes := role&1 != 0, role&2 != 0
-		t.Run(fmt.Sprintf("is master %t, has the publisher %t", masters, publishes), func(t *testing.T) {
+	for role := range 8 {
+		masters, publishes, leads := role&1 != 0, role&2 != 0, role&4 != 0
+		t.Run(fmt.Sprintf("is master %t, has the publisher %t, leads %t", masters, publishes, leads), func(t *testing.T) {
 			stageOn(t, 3, func(t *testing.T, c *Cluster) {
 				a, narrow, b := c.roles()
+				if leads {
+					a, narrow = narrow, a
+				}
 				either := func(it bool) *Node { return map[bool]*Node{true: narrow, false: a}[it] }
 				must(t, setPolicy(a, mirrored))
 				c.fill(either(masters), "q", 1)

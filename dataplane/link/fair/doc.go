@@ -5,7 +5,7 @@
 // frames leave in pieces, between which other queues have their turns.
 //
 // A [Pace] measures how fast the link carries data and derives how much to write at a time: little on a slow link, so that
-// urgent frames never wait long behind what the kernel already has.
+// urgent frames never wait long behind what the kernel already has. A [Flight] does the same for the buffers of the network.
 //
 // The package is deterministic: no I/O, goroutine, lock or clock.
 package fair

@@ -1,0 +1,63 @@
+package fair
+
+// flightTime is how many nanoseconds data may wait in the network's buffers, beyond the time that the way takes.
+const flightTime = 250e6
+
+// leastFlight lets two of the smallest writes be on their way.
+const leastFlight = 2 * LeastWrite
+
+// Sighting is what the kernel knows of a connection.
+type Sighting struct {
+	Unacknowledged int   // bytes that were written, and have not reached the other computer
+	RoundTrip      int64 // the shortest that was seen, in nanoseconds
+	Segment        int   // bytes of a full packet
+}
+
+// Flight limits the bytes on their way to what the link carries in flightTime. TCP alone fills every buffer of a narrow link, and
+// heartbeats would wait there for seconds. The limit grows with what arrives, and shrinks only when something arrives late.
+// The zero value has the least limit.
+type Flight struct {
+	limit, least     int64
+	written, arrived int64
+	// The present period of measurement began at this time and with these counts.
+	began, writtenThen, arrivedThen int64
+}
+
+// Wrote counts bytes that the kernel has taken.
+func (f *Flight) Wrote(bytes int) { f.written += int64(bytes) }
+
+// Arrived is how many bytes have reached the other computer, as of the last sighting.
+func (f *Flight) Arrived() int64 { return f.arrived }
+
+func (f *Flight) allowed() int64 { return max(f.limit, f.least, leastFlight) }
+
+// Full reports whether, for all that is known, only urgent frames may be written.
+func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
+
+// Due reports whether a sighting is needed before the next write.
+func (f *Flight) Due(now int64) bool { return f.Full() || now-f.began >= flightTime }
+
+// Write is the most to write at a time, a power of two.
+func (f *Flight) Write() int {
+	write := LeastWrite
+	for write < MostWrite && int64(write)*4 <= f.allowed() {
+		write *= 2
+	}
+	return write
+}
+
+// See takes a sighting.
+func (f *Flight) See(now int64, s Sighting) {
+	f.least = 2 * int64(s.Segment) // the other computer delays its acknowledgement of a single packet
+	f.arrived = max(f.arrived, f.written-int64(s.Unacknowledged))
+	carried, took, period := f.arrived-f.arrivedThen, now-f.began, flightTime+2*s.RoundTrip
+	if took < period {
+		f.limit = max(f.limit, carried)
+		return
+	}
+	carried = int64(float64(carried) * float64(period) / float64(took))
+	if late := f.arrived < f.writtenThen; late || carried > f.limit {
+		f.limit = carried
+	}
+	f.began, f.writtenThen, f.arrivedThen = now, f.written, f.arrived
+}

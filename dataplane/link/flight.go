@@ -1,0 +1,72 @@
+package link
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"warren/dataplane/link/fair"
+)
+
+// The kernel does not say when bytes have arrived, so a writer that holds frames back looks again, at first soon.
+const (
+	soonestLook = 500 * time.Microsecond
+	latestLook  = 32 * time.Millisecond
+)
+
+// flight is the writer's view of the bytes that are on their way.
+type flight struct {
+	fair.Flight
+	sight   func() (fair.Sighting, bool) // nil if the system does not tell
+	began   time.Time
+	timeout time.Duration
+	moved   time.Time // when bytes last arrived, or there was room
+}
+
+func newFlight(conn net.Conn, timeout time.Duration) *flight {
+	f := &flight{began: time.Now(), moved: time.Now(), timeout: timeout}
+	switch c := wireOf(conn).(type) {
+	case *net.TCPConn:
+		f.sight = func() (fair.Sighting, bool) { return sight(c) }
+	case interface{ Sight() (fair.Sighting, bool) }:
+		f.sight = c.Sight
+	}
+	return f
+}
+
+func wireOf(conn net.Conn) net.Conn {
+	if t, ok := conn.(*tls.Conn); ok {
+		return t.NetConn()
+	}
+	return conn
+}
+
+// look says how much to write at a time, and whether all but urgent frames must wait. It fails as a write does that takes not a byte.
+func (f *flight) look() (write int, full bool, err error) {
+	if f.sight == nil {
+		return fair.MostWrite, false, nil
+	}
+	now, before := time.Now(), f.Arrived()
+	if clock := now.Sub(f.began).Nanoseconds(); f.Due(clock) {
+		s, known := f.sight()
+		if !known {
+			f.sight = nil
+			return fair.MostWrite, false, nil
+		}
+		f.See(clock, s)
+	}
+	if !f.Full() || f.Arrived() > before {
+		f.moved = now
+	}
+	if now.Sub(f.moved) > f.timeout {
+		err = fmt.Errorf("nothing has arrived for %v: %w", f.timeout, os.ErrDeadlineExceeded)
+	}
+	return f.Write(), f.Full(), err
+}
+
+// nextLook is how long to wait for room: about as long as there has been none.
+func (f *flight) nextLook() time.Duration {
+	return min(max(time.Since(f.moved), soonestLook), latestLook)
+}

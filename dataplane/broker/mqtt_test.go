@@ -601,3 +601,12 @@ func TestMQTTTablesKeepTheirCopiesUnderAPolicy(t *testing.T) {
 		n[0].awaitMirrors(state.SessionTable, 2)
 	})
 }
+
+func TestMQTTHiddenTopicsTakeNoRoomInASession(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].policy("qos1$", `{"max-length":3}`)
+		n[0].device(lasting("d")).on("#", 1).on("+/b", 1).on("$wanted/#", 1).leave()
+		n[0].device(hello{}).put(note("a", "kept", 1), note("$wanted/b", "wanted", 1), note("$a/b", "", 1), note("$a", "", 1))
+		n[0].device(lasting("d")).isPresent(true).gets("kept", "wanted")
+	})
+}

@@ -38,7 +38,12 @@ type Binding struct {
 	ToExchange  bool // Destination is an exchange, not a queue
 	Key         string
 	Args        map[string]any
+	// SkipsReserved: at a topic exchange, the binding matches no key that is Reserved.
+	SkipsReserved bool
 }
+
+// Reserved tells whether a key begins with $, which MQTT hides from a filter that begins with a wildcard.
+func Reserved(key string) bool { return key != "" && key[0] == '$' }
 
 func (b Binding) target() target { return target{b.Destination, b.ToExchange} }
 

@@ -28,6 +28,12 @@ func Matches(pattern, key string) bool {
 	return !wanted.any
 }
 
+// BeginsWithWildcard reports whether a binding key of a topic exchange matches any first word.
+func BeginsWithWildcard(pattern string) bool {
+	first := splitWords(pattern).first()
+	return first == "#" || first == "*"
+}
+
 // wordList are words with dots between them. It tells no word from one that is empty.
 type wordList struct {
 	text string

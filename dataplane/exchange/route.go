@@ -140,7 +140,15 @@ func (e *entry) routeKey(s *Scratch, key string) bool {
 		to := e.direct[key]
 		return to != nil && s.addTargets(to)
 	}
-	s.matcher.match(&e.topic, key)
+	found := s.addMatches(&e.topic, key)
+	if !e.unreserved.root.empty() && !Reserved(key) {
+		found = s.addMatches(&e.unreserved, key) || found
+	}
+	return found
+}
+
+func (s *Scratch) addMatches(t *trie, key string) bool {
+	s.matcher.match(t, key)
 	found := false
 	for _, n := range s.matcher.at {
 		found = s.addTargets(&n.targets) || found

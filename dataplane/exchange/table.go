@@ -20,11 +20,12 @@ type entry struct {
 	delayed   bool // Type is that of x-delayed-type
 	bindings  map[bindingID]Binding
 
-	all    targets             // fanout, x-random
-	direct map[string]*targets // direct
-	topic  trie                // topic
-	rules  []headersRule       // headers
-	shares []share             // x-consistent-hash
+	all        targets             // fanout, x-random
+	direct     map[string]*targets // direct
+	topic      trie                // topic
+	unreserved trie                // topic, for bindings with SkipsReserved
+	rules      []headersRule       // headers
+	shares     []share             // x-consistent-hash
 }
 
 // NewTable makes a table that holds the default exchange only.
@@ -81,13 +82,20 @@ func (t *Table) Bind(b Binding) error {
 		}
 		e.direct[b.Key].add(id.to)
 	case Topic:
-		e.topic.add(b.Key, id.to)
+		e.trieOf(b).add(b.Key, id.to)
 	case ConsistentHash:
 		e.setShare(id.to)
 	case Headers:
 		e.rules = append(e.rules, newHeadersRule(b, id.key+"\x00"+id.args))
 	}
 	return nil
+}
+
+func (e *entry) trieOf(b Binding) *trie {
+	if b.SkipsReserved {
+		return &e.unreserved
+	}
+	return &e.topic
 }
 
 // Unbind takes a binding away and tells whether it was there.
@@ -110,7 +118,7 @@ func (t *Table) Unbind(b Binding) bool {
 			delete(e.direct, b.Key)
 		}
 	case Topic:
-		e.topic.remove(b.Key, id.to)
+		e.trieOf(b).remove(b.Key, id.to)
 	case ConsistentHash:
 		e.setShare(id.to)
 	case Headers:

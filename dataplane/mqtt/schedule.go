@@ -114,7 +114,7 @@ func (o *outbox) prepareRetained() {
 	m, s := &run.page[0], run.subscription
 	run.page = run.page[1:]
 	o.endRunIfOver()
-	if s.hides(m, false) {
+	if s.hides(m) {
 		return
 	}
 	out := outgoing{arrival: arrival{message: m}, extras: extrasOf(m), retain: true}

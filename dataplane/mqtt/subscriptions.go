@@ -96,9 +96,9 @@ func (s *subscription) name() string {
 // isExact reports whether the subscription is found by a message's routing key.
 func (s *subscription) isExact() bool { return s.shared == "" && !strings.ContainsAny(s.key, "*#") }
 
-// hides reports whether the standard keeps a message from a subscription that its binding has brought.
-func (s *subscription) hides(m *message.Message, own bool) bool {
-	return own && s.noLocal || strings.HasPrefix(m.RoutingKey, "$") && (strings.HasPrefix(s.key, "#") || strings.HasPrefix(s.key, "*"))
+// hides reports whether the standard keeps a message from a subscription although their keys match.
+func (s *subscription) hides(m *message.Message) bool {
+	return exchange.Reserved(m.RoutingKey) && exchange.BeginsWithWildcard(s.key)
 }
 
 // subscriptions are those of a session.
@@ -148,7 +148,7 @@ func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t
 	matched := false
 	consider := func(s *subscription) {
 		matched = true
-		if s.hides(m, own) {
+		if own && s.noLocal {
 			return
 		}
 		wanted = true
@@ -161,16 +161,17 @@ func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t
 		consider(s)
 	}
 	for _, s := range all.inexact {
-		if s.from == from && exchange.Matches(s.key, m.RoutingKey) {
+		if s.from == from && exchange.Matches(s.key, m.RoutingKey) && !s.hides(m) {
 			consider(s)
 		}
 	}
-	if matched {
+	switch {
+	case matched:
 		return t, wanted
+	case from == nil:
+		return t, !exchange.Reserved(m.RoutingKey)
 	}
-	if from != nil { // as in RabbitMQ, whatever is in a session's queue goes to its client
-		t.qos = from.qos
-	}
+	t.qos = from.qos // as in RabbitMQ, whatever is in a session's queue goes to its client
 	return t, true
 }
 

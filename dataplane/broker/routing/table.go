@@ -153,6 +153,7 @@ func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
 	}
 	return exchange.Binding{
 		Source: b.Source, Destination: b.Destination, ToExchange: b.Kind == state.KindExchange, Key: b.RoutingKey, Args: args,
+		SkipsReserved: b.Kind == state.KindQueue && state.IsSessionQueue(b.Destination) && exchange.BeginsWithWildcard(b.RoutingKey),
 	}, !b.IsMark(args)
 }
 

@@ -142,6 +142,8 @@ type NodeMasters struct {
 type RingInfo struct {
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
+	// OwnMode: Mode comes from the queue's arguments, although a policy may apply to it.
+	OwnMode bool `msgpack:"own_mode,omitempty" json:"-"`
 
 	Policy     string       `msgpack:"policy" json:"policy"`   // name; empty: none
 	Mode       string       `msgpack:"mode" json:"mode"`       // ha-mode; empty: not mirrored

@@ -12,6 +12,14 @@ import (
 	"warren/metadata/state"
 )
 
+func policySetsMode(s *state.State, q *state.Queue) bool {
+	sets := func(name string, operator bool) bool {
+		p, exists := s.Policy(q.Vhost, name, operator)
+		return exists && p.Definition.HA().Mode != ""
+	}
+	return q.HasPolicy && sets(q.Policy, false) || q.HasOperator && sets(q.OperatorPolicy, true)
+}
+
 func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -22,6 +30,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(),
 	}
+	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
 	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
 	for _, note := range declare.Ineffective(args) {
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its argument '%s' has no effect: %s.", note.Argument, note.Reason))

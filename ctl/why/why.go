@@ -99,13 +99,13 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 		}
 		return []Reason{reason}
 	case "all":
-		if r.Policy == "" {
+		if r.Policy == "" || r.OwnMode {
 			return say("Queue '%s' is mirrored to all nodes: it has the argument x-warren-mirrored.", queue.Name)
 		}
 		return say("Queue '%s' is mirrored to all nodes: policy '%s' sets ha-mode to all.", queue.Name, r.Policy)
 	case "exactly":
 		all := say("Queue '%s' has %d copies, the master included: policy '%s' sets ha-mode to exactly.", queue.Name, r.Count, r.Policy)
-		if r.Policy == "" {
+		if r.Policy == "" || r.OwnMode {
 			all = say("Queue '%s' has %d copies, the master included: it has the argument x-warren-copies.", queue.Name, r.Count)
 		}
 		if n := len(r.Members); r.Status == "running" && n < r.Count {

@@ -124,9 +124,11 @@ func TestNoPolicyIsBlamedForAMirrorThatIsAway(t *testing.T) {
 }
 
 func TestCopiesByArgumentNameNoPolicy(t *testing.T) {
-	r := ringOfThree()
-	r.Policy = ""
-	if text := Explain(admin.Named{VHost: "/", Name: "q"}, r)[0].Text; !strings.Contains(text, "the argument x-warren-copies") {
-		t.Error(text)
+	without, beside := ringOfThree(), ringOfThree()
+	without.Policy, beside.OwnMode = "", true
+	for _, r := range []admin.RingInfo{without, beside} {
+		if text := Explain(admin.Named{VHost: "/", Name: "q"}, r)[0].Text; !strings.Contains(text, "the argument x-warren-copies") {
+			t.Error(text)
+		}
 	}
 }

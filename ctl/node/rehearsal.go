@@ -23,7 +23,8 @@ import (
 
 // The part of check-config that depends on the machine and on the data directory.
 
-// checkHosts finds listeners, of those that a start needs, whose hosts are not addresses of this machine.
+// checkHosts finds listeners, of those that a start needs, whose hosts are not addresses of this machine, or whose ports
+// this process may not use.
 func checkHosts(cfg *config.Config) (faults error) {
 	needed := []config.Listener{cfg.Internode.Listen}
 	if !cfg.Witness {
@@ -34,9 +35,14 @@ func checkHosts(cfg *config.Config) (faults error) {
 	}
 	for _, l := range needed {
 		// The kernel decides as for the listener, and nothing can connect to this socket.
-		socket, err := net.ListenPacket("udp", net.JoinHostPort(l.Host, "0"))
-		if err == nil {
+		socket, err := net.ListenPacket("udp", l.Address())
+		switch {
+		case err == nil:
 			err = socket.Close()
+		case errors.Is(err, unix.EADDRINUSE): // by UDP, which says nothing about TCP
+			err = nil
+		case errors.Is(err, unix.EACCES):
+			err = fmt.Errorf("%w; choose a port from 1024 on, or give the node and this command the capability CAP_NET_BIND_SERVICE", err)
 		}
 		if err != nil {
 			faults = errors.Join(faults, fmt.Errorf("this machine cannot listen on %s: %w", l.Address(), err))

@@ -54,6 +54,6 @@ func overlap(a, b string) bool {
 		address, err := netip.ParseAddr(host)
 		return host == "" || err == nil && address.IsUnspecified()
 	}
-	numeric := strings.NewReplacer("localhost", "127.0.0.1").Replace
+	numeric := strings.NewReplacer("localhost", "127.0.0.1", "::ffff:", "").Replace
 	return numeric(a) == numeric(b) || everywhere(a) || everywhere(b)
 }

@@ -45,3 +45,14 @@ func TestRedeclaringSeesAnEarlierDeletion(t *testing.T) {
 		}
 	})
 }
+
+// RabbitMQ takes every exclusive queue for transient, so the flag never differs.
+func TestRedeclaringAnExclusiveQueueIgnoresDurable(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		owner := n[0].client()
+		for _, durable := range []bool{false, true} {
+			_, err := owner.QueueDeclare("own", durable, false, true, false, nil)
+			check(t, err)
+		}
+	})
+}

@@ -93,7 +93,10 @@ func Redeclare(q *Queue, c *DeclareQueue) Result {
 	for _, f := range []struct {
 		key        string
 		have, want bool
-	}{{"durable", q.Durable, c.Durable}, {"auto_delete", q.AutoDelete, c.AutoDelete}} {
+	}{
+		{"durable", q.Durable && !q.Exclusive, c.Durable && !c.Exclusive}, // no exclusive queue outlasts a restart
+		{"auto_delete", q.AutoDelete, c.AutoDelete},
+	} {
 		if f.have != f.want {
 			return inequivalent(KindQueue, c.Vhost, c.Name, f.key, fmt.Sprintf("'%t'", f.have), fmt.Sprintf("'%t'", f.want))
 		}

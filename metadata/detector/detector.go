@@ -230,12 +230,17 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	d.mu.Lock()
 	now := d.cfg.Clock()
 	sent, answers := d.core.answered(h)
-	d.time.hear(now, h.Time, leader == from && h.Leader == from, answers && now-sent <= timeTolerance)
+	leads, ask := leader == from && h.Leader == from, false
+	if leads && answers && d.time.mayBeLate(now, h.Time, now-sent) {
+		ask = d.time.askAgain(now, d.cfg.Timing.Interval)
+	} else {
+		d.time.hear(now, h.Time, leads, answers && now-sent <= timeTolerance)
+	}
 	reply := d.core.hear(now, from, h)
 	d.wake()
 	d.mu.Unlock()
-	if reply {
-		d.send(from, false)
+	if reply || ask {
+		d.send(from, ask)
 	}
 }
 

@@ -23,6 +23,7 @@ type world struct {
 	leader string
 	term   uint64
 	skew   time.Duration // of the clocks of nodes that start
+	delay  time.Duration // of heartbeats, beyond the usual
 	log    []string      // NodesDown as proposed
 	st     *state.State
 	index  uint64
@@ -138,12 +139,13 @@ func (n *simNode) SendHeartbeat(to string, payload []byte) {
 	n.w.mu.Lock()
 	t := n.w.nodes[to]
 	lost := t == nil || t.dead || t.frozen || t.walled || n.dead || n.frozen || n.walled || n.w.cut[[2]string{n.name, to}]
+	delay := n.w.delay
 	n.w.mu.Unlock()
 	if lost {
 		return
 	}
 	go func() {
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond + delay)
 		t.d.HandleHeartbeat(n.name, payload)
 	}()
 }

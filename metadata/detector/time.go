@@ -29,6 +29,7 @@ type sharedTime struct {
 
 	mu     sync.Mutex
 	led    time.Duration // when this node first led; 0: never
+	asked  time.Duration // when the leader was last asked because it seemed to be behind
 	behind []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
@@ -91,6 +92,24 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 	t.ahead.Add(ahead)
 	t.has.Store(true)
 	t.behind = t.behind[:0]
+}
+
+// mayBeLate reports whether a heartbeat that was under way for at most transit could seem to be behind for that reason alone. It must not
+// set the time back: the next prompt one would set it forward again, and messages would expire early.
+func (t *sharedTime) mayBeLate(now time.Duration, theirs int64, transit time.Duration) bool {
+	behind := t.at(now) - theirs
+	return t.has.Load() && behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
+}
+
+// askAgain reports whether it is time to ask the leader for a prompt answer, which tells a late heartbeat from a time that is behind.
+func (t *sharedTime) askAgain(now, interval time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now-t.asked < interval {
+		return false
+	}
+	t.asked = now
+	return true
 }
 
 // leadTime says whether this node, which leads, has the cluster's time.

@@ -156,3 +156,22 @@ func TestStartWaitsForAPromptAnswer(t *testing.T) {
 		}
 	})
 }
+
+// A slow line makes every heartbeat seem to be behind. A time that was set back for that would jump forward when the line is mended.
+func TestSlowLineDoesNotSetTheTimeBack(t *testing.T) {
+	simulate(t, abc, func(t *testing.T, w *world) {
+		time.Sleep(time.Second)
+		w.with(func() { w.delay = 300 * time.Millisecond })
+		time.Sleep(30 * time.Second)
+		if behind := w.node("a").d.Time() - w.node("b").d.Time(); behind > 5 {
+			t.Errorf("a follower's time is %d ms behind", behind)
+		}
+		w.with(func() { w.delay = 0 })
+		time.Sleep(time.Second)
+		w.node("b").d.time.ahead.Add(250) // as a fast quartz does in some hours
+		time.Sleep(30 * time.Second)
+		if ahead := w.node("b").d.Time() - w.node("a").d.Time(); ahead > 5 {
+			t.Errorf("a follower's time stays %d ms ahead", ahead)
+		}
+	})
+}

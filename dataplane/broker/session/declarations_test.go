@@ -307,3 +307,29 @@ func TestDelayedExchangeHasItsQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestDeclarationCreatesItsQueueOnce(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		c := r.client()
+		r.service.cfg.Node = deletingNode{r.service.cfg.Node}
+		before := r.meta.Applied()
+		if _, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "q"}); err != nil {
+			t.Errorf("the declaration is refused: %v", err)
+		}
+		if commands := r.meta.Applied() - before; commands != 2 {
+			t.Errorf("a declaration and a deletion took %d commands", commands)
+		}
+	})
+}
+
+// deletingNode has another client delete each new queue before its declaration is answered.
+type deletingNode struct{ Node }
+
+func (n deletingNode) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	r, err := n.Node.Propose(ctx, cmd)
+	if d, declares := cmd.(*state.DeclareQueue); declares && err == nil {
+		_, err = n.Node.Propose(ctx, &state.DeleteQueue{Vhost: d.Vhost, Name: d.Name, ID: r.Queue})
+	}
+	return r, err
+}

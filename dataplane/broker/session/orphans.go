@@ -57,7 +57,7 @@ func (o *owners) isOpen(number uint64) bool {
 func (s *Service) DeleteOrphans(ctx context.Context) {
 	tick := time.NewTicker(orphanInterval)
 	defer tick.Stop()
-	left := false
+	left, watching := false, false
 	for {
 		select {
 		case <-tick.C:
@@ -68,7 +68,12 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		s.owners.mu.Lock()
 		recently := time.Since(s.owners.doubted) < orphanWatch
 		s.owners.mu.Unlock()
-		if !recently && !left {
+		if watching && !recently && s.cfg.Node.CatchUp(ctx) != nil { // a declaration may wait in a log for as long as the majority is away
+			s.owners.doubt()
+			continue
+		}
+		due := watching || recently || left
+		if watching = recently; !due {
 			continue
 		}
 		orphans := s.orphans()

@@ -140,3 +140,34 @@ func TestLateExclusiveQueueIsDeleted(t *testing.T) {
 		}
 	})
 }
+
+// A declaration waits in the leader's log while the majority is away, however long that is.
+func TestOrphanOfALongOutageIsDeleted(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		owner, back := r.client(), time.Now().Add(10*orphanWatch+orphanInterval/2)
+		r.service.cfg.Node = behind{node{r}, func() error {
+			if time.Now().Before(back) {
+				return errors.New("no majority")
+			}
+			return nil
+		}}
+		ctx, cancel := context.WithCancel(context.Background())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer cancel()
+		wg.Go(func() { r.service.DeleteOrphans(ctx) })
+		r.meta.Fail(func(state.Command) error { return errors.New("no majority") })
+		if _, err := owner.QueueDeclare(ctx, amqp.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
+			t.Fatal("a queue is declared without a majority")
+		}
+		owner.sess.Close(ctx)
+		time.Sleep(time.Until(back))
+		r.meta.Fail(nil)
+		r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "late", Exclusive: true, Owner: owner.sess.owner(), Node: owner.sess.owner().Node})
+		time.Sleep(2 * orphanInterval)
+		if _, left := r.service.cfg.Routes.Queue("/", "late"); left {
+			t.Error("the queue has outlived its connection")
+		}
+	})
+}

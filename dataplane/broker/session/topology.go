@@ -192,10 +192,15 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 		return amqp.QueueInfo{Name: d.Name, Consumers: 1}, nil
 	}
 	for attempt := 1; ; attempt++ {
-		if err := c.provideQueue(ctx, d); err != nil {
+		created, err := c.provideQueue(ctx, d)
+		if err != nil {
 			return amqp.QueueInfo{}, err
 		}
 		about, gone, err := c.describeQueue(ctx, d)
+		// A second declaration would undo the deletion. Only a mover needs a queue to be there for what it sends next.
+		if gone && created && !c.sess.info.Mover() {
+			return amqp.QueueInfo{Name: d.Name}, nil
+		}
 		if !gone || d.Passive || attempt == declareAttempts {
 			return about, err
 		}
@@ -206,15 +211,15 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 const declareAttempts = 5
 
 // provideQueue creates a queue, or finds it for a passive declaration.
-func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) error {
+func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) (created bool, err error) {
 	defer c.renewWhileWaiting(ctx, d.Name)()
 	if !d.Passive {
 		return c.createQueue(ctx, d)
 	}
 	if err := c.access.enter(); err != nil {
-		return err
+		return false, err
 	}
-	return c.find(ctx, d.Name, state.KindQueue)
+	return false, c.find(ctx, d.Name, state.KindQueue)
 }
 
 // describeQueue answers a declaration. With an error, gone says whether the queue has been deleted meanwhile.
@@ -267,21 +272,21 @@ func (c *topology) mayDeclare(d amqp.QueueDeclare) error {
 }
 
 // createQueue proposes the queue; one that is the same already is fine.
-func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
+func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) (created bool, _ error) {
 	if err := c.access.configure(d.Name); err != nil {
-		return err
+		return false, err
 	}
 	if c.mayDeclare(d) != nil { // the queue that is in the way may have been deleted through another node
 		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
-			return err
+			return false, err
 		}
 		if err := c.mayDeclare(d); err != nil {
-			return err
+			return false, err
 		}
 	}
 	cmd, err := c.service.QueueCommand(c.vhost, d, c.sess.owner())
 	if err != nil {
-		return err
+		return false, err
 	}
 	if home := c.sess.info.User.Home; home != "" {
 		cmd.Node = home
@@ -293,7 +298,7 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 		r, err = c.propose(ctx, cmd)
 	}
 	if err != nil {
-		return refusal(err)
+		return false, refusal(err)
 	}
 	if r.Created && !d.ServerNamed {
 		for _, note := range declare.Ineffective(d.Arguments) {
@@ -301,7 +306,7 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) error {
 				"argument", note.Argument, "reason", note.Reason, logcategory.Queue.Attr())
 		}
 	}
-	return nil
+	return r.Created, nil
 }
 
 // QueueDelete implements amqp.ChannelBackend.

@@ -71,7 +71,9 @@ type judge struct {
 	acked     map[place]int    // by which session
 	held      map[place]int    // by which session
 	seen      map[place]bool
-	marked    map[place]bool // delivered as a repeat, at any time
+	marked    map[place]bool   // delivered as a repeat, at any time
+	safe      map[Message]bool // confirmed, at any time
+	unsafe    map[int]int      // by session: the deliveries of its present batch that were never confirmed
 	newest    map[lineage]int
 	ranked    map[int][]Event // deliveries from queues with priorities, by session
 }
@@ -89,11 +91,14 @@ func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
-		marked: map[place]bool{},
+		marked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
 			j.lost[e.Session] = e.At - e.Silent
+		}
+		if e.Kind == Confirmed {
+			j.safe[e.Message] = true
 		}
 		if e.Kind == Delivered && e.Redelivered {
 			j.marked[place{e.Queue, e.Message}] = true
@@ -159,9 +164,7 @@ func (j *judge) delivered(e *Event, at place) {
 		j.once(e, at)
 	}
 	j.seen[at] = true
-	if e.Count > e.Limit {
-		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
-	}
+	j.prefetch(e)
 	j.expiry(e, published)
 	delay := j.t.route(e.Message.Publisher).Delay
 	if e.At < published+delay-skew {
@@ -172,6 +175,20 @@ func (j *judge) delivered(e *Event, at place) {
 	}
 	if j.t.queue(e.Queue).Ranked {
 		j.rank(e)
+	}
+}
+
+// prefetch checks how much a consumer holds. An earlier delivery that was never confirmed may have been lost with its master, and the
+// next master then cannot count it.
+func (j *judge) prefetch(e *Event) {
+	if e.Count <= 1 {
+		delete(j.unsafe, e.Session)
+	}
+	if e.Count-j.unsafe[e.Session] > e.Limit {
+		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
+	}
+	if !j.safe[e.Message] {
+		j.unsafe[e.Session]++
 	}
 }
 

@@ -46,6 +46,8 @@ type Storage struct {
 	fatal   <-chan error            // why the present store has failed
 	failure atomic.Pointer[failure] // nil: the disk works
 
+	suspension suspension
+
 	disproof atomic.Pointer[failure] // of the last test write; nil: it succeeded
 	proofs   chan (<-chan struct{})  // receiving begins a test write, whose end closes what was received
 }
@@ -111,7 +113,7 @@ func (s *Storage) Unfit(stalled time.Duration) string {
 	if f := s.failing(); f != nil {
 		return "its disk failed: " + f.err.Error()
 	}
-	if stalled > Timeout {
+	if !s.suspension.explains(stalled) && stalled > Timeout {
 		return "its disk does not respond"
 	}
 	return ""

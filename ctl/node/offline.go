@@ -15,6 +15,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/launch"
+	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
@@ -23,6 +24,7 @@ import (
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/link"
+	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
 
@@ -80,7 +82,8 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	}
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
-		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
+		begun := store.LastBegun(vfs.OS{}, filepath.Join(settings.DataDir, "queues"))
+		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir), id.CheckMessages(begun, settings.DataDir))
 	case !errors.Is(err, fs.ErrNotExist):
 		faults = append(faults, err)
 	}

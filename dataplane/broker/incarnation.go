@@ -157,7 +157,8 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	}
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
 	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
-	if err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation)); err != nil {
+	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()))
+	if err != nil {
 		return &storage.DiskError{Err: err}
 	}
 	for _, id := range inc.load() { // this waits for the disk, which the metadata must not

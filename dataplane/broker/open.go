@@ -46,6 +46,9 @@ func (n *Node) open() (err error) {
 	if err := n.anchor.Hold("."); err != nil {
 		return err
 	}
+	if err := n.data.Identity().CheckMessages(store.LastBegun(n.files, messages), n.cfg.DataDir); err != nil {
+		return err
+	}
 	if _, err := n.data.NextIncarnation(); err != nil {
 		return err
 	}

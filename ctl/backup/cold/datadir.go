@@ -33,6 +33,8 @@ type dataDir struct {
 	queues        map[backingqueue.ID]bool
 	// doubt says why the directory may lack its newest messages; empty: it does not.
 	doubt string
+	// setBack: its messages are older than the rest of it.
+	setBack bool
 }
 
 // IsDataDir reports whether a path looks like the data directory of a node.
@@ -54,6 +56,7 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
 	}
+	d.setBack = d.identity.CheckMessages(store.LastBegun(vfs.OS{}, messages), path) != nil
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// No journal file is too old: nothing is gained by moving messages that are read once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {

@@ -119,6 +119,8 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 			reason = endUnknown
 		case overtaken(c, copies):
 			reason = fmt.Sprintf("%s may be older than the last disk of %s: a copy that was out of sync has later messages", c.dir.path, node)
+		case c.dir.setBack:
+			reason = fmt.Sprintf("the messages in %s are older than the rest of that directory", c.dir.path)
 		case e.early[c.dir] || e.outdated(q, c):
 			reason = fmt.Sprintf("%s is not the directory that %s had last, according to the newest metadata", c.dir.path, node)
 		case len(e.unheard) > 0 && !everyMemberHas(q, copies):

@@ -26,14 +26,32 @@ type completeness struct {
 	aside sync.Map      // the IDs of queues that were set aside
 
 	mu      vfs.DiskLock
-	last    uint64 // the newest incarnation that has kept the file true
-	written bool   // the journal has a file, so an empty one means that its files are gone
+	last    uint64        // the newest incarnation that has kept the file true
+	written bool          // the journal has a file, so an empty one means that its files are gone
+	stored  atomic.Uint64 // last, as this process has made it durable
 }
 
 func completeText(since, last uint64, written bool) []byte {
 	b := fmt.Appendf(nil, completeLine, since, last, written)
 	return fmt.Appendf(b, sumLine, record.Checksum(b, nil))
 }
+
+func parseComplete(b []byte) (since, last uint64, written, whole bool) {
+	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison finds whatever is wrong with the file
+	return since, last, written, string(b) == string(completeText(since, last, written))
+}
+
+// LastBegun is the newest incarnation that the store in dir was told to Begin, without opening it; 0 if its files do not say.
+func LastBegun(files vfs.FS, dir string) uint64 {
+	b, _ := vfs.ReadFile(files, path.Join(dir, completeFile)) // a file that cannot be read is not whole
+	if _, last, _, whole := parseComplete(b); whole {
+		return last
+	}
+	return 0
+}
+
+// Begun is the least that LastBegun can say of this store from now on, unless it says 0.
+func (s *Store) Begun() uint64 { return s.complete.stored.Load() }
 
 // checkComplete reads the file, and removes it if the journal may have lost whole queues.
 func (r *recovery) checkComplete() error {
@@ -42,10 +60,8 @@ func (r *recovery) checkComplete() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	var since, last uint64
-	var written bool
-	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison finds whatever is wrong with the file
-	if string(b) == string(completeText(since, last, written)) && len(r.damages) == 0 && !r.unknown && (r.newest > 0 || !written) {
+	since, last, written, whole := parseComplete(b)
+	if whole && len(r.damages) == 0 && !r.unknown && (r.newest > 0 || !written) {
 		c.since.Store(since)
 		c.last, c.written = last, written
 		return nil
@@ -121,6 +137,7 @@ func (s *Store) writeComplete(written bool) {
 		return
 	}
 	s.complete.written = written
+	s.complete.stored.Store(s.complete.last)
 }
 
 // Unvouched names the journal files that may have been cut short before the store was opened, without a trace in

@@ -30,6 +30,8 @@ type Identity struct {
 	// Up is the newest incarnation that was proposed to the cluster from this disk. A cluster that knows a newer one has seen
 	// the node on another disk, or on this one at a later time. 0: none was.
 	Up uint64 `json:"up,omitempty"`
+	// Messages is the newest incarnation that the message store has on its disk, which may be another volume. 0: not known.
+	Messages uint64 `json:"messages,omitempty"`
 	// Above: the next incarnation has to be above this one, which the cluster has seen on another disk.
 	Above uint64 `json:"above,omitempty"`
 	// Cluster is the id of the cluster that the data belong to.
@@ -192,6 +194,12 @@ func (d *Dir) Skip(incarnation uint64) error {
 // SetUp remembers that an incarnation is about to be proposed, or to vote in a new cluster.
 func (d *Dir) SetUp(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Up = incarnation })
+	return err
+}
+
+// SetMessages remembers an incarnation that the message store has on its disk.
+func (d *Dir) SetMessages(incarnation uint64) error {
+	_, err := d.update(func(id *Identity) { id.Messages = max(id.Messages, incarnation) })
 	return err
 }
 

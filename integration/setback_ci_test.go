@@ -1,0 +1,52 @@
+//go:build ci
+
+package integration
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"warren/integration/cluster"
+)
+
+// The volume of the last master's messages is set back while all nodes are stopped. Its mirrors must not follow it.
+func TestOlderMessagesAreRefused(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	c.Ctl(1, mirrorAll...)
+	declareQueue(t, c, 1, "orders")
+	mirrorsListed(t, c, 1, "orders", 2)
+	messages, early := filepath.Join(c.DataDir(1), "queues"), filepath.Join(t.TempDir(), "early")
+	c.StopNode(1)
+	restore(t, early, messages)
+	c.StartNode(1)
+	mirrorsListed(t, c, 1, "orders", 2)
+	confirmed := startLoadOnFirst(c, 1, "orders", 100).finish(t, 100)
+	for _, i := range []int{3, 2, 1} {
+		c.StopNode(i)
+	}
+	restore(t, messages, early)
+
+	const refusal = "is older than the rest of"
+	endsWith(t, c, 1, refusal)
+	for command, want := range map[string]int{
+		"check-config --node " + c.Name(1) + " --config " + filepath.Join(c.Dir, "rabbit1", "rabbitmq.conf") + " --data ": 78,
+		"backup create " + filepath.Join(t.TempDir(), "saved") + " --from-data ":                                          69,
+	} {
+		run := c.Shell("bin/warren " + command + c.DataDir(1))
+		if out, _ := run.CombinedOutput(); run.ProcessState.ExitCode() != want || !strings.Contains(string(out), "older than the rest of") {
+			t.Errorf("%s ends with %d:\n%s", command, run.ProcessState.ExitCode(), out)
+		}
+	}
+
+	if err := os.RemoveAll(messages); err != nil {
+		t.Fatal(err)
+	}
+	c.StartNode(1)
+	c.StartNode(2)
+	c.StartNode(3)
+	mirrorsListed(t, c, 1, "orders", 2)
+	drainAll(t, c, 2, "orders", confirmed)
+}

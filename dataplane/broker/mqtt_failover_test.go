@@ -382,3 +382,22 @@ func TestMQTTSessionThatHasLostAQueueIsNotPresent(t *testing.T) {
 		})
 	}
 }
+
+func TestMQTTGoesOnBesideAFullDisk(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].device(lasting("first")).put(note("b", "x", 2))
+		n[0].awaitMirrors(state.SessionTable, 2)
+		n[0].moveMaster(state.SessionTable, n[0])
+		n[1].device(lasting("d")).on("a", 2).leave()
+		n[1].device(hello{}).put(note("a", "waiting", 2))
+		n[0].disk.Limit(1 << 30)
+		space, err := n[0].disk.Space("/data")
+		check(t, err)
+		n[0].disk.Limit(int64(space.Total-space.Free) + 4096)
+		time.Sleep(time.Minute)
+		reader := n[1].device(lasting("d"))
+		time.Sleep(10 * time.Second)
+		reader.gets("waiting")
+		n[0].disk.Limit(0)
+	})
+}

@@ -286,6 +286,7 @@ func (c *queueCopy) setWake() {
 		at = max(at, c.host.cfg.Clock.Time()+1)
 	}
 	if c.replica.Starved() { // publishes wait for room on the disk
+		c.moves.leaveFullDisk()
 		soon := c.host.cfg.Clock.Time() + starvedPause.Milliseconds()
 		if c.wakeAt > 0 && c.wakeAt <= soon {
 			return

@@ -19,6 +19,7 @@ type moves struct {
 	pace    mastership.Moves
 	timeout *time.Timer // of the move under way
 	later   *time.Timer // to look at the policy again
+	fled    time.Time   // when it last tried to leave a full disk
 }
 
 // review moves the master to the node that the policy wants it on, as soon as the record has a synchronised mirror there.
@@ -91,6 +92,21 @@ func (m *moves) handOver() error {
 		c.log.Warn("could not hand the master over", "peer", target.Node, "epoch", c.q.Epoch, "error", err)
 	}
 	return nil
+}
+
+// fleeAgain is how long a master that could not leave a full disk waits before it tries again.
+const fleeAgain = 2 * time.Second
+
+// leaveFullDisk hands over the table of MQTT's sessions. Other masters only hold up publishers, whom the disk alarm blocks anyway. This one
+// holds up consumers with QoS 2 and devices with a will, on all nodes.
+func (m *moves) leaveFullDisk() {
+	c := m.c
+	if c.q.Name != state.SessionTable || time.Since(m.fled) < fleeAgain || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
+		return
+	}
+	m.fled = time.Now()
+	c.log.Warn("disk of the master's node is full; handing the master over", "epoch", c.q.Epoch)
+	c.do(m.handOver)
 }
 
 // timedOut takes a move back that was not committed in time, and tries again until the metadata have decided.

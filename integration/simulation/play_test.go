@@ -174,6 +174,8 @@ func (s *stage) finish(clients *sync.WaitGroup) {
 
 // inspect looks at what a history has left.
 func (s *stage) inspect() {
+	// A change of the policy whose answer was lost in the last fault may have come after the one that was meant to be the last.
+	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	s.tidy()
 	for _, im := range s.imports {
 		im.inspect(s.c)

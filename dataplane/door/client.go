@@ -40,6 +40,7 @@ type Client struct {
 	returnTicket func()
 	began        time.Time
 	open         atomic.Bool
+	passed       atomic.Bool  // it is logged in, and another cluster serves it
 	waiting      atomic.Int64 // before the login: since when the client has been silent, ms since 1970; 0: it is the node's turn
 	crowdedOut   atomic.Bool  // closed by lobby.evict
 	held         atomic.Bool  // it is not read, as it publishes while memory or disk are short
@@ -216,6 +217,7 @@ func (c *Client) lookUpHosts() {
 func (c *Client) Established() {
 	c.door.lobby.leave(c)
 	if c.Session == nil {
+		c.passed.Store(true)
 		return
 	}
 	c.open.Store(true)

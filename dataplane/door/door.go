@@ -250,6 +250,17 @@ func (d *Door) Pending() int {
 	return n
 }
 
+// ClosePassed is CloseConnection for the connections of some users that are passed through, which no list shows.
+func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
+	for _, c := range d.snapshot() {
+		if c.passed.Load() && of(c.Info.User) {
+			c.conn.Fail(Errorf(ConnectionForced, "%s", text))
+			closed++
+		}
+	}
+	return closed
+}
+
 // CloseConnection closes one connection with 320 CONNECTION_FORCED and the text; false if there is none with the id.
 func (d *Door) CloseConnection(id uint64, text string) bool {
 	d.mu.Lock()

@@ -129,3 +129,15 @@ func TestStagedAdoptionRefusesAddressesOfTwoClusters(t *testing.T) {
 		c.adopt()
 	})
 }
+
+func TestStagedDeletedUserIsNotPassedThroughAnyMore(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1)
+		must(t, old.Nodes[0].Connect().Close())
+		c.adopt()
+		c.awaitHome()
+		passed := n.Connect()
+		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
+		c.Eventually(time.Second, "the connection is closed", passed.IsClosed)
+	})
+}

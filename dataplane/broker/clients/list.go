@@ -96,6 +96,9 @@ func (s *Server) client(d amqp.Description, detail Detail) Client {
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
+		if v := s.current(); v != nil {
+			closed = v.amqp.ClosePassed(which.selectsUser, which.Reason)
+		}
 	}
 	for _, d := range s.describe() {
 		if !which.selects(s.pid(d.Session.(*connection)), d.User, d.VHost) || which.Limit > 0 && closed >= which.Limit {

@@ -46,13 +46,9 @@ func (n *Node) open() (err error) {
 	if err := n.anchor.Hold("."); err != nil {
 		return err
 	}
-	if err := n.data.Identity().CheckMessages(store.LastBegun(n.files, messages), n.cfg.DataDir); err != nil {
+	if err := n.takeIdentity(messages); err != nil {
 		return err
 	}
-	if _, err := n.data.NextIncarnation(); err != nil {
-		return err
-	}
-	n.identified.Store(n.data.Identity().Identified)
 	links, err := n.cfg.links()
 	if err != nil {
 		return err
@@ -107,6 +103,17 @@ func (n *Node) open() (err error) {
 	n.meta.Release()
 	n.members.Connect()
 	return nil
+}
+
+// takeIdentity begins the first incarnation of the process, unless the directory of the messages was set back.
+func (n *Node) takeIdentity(messages string) error {
+	id := n.data.Identity()
+	if err := id.CheckMessages(store.LastBegun(n.files, messages), n.cfg.DataDir); err != nil {
+		return err
+	}
+	n.identified.Store(id.Identified)
+	_, err := n.data.NextIncarnation()
+	return err
 }
 
 // wake makes a function that has the alarms look at once, and does not wait.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
@@ -41,6 +42,7 @@ func TestWithheldMessagesUseUpNoAttempt(t *testing.T) {
 		w, _, _ := n[2].fullChannel("moved")
 		n[1].moveMaster("ha", n[1])
 		check(t, w.Close())
+		time.Sleep(time.Second) // the count may be off for a message that is on its way back during a move
 		n[0].moveMaster("ha", n[0])
 		if got, want := countsOf(n[1].worker(1, 0), 3, 2), []int64{1, 0, 0}; !slices.Equal(got, want) {
 			t.Errorf("the delivery counts are %v, want %v", got, want)

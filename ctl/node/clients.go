@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/clients"
@@ -87,6 +88,10 @@ func (a *adapter) closeConnections(ctx context.Context, q admin.CloseQuery) (uin
 	if silent > 0 && q.PID.Node == "" {
 		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %d nodes did not answer, and theirs may "+
 			"still be open; try again", closed, silent)
+	}
+	if silent > 0 && slices.Contains(a.n.Clients.Nodes(), q.PID.Node) { // a node that is down has no connections
+		return closed, admin.Errorf(admin.CodeUnavailable, "node %s did not answer, so the connection may still be open; ask that node",
+			q.PID.Node)
 	}
 	return closed, nil
 }

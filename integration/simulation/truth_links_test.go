@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 )
 
 func (c *Cluster) cutBetween(a, b *Node) (mend func()) {
@@ -121,5 +123,26 @@ func TestStagedOldMemberCallsANewCluster(t *testing.T) {
 		}
 		old.PowerOff()
 		listed[0].finds()
+	})
+}
+
+func TestStagedConnectionBehindABrokenLinkIsNotSaidToBeClosed(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, asked, far := c.roles()
+		conn := far.Connect()
+		var listed []info.Connection
+		must(t, far.Ask(func(ctx context.Context, n admin.Node) (err error) {
+			listed, err = admin.ListConnections.All(ctx, n, admin.None{})
+			return err
+		}))
+		defer c.cutBetween(asked, far)()
+		time.Sleep(10 * time.Second)
+		err := asked.Ask(func(ctx context.Context, n admin.Node) error {
+			_, err := admin.CloseConnections.Ask(ctx, n, admin.CloseQuery{PID: listed[0].PID})
+			return err
+		})
+		if err == nil || conn.IsClosed() {
+			t.Errorf("the answer is %v, and the connection is closed: %t", err, conn.IsClosed())
+		}
 	})
 }

@@ -51,3 +51,19 @@ func TestMQTTHiddenTopicsTakeNoRoomInASession(t *testing.T) {
 		n[0].device(lasting("d")).isPresent(true).gets("kept", "wanted")
 	})
 }
+
+func TestMQTTWillDoesNotWaitToBeRetained(t *testing.T) {
+	withMQTT(t, 1, "warren.mqtt_retained_limit = 1", func(t *testing.T, n []*member) {
+		watcher := n[0].device(hello{}).on("state", 1).put(retained("other", "x", 1))
+		n[0].device(hello{id: "d", will: retained("state", "offline", 1)}).Close()
+		watcher.gets("offline")
+		n[0].tableIsEmpty(state.SessionTable)
+	})
+}
+
+func TestMQTTWithoutAStoreRefusesNoRetainedMessage(t *testing.T) {
+	withMQTT(t, 1, "mqtt.retained_message_store = rabbit_mqtt_retained_msg_store_noop", func(t *testing.T, n []*member) {
+		n[0].device(hello{}).on("a", 1).put(retained("a", "x", 1)).gets("x")
+		n[0].device(hello{}).on("a", 1).gets()
+	})
+}

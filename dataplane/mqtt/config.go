@@ -25,6 +25,7 @@ type Config struct {
 	MaxKeepAlive     uint16 // seconds, for clients of MQTT 5; 0: no limit
 	Quorum           bool   // the queue of a persistent session is a quorum queue
 	MailboxLimit     int    // messages with QoS 0 that wait for a client that does not read; 0: only the hard limit holds
+	RetainsNothing   bool   // a message with the retain flag is only passed on, unless it deletes
 	TopicAliases     uint16
 	MaxConnect       int // bytes of a CONNECT
 	MaxPacket        int // bytes of any later packet

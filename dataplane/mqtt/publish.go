@@ -108,20 +108,24 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	if err != nil {
 		return accepted, c.reasonOf(err)
 	}
-	publish.Deferred, publish.Mandatory = deferred, p.QoS > 0
+	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p)
 	err = c.call(func(ch *door.Channel) (err error) {
-		if accepted, err = ch.Accept(publish, claims); err != nil || !p.Retain {
+		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
 			return err
 		}
 		return ch.Check(&accepted) // a user who may not publish it must not cause a table
 	})
-	if err == nil && p.Retain {
+	if err == nil && publish.Retain {
 		err = c.device.ProvideRetained(c.ctx)
 	}
 	if err != nil {
 		return accepted, c.reasonOf(err)
 	}
 	return accepted, nil
+}
+
+func (c *conn) retains(p *packet.Packet) bool {
+	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0)
 }
 
 // noteReceived refuses a client of MQTT 5 that releases too few messages. It cannot be made to wait: its PUBRELs would wait, too.

@@ -35,7 +35,7 @@ func (c *conn) keepWill(p *packet.Packet) error {
 		return err
 	}
 	c.will = w
-	return c.device.KeepWill(c.ctx, w.message.Message(), p.Retain, c.willDelay())
+	return c.device.KeepWill(c.ctx, w.message.Message(), c.retains(p), c.willDelay())
 }
 
 // willDelay ends with the session at the latest.

@@ -122,7 +122,8 @@ func (s *Server) mqttConfig() *mqtt.Config {
 		CertLogin: c.CertLogin, IgnoreColons: c.IgnoreColons, VHost: c.VHost, Exchange: c.Exchange, Sparkplug: c.Sparkplug,
 		LoginTimeout: c.LoginTimeout, Prefetch: c.Prefetch, MaxSessionExpiry: c.MaxSessionExpiry,
 		MaxKeepAlive: c.MaxKeepAlive, Quorum: c.Quorum, MailboxLimit: c.MailboxLimit, TopicAliases: c.TopicAliases,
-		MaxConnect: c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost,
+		RetainsNothing: c.RetainedLimit == 0 || c.RetainedBytes == 0,
+		MaxConnect:     c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost,
 	}
 }
 

@@ -173,7 +173,8 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	if l == nil || !o.land(flight{l, target}) {
 		return Pending, at
 	}
-	if refused := code == protocol.ErrRefused && (o.to.Keep || o.to.Due); refused || code == protocol.ErrDown {
+	unretained := code == protocol.ErrRefused && o.retains(target)
+	if refused := code == protocol.ErrRefused && (o.to.Keep || o.to.Due) && !unretained; refused || code == protocol.ErrDown {
 		if refused { // the target would refuse a repeat for as long as it remembers the letter
 			o.targets.Confirm(target, id)
 		}
@@ -183,6 +184,8 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	delete(l.missing, target)
 	l.arrived = l.arrived || code == 0
 	switch {
+	case unretained:
+		o.lose(l.died, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
 	case code == protocol.ErrRefused:
 		o.lose(l.died, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
 	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // else the subscriber has left
@@ -203,6 +206,16 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		o.source.LetterLost(l.at)
 	}
 	return Delivered, l.at
+}
+
+// retains reports whether a target is the table of retained messages. A will does not wait for room there: it would later take the place
+// of what its device has said since.
+func (o *Outbox) retains(target backingqueue.ID) bool {
+	if !o.to.Released {
+		return false
+	}
+	table, exists := o.targets.Queue(o.q.Vhost, state.RetainedTable)
+	return exists && backingqueue.ID(table.ID) == target
 }
 
 // Confirm says that the letters at these positions will never be sent again: their messages are gone from every copy of the queue.

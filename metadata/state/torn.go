@@ -5,10 +5,12 @@ import "slices"
 // A copy is torn if it was synchronised and its disk has lost messages that it can name. It stands back while a whole copy
 // may return. If none does, it can continue the queue as its history, so that the other copies are asked for the rest.
 
-// noteTorn remembers a torn copy that stops vouching for a queue that is down.
+// noteTorn remembers a torn copy that stops vouching for a queue that is down. Its report may come twice, because a copy
+// repeats it at each change of the record until it has seen it applied.
 func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
+	vouched := hasPlace(q.LastSynchronised, report.Node) || slices.Contains(q.Torn, report.Node)
 	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return node == report.Node })
-	if report.UnlessLast && hasPlace(q.LastSynchronised, report.Node) {
+	if report.UnlessLast && vouched {
 		q.Torn = append(q.Torn, report.Node)
 	}
 }

@@ -46,3 +46,12 @@ func TestTornCopyVouchesAgainWhenTheOthersAreForgotten(t *testing.T) {
 	m.ok(&ForgetNode{Node: "a"})
 	m.expect(id, "running b e2: b+ c. last:b")
 }
+
+func TestTornCopyMayReportTwice(t *testing.T) {
+	m, id, report := tornEverywhere(t)
+	m.ok(report("b", true))
+	m.ok(report("b", true))
+	m.ok(report("c", false))
+	m.ok(report("a", false))
+	m.expect(id, "down a e1: a. b. c. last:b")
+}

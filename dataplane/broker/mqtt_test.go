@@ -198,7 +198,9 @@ func TestMQTTProperties(t *testing.T) {
 		}
 		check(t, other.Publish("amq.topic", "p.q", false, false, rabbit.Publishing{
 			Body: []byte("y"), ContentType: "text/plain", CorrelationId: "7", Expiration: "60000",
-			Headers: rabbit.Table{"k": "v", "n": 5, "list": []any{1}, "x-reply-to-topic": "answers.me", "x-mqtt": []byte{1, 0, 200}},
+			Headers: rabbit.Table{
+				"k": "v", "n": 5, "list": []any{1}, "trace": "two\nlines", "x-reply-to-topic": "answers.me", "x-mqtt": []byte{1, 0, 200},
+			},
 		}))
 		want := append(slices.Clone(plain), user("n", "5"), packet.Property{ID: packet.MessageExpiry, Number: 60})
 		if got := d.gets("y")[0]; got.QoS != 0 || !slices.Equal(got.Properties, want) {
@@ -210,7 +212,7 @@ func TestMQTTProperties(t *testing.T) {
 func TestMQTTPassesOverKeysThatAreNoTopics(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d, other := n[0].device(hello{}).on("#", 1), n[0].client()
-		for _, key := range []string{"", "s.#", "s.a+b", "s.t"} {
+		for _, key := range []string{"", "s.#", "s.a+b", "s.\n", "s.t"} {
 			check(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
 		}
 		d.gets("s.t")
@@ -499,16 +501,19 @@ func TestMQTTBadInputEndsOnlyItsConnection(t *testing.T) {
 		for bad, want := range map[*packet.Packet]packet.Reason{
 			note("a/+", "", 0): packet.InvalidTopic, note(strings.Repeat("a", 256), "", 0): packet.InvalidTopic,
 			note("", "", 0): packet.ProtocolError, note("\xff", "", 0): packet.Malformed, note("a", "", 3): packet.Malformed,
-			note("a", strings.Repeat("x", 100_000), 0):                                           packet.TooLarge,
-			with(note("a", "", 0), packet.Property{ID: packet.TopicAlias, Number: 17}):           packet.InvalidAlias,
-			with(note("", "", 0), packet.Property{ID: packet.TopicAlias, Number: 1}):             packet.ProtocolError,
-			with(note("a", "", 0), packet.Property{ID: packet.WillDelay}):                        packet.Malformed,
-			with(&packet.Packet{Type: packet.Disconnect}, packet.Property{ID: 0x11, Number: 1}):  packet.ProtocolError,
-			with(note("a", "", 0), packet.Property{ID: 0x03, Text: strings.Repeat("x", 33<<10)}): packet.TooLarge,
-			subscribe(packet.Filter{Text: "a/#/b"}):                                              packet.InvalidFilter,
-			subscribe(packet.Filter{Text: "$share/g"}):                                           packet.InvalidFilter,
-			subscribe(packet.Filter{Text: "$share/g/a", NoLocal: true}):                          packet.ProtocolError,
-			{Type: packet.Connect, Login: &packet.Login{Version: packet.V5}}:                     packet.ProtocolError, {Type: packet.PingResp}: packet.ProtocolError,
+			note("a\n", "", 0): packet.Malformed, note("a\uffff", "", 0): packet.Malformed,
+
+			with(note("a", "", 0), packet.Property{ID: packet.UserProperty, Text: "k", Value: "a\tb"}): packet.Malformed,
+			note("a", strings.Repeat("x", 100_000), 0):                                                 packet.TooLarge,
+			with(note("a", "", 0), packet.Property{ID: packet.TopicAlias, Number: 17}):                 packet.InvalidAlias,
+			with(note("", "", 0), packet.Property{ID: packet.TopicAlias, Number: 1}):                   packet.ProtocolError,
+			with(note("a", "", 0), packet.Property{ID: packet.WillDelay}):                              packet.Malformed,
+			with(&packet.Packet{Type: packet.Disconnect}, packet.Property{ID: 0x11, Number: 1}):        packet.ProtocolError,
+			with(note("a", "", 0), packet.Property{ID: 0x03, Text: strings.Repeat("x", 33<<10)}):       packet.TooLarge,
+			subscribe(packet.Filter{Text: "a/#/b"}):                                                    packet.InvalidFilter,
+			subscribe(packet.Filter{Text: "$share/g"}):                                                 packet.InvalidFilter,
+			subscribe(packet.Filter{Text: "$share/g/a", NoLocal: true}):                                packet.ProtocolError,
+			{Type: packet.Connect, Login: &packet.Login{Version: packet.V5}}:                           packet.ProtocolError, {Type: packet.PingResp}: packet.ProtocolError,
 		} {
 			d := n[0].device(hello{})
 			_, err := d.ask(bad, 0)

@@ -167,7 +167,7 @@ func (cfg *Config) storedProperties(stored *amqp.Properties) (out packet.Propert
 		out = append(out, packet.Property{ID: packet.ContentType, Text: stored.ContentType})
 	}
 	used := map[string]bool{}
-	if key, ok := stored.Headers[headerResponseTopic].(string); ok && packet.IsText(key) {
+	if key, ok := stored.Headers[headerResponseTopic].(string); ok && isTopic(key) {
 		out = append(out, packet.Property{ID: packet.ResponseTopic, Text: cfg.TopicOf(key)})
 		used[headerResponseTopic] = true
 	}

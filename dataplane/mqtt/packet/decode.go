@@ -110,7 +110,7 @@ func (r *reader) qos(bits byte) byte {
 
 func (r *reader) publish(p *Packet, flags byte, v Version) {
 	p.QoS, p.Dup, p.Retain = r.qos(flags>>1), flags&flagDup != 0, flags&flagRetain != 0
-	p.Topic = r.text()
+	p.Topic = r.forwardedText()
 	if p.QoS > 0 {
 		p.ID = r.id()
 	}
@@ -169,7 +169,7 @@ func (r *reader) connect(p *Packet) {
 	if flags&flagWill != 0 {
 		l.Will = &Packet{Type: Publish, QoS: r.qos(flags >> 3), Retain: flags&flagWillRetain != 0}
 		l.Will.Properties = r.propertiesOf(will, l.Version)
-		l.Will.Topic = r.text()
+		l.Will.Topic = r.forwardedText()
 		l.Will.Payload = r.binary()
 	}
 	if l.HasUser {

@@ -3,6 +3,7 @@ package packet
 import (
 	"encoding/binary"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -53,14 +54,31 @@ func (r *reader) varint() (n uint32) {
 
 func (r *reader) text() string {
 	text := string(r.binary())
-	if !IsText(text) {
+	if !isWellFormed(text) {
 		r.fail(Malformed, "the text %.80q is not UTF-8, or has a zero byte", text)
 	}
 	return text
 }
 
-// IsText reports whether a string may stand in a packet as text.
-func IsText(s string) bool {
+// forwardedText reads a text that other clients will be sent.
+func (r *reader) forwardedText() string {
+	text := r.text()
+	if strings.ContainsFunc(text, isDisallowed) {
+		r.fail(Malformed, "the text %.80q has a control character or a noncharacter", text)
+	}
+	return text
+}
+
+// IsText reports whether a string may be sent to a client as text.
+func IsText(s string) bool { return isWellFormed(s) && !strings.ContainsFunc(s, isDisallowed) }
+
+// isDisallowed is true for the code points at which a client may close its connection (MQTT 5, section 5.4.9). Mosquitto's library
+// does, at each redelivery, so one such message would block a persistent session for good.
+func isDisallowed(r rune) bool {
+	return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r)
+}
+
+func isWellFormed(s string) bool {
 	return len(s) <= 0xFFFF && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
 }
 

@@ -153,12 +153,12 @@ func (r *reader) property(of Type) Property {
 	case varint:
 		p.Number = r.varint()
 	case text:
-		p.Text = r.text()
+		p.Text = r.forwardedText()
 	case bytes:
 		p.Text = string(r.binary())
 	case pair:
-		p.Text = r.text()
-		p.Value = r.text()
+		p.Text = r.forwardedText()
+		p.Value = r.forwardedText()
 	default:
 		p.Number = r.number(int(rule.form))
 	}

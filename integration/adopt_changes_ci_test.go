@@ -81,7 +81,8 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	loseOldCluster(t, old, c)
 }
 
-func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
+// holdSwitch begins a switch, which waits for the end of a memory alarm.
+func holdSwitch(t *testing.T, c *cluster.Cluster) {
 	c.Ctl(1, "set_vm_memory_high_watermark", "absolute", "1") // the switch stands still as soon as it copies
 	begun := c.Shell("exec bin/warren adopt switch -n " + c.Name(1))
 	if err := begun.Start(); err != nil {
@@ -92,6 +93,10 @@ func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
 		return getJSON(t, c.HTTPAddress(1)+"/api/adoptions", &all) && all[0].Phase == "copying"
 	})
 	_, _ = begun.Process.Kill(), begun.Wait() // it ends by the signal
+}
+
+func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
+	holdSwitch(t, c)
 	c.Tool("rabbitmqctl", 1, "adopt", "back", "--timeout", "1")
 	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
 	mentions(t, c.Ctl(1, "adopt", "back"), "served by the old cluster")
@@ -154,4 +159,50 @@ func TestHTTPCarriesBytes(t *testing.T) {
 			t.Errorf("message %d: got %.80q, want %.80q", i, d.Properties, want)
 		}
 	}
+}
+
+// TestSwitchThatStandsStill: a queue does not expire with the messages that have arrived, and rights that are taken away stay away.
+func TestSwitchThatStandsStill(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.Start(t, 1)
+
+	for _, user := range []string{"deleted", "barred", "late"} {
+		old.Ctl(1, "add_user", user, "secret")
+		old.Ctl(1, "set_permissions", user, ".*", ".*", ".*")
+	}
+	onChannel(t, old.URI(1), func(ch *amqp.Channel) error {
+		_, err := ch.QueueDeclare("long", true, false, false, false, nil)
+		publishNumbers(t, ch, "long", 3000)
+		return err
+	})
+	start := []string{"adopt", "start", old.URI(1), "--management", old.HTTPAddress(1)}
+	c.Ctl(1, start...)
+	holdSwitch(t, c)
+
+	c.Ctl(1, "set_policy", "brief", "^long$", `{"expires":1000}`)
+	old.Ctl(1, "delete_user", "deleted")
+	mentions(t, c.Ctl(1, start...), "user 'deleted'")
+	old.Ctl(1, "clear_permissions", "barred")
+	old.Ctl(1, "change_password", "late", "other")
+	old.Ctl(1, "set_policy", "new", "^none$", `{"max-length":1}`)
+	c.Ctl(1, "add_vhost", "apart")
+	c.Ctl(1, "set_permissions", "-p", "apart", "guest", ".*", ".*", ".*")
+	onChannel(t, strings.TrimSuffix(c.URI(1), "/")+"/apart", func(ch *amqp.Channel) error {
+		_, err := ch.QueueDeclare("unused", true, false, false, false, amqp.Table{"x-expires": int32(2000)})
+		return err
+	})
+	cluster.Eventually(t, hang, "a queue with a longer time has expired", func() bool {
+		return !strings.Contains(c.Ctl(1, "list_queues", "-p", "apart"), "unused")
+	})
+	mentions(t, c.Ctl(1, "list_queues", "name"), "long")
+	c.Ctl(1, "clear_policy", "brief")
+
+	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
+	mentions(t, c.Ctl(1, "adopt", "switch"), "permissions of user 'barred'")
+	mentions(t, c.Ctl(1, "list_permissions")+c.Ctl(1, "list_policies"), "!deleted", "!barred", "late", "^none$")
+	c.Ctl(1, "authenticate_user", "late", "other")
+	c.Ctl(1, "set_policy", "brief", "^long$", `{"expires":200000}`)
+	old.Ctl(1, "set_policy", "brief", "^long$", `{"expires":200000}`)
+	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "back").Stderr, "lets these queues expire")
+	checkNumbers(t, c, "long", 3000, 1000)
 }

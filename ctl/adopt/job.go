@@ -82,7 +82,8 @@ var errStandstill = errors.New("the move that was called off makes no progress")
 
 // step does what a version of the record asks for, until there is another version.
 func (j *job) step(ctx context.Context, r record) error {
-	if r.version != j.version {
+	repeats := r.version == j.version
+	if !repeats {
 		takesOver := j.version == 0 && r.term > r.version && r.Phase != parameter.Preparing
 		j.version, j.since = r.version, time.Now()
 		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
@@ -90,13 +91,17 @@ func (j *job) step(ctx context.Context, r record) error {
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that", j.Self))
 		}
 		j.Log.Info("adoption phase begins", "vhost", j.vhost, "home", r.home(), "phase", r.Phase, "withheld", len(r.Withheld))
-	} else if r.Phase != parameter.Cutting {
-		pause(ctx, rest)
 	}
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	current, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	if r.Split() {
+		watching.Go(func() { j.keep(current, j.old(r)) })
+	}
+	if repeats && r.Phase != parameter.Cutting {
+		pause(ctx, rest)
+	}
 	watching.Go(func() {
 		for pause(current, glance) {
 			if p := j.parameter(j.vhost); p == nil || p.Version != r.version {
@@ -164,6 +169,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	if err != nil {
 		return next, err
 	}
+	j.ledger.noteMissing(t, r.Withheld)
 	c.shards = t.shards()
 	queues := names(t.Queues, queue.moves)
 	if r.Return && c.nothingArrived(ctx, queues) {
@@ -198,6 +204,9 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		if err := copyAhead(ctx, c, queues, r.Withheld); err != nil {
 			return next, err
 		}
+	}
+	if err := j.followSettings(ctx, &r); err != nil {
+		return next, err
 	}
 	return prepare(ctx, c, from, queues, r.Adoption)
 }
@@ -331,11 +340,7 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 // copyAhead empties the withheld queues, as far as their publishers let it.
 func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error {
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
-	var keeping sync.WaitGroup
-	defer keeping.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	keeping.Go(func() { c.keep(ctx, queues) })
+
 	for range copyRounds {
 		if found, err := c.round(ctx, queues, false); err != nil || found <= cutMessages {
 			return err

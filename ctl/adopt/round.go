@@ -166,16 +166,6 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error { _, err := l.look(name); return err }))
 }
 
-// keep uses queues in both clusters until ctx ends, so that those with x-expires stay although they have no consumers.
-func (c *carrier) keep(ctx context.Context, queues []string) {
-	queues = except(queues, func(name string) bool { return !c.ledger.tally(name).has("expires") })
-	for len(queues) > 0 && pause(ctx, time.Second/2) {
-		for _, conn := range []*bridge.Connection{c.from, c.to} {
-			_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { _, err := l.look(name); return err }) // a round reports it
-		}
-	}
-}
-
 // nothingArrived reports whether the destination is known to hold no message of the queues.
 func (c *carrier) nothingArrived(ctx context.Context, queues []string) bool {
 	return eachQueue(ctx, c.to, queues, func(l *looker, name string) error {

@@ -43,6 +43,8 @@ type record struct {
 	parameter.Adoption
 	vhost         string
 	version, term uint64
+	// settingsOnly: a move is under way, so an import takes only what followsDuringMove.
+	settingsOnly bool
 }
 
 var errNotAdopted = errors.New("it is not being adopted: see warren adopt status")
@@ -58,7 +60,7 @@ func (s *Service) record(vhost string) (record, error) {
 		return record{vhost: vhost}, errNotAdopted
 	}
 	a, err := parameter.ParseAdoption(p.Value)
-	return record{a, vhost, p.Version, p.Term}, err
+	return record{Adoption: a, vhost: vhost, version: p.Version, term: p.Term}, err
 }
 
 // update writes the record, unless somebody has changed it since it was read.

@@ -82,15 +82,10 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 	take := make([]bool, len(settings))
 	var objects []admin.Definition
 	for _, r := range of {
-		t, err := s.old(*r).topology(ctx)
+		more, now, err := s.objects(ctx, *r)
 		if err != nil {
 			return p, err
 		}
-		more, err := t.without(topology{}).entries()
-		if err != nil {
-			return p, err
-		}
-		now := t.keys()
 		s.choose(*r, settings, shared, take, now)
 		objects, p.withdrawn = append(objects, more...), append(p.withdrawn, r.withdrawn(now)...)
 		p.imported[r.vhost], r.Imported = r.Imported, now
@@ -104,6 +99,22 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 	return p, nil
 }
 
+// objects are the exchanges, queues and bindings to import, and the keys that the record is to list beside those of the settings.
+func (s *Service) objects(ctx context.Context, r record) ([]admin.Definition, map[string]string, error) {
+	if r.settingsOnly {
+		keys := map[string]string{}
+		maps.Copy(keys, r.Imported)
+		maps.DeleteFunc(keys, func(key, _ string) bool { return followsDuringMove(key) })
+		return nil, keys, nil
+	}
+	t, err := s.old(r).topology(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err := t.without(topology{}).entries()
+	return all, t.keys(), err
+}
+
 // choose marks the settings that a virtual host needs imported, and adds all that it has from the old cluster to now. A user is imported again
 // only after a change in the old cluster: another virtual host may have switched, and the user been changed or deleted in Warren since.
 func (s *Service) choose(r record, settings []entry, shared bool, take []bool, now map[string]string) {
@@ -115,7 +126,7 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 	for i, e := range settings { // users come first
 		before, known := r.Imported[e.key()]
 		user := e.definition.Section == admin.SectionUsers
-		if e.VHost != r.vhost && (e.VHost != "" || !shared && !known && !(user && users[e.Name])) {
+		if e.VHost != r.vhost && (e.VHost != "" || !shared && !known && !(user && users[e.Name])) || r.settingsOnly && !followsDuringMove(e.key()) {
 			continue
 		}
 		now[e.key()] = e.digest()
@@ -169,7 +180,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	return report, result.Differing, err
 }
 
-// Start answers admin.StartAdoption. A virtual host that has left the old cluster, or is moving, only gets the new addresses and options.
+// Start answers admin.StartAdoption. A virtual host that has left the old cluster only gets the new addresses and options.
 func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
 	a := parameter.Adoption{URIs: q.URIs, MapNodes: q.MapNodes, Skip: q.SkipUnsupported, Phase: parameter.Settled}
 	if a.Management, err = managementOf(q.URIs, q.Management); err != nil {
@@ -193,7 +204,8 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 		if err != nil {
 			return report, fmt.Errorf("vhost '%s': %w", e.VHost, err)
 		}
-		if all = append(all, &r); !r.Here && r.Phase == parameter.Settled {
+		r.settingsOnly = r.Phase != parameter.Settled
+		if all = append(all, &r); !r.Here {
 			imported = append(imported, &r)
 		}
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"iter"
 	"maps"
 	"sync"
 	"time"
@@ -10,17 +11,19 @@ import (
 	"warren/metadata/state"
 )
 
-// keptQueues are the queues that do not expire because a restore is unfinished, or has ended too recently: their
+// keptQueues are the queues that do not expire because a restore or an adoption's move is unfinished, or has ended too recently: their
 // consumers get the whole of x-expires to connect. Memory is enough for that, since a new master starts the clock anew.
 type keptQueues struct {
 	mu sync.Mutex
 	// open are the restores as they were last seen, by the names of their records.
 	open map[string]parameter.Restore
-	// released is when a restore let go of a queue, by the queue's ID.
+	// moving are the virtual hosts whose messages may be in two clusters.
+	moving map[string]bool
+	// released is when a restore or a move let go of a queue, by the queue's ID.
 	released map[uint64]time.Time
 }
 
-// follow notes which restores have begun and ended.
+// follow notes which restores and moves have begun and ended.
 func (k *keptQueues) follow(s *state.State) {
 	open := map[string]parameter.Restore{}
 	for _, g := range s.Globals() {
@@ -28,17 +31,33 @@ func (k *keptQueues) follow(s *state.State) {
 			open[g.Name] = r
 		}
 	}
+	moving := movingVHosts(s)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, r := range k.open {
 		if _, still := open[name]; !still {
-			k.release(s, r)
+			k.release(s, maps.Keys(r.Keeps), r.KeepsQueue)
 		}
 	}
-	k.open = open
+	if !maps.Equal(moving, k.moving) {
+		k.release(s, maps.Keys(k.moving), func(vhost, _ string) bool { return !moving[vhost] })
+	}
+	k.open, k.moving = open, moving
 }
 
-func (k *keptQueues) release(s *state.State, r parameter.Restore) {
+func movingVHosts(s *state.State) map[string]bool {
+	moving := map[string]bool{}
+	for _, v := range s.Vhosts() {
+		if p := s.Adoption(v.Name); p != nil {
+			if a, err := parameter.ParseAdoption(p.Value); err != nil || a.Split() {
+				moving[v.Name] = true
+			}
+		}
+	}
+	return moving
+}
+
+func (k *keptQueues) release(s *state.State, vhosts iter.Seq[string], wasKept func(vhost, queue string) bool) {
 	if k.released == nil {
 		k.released = map[uint64]time.Time{}
 	}
@@ -46,9 +65,9 @@ func (k *keptQueues) release(s *state.State, r parameter.Restore) {
 		_, exists := s.QueueByID(id)
 		return !exists
 	})
-	for vhost := range r.Keeps {
+	for vhost := range vhosts {
 		for _, q := range s.VhostQueues(vhost) {
-			if r.KeepsQueue(vhost, q.Name) {
+			if wasKept(vhost, q.Name) {
 				k.released[q.ID] = time.Now()
 			}
 		}
@@ -59,6 +78,9 @@ func (k *keptQueues) release(s *state.State, r parameter.Restore) {
 func (k *keptQueues) has(q *state.Queue) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if k.moving[q.Vhost] {
+		return true
+	}
 	for _, r := range k.open {
 		if r.KeepsQueue(q.Vhost, q.Name) {
 			return true

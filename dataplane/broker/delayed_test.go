@@ -98,3 +98,23 @@ func TestConsumerOfDelayedMessagesIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestBindFailsWhileItsQueueCannotTakeTheHistory(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].policy("^strict", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":3}`)
+		c := n[0].client().declare("strict", nil).declare("full", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
+		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		for _, body := range numbered(3) {
+			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(body)}))
+		}
+		n[0].awaitMirrors("strict", 2)
+		stopAll(n[2])
+		check(t, c.QueueBind("full", "", "h", false, nil))
+		fails(t, c.QueueBind("strict", "", "h", false, nil), "bind again: queue 'strict' has too few synchronised copies")
+		startAll(n[2])
+		n[0].awaitMirrors("strict", 2)
+		c = n[0].client()
+		check(t, c.QueueBind("strict", "", "h", false, nil))
+		c.empties("strict", numbered(3)...)
+	})
+}

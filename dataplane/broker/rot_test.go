@@ -302,3 +302,26 @@ func TestConsumedMessagesDoNotCountAsLostAfterAMove(t *testing.T) {
 		}
 	})
 }
+
+func TestHistoryIsWholeAfterDamageInAllCopies(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("q", nil)
+		check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+		n[0].awaitMirrors(state.HistoryQueue("h"), 2)
+		var want []string
+		for i := range 8 {
+			want = append(want, traceable(i))
+			check(t, c.Publish("h", "", false, false, rabbit.Publishing{Body: []byte(want[i]), DeliveryMode: rabbit.Persistent}))
+		}
+		time.Sleep(5 * time.Second) // the history confirms nothing
+		stopAll(n...)
+		startAll(n...)
+		n[0].awaitMirrors(state.HistoryQueue("h"), 2)
+		for i, m := range n {
+			m.rot(i + 2)
+		}
+		c = n[0].client()
+		check(t, c.QueueBind("q", "", "h", false, nil))
+		c.empties("q", want...)
+	})
+}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
+	"warren/metadata/state"
 )
 
 // PeekRequest asks for messages of a queue that stay in it: from position From on, Count of them after the next Skip, with Truncate bytes of
@@ -50,6 +52,15 @@ func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAns
 	err = r.ask(ctx, node, callPeek, &q, &a)
 	if errors.Is(err, link.ErrUnknownMethod) {
 		err = fmt.Errorf("%s: %w", node, ErrOldPeer)
+	}
+	return a, err
+}
+
+// peek lets the reader of a history wait while other copies are searched for a lost message: a binding gets its replay only once.
+func (c *queueCopy) peek(r PeekRequest) (PeekAnswer, error) {
+	a, err := peek(c.process, r)
+	if err == nil && state.IsHistoryQueue(c.q.Name) && (c.damage.reported.Load() || !c.mayPass(r.From, math.MaxUint64, false)) {
+		return PeekAnswer{Next: max(r.From, 1), Skip: r.Skip, Damaged: true}, nil
 	}
 	return a, err
 }

@@ -213,7 +213,7 @@ func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	a, err := ask(ctx, c, func() (PeekAnswer, error) { return peek(c.process, r) })
+	a, err := ask(ctx, c, func() (PeekAnswer, error) { return c.peek(r) })
 	if err != nil {
 		return nil, err
 	}

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
+	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
 
@@ -98,14 +100,14 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 		return nil, nil // the exchange was just deleted
 	}
 	// The answer comes after what this channel has published, and waits for a new master.
-	n, _, err := c.queues.Depth(ctx, c.service.proxy(q))
-	if err != nil {
+	if _, _, err := c.queues.Depth(ctx, c.service.proxy(q)); err != nil {
 		return nil, callError(q, err)
 	}
 	if now, ok := c.service.cfg.Routes.Queue(c.vhost, q.Name); ok {
 		q = now
 	}
-	all, err := c.service.cfg.Peek(ctx, q, int(n))
+	// The depth is no bound: it lacks the messages that are being fetched from another copy after damage.
+	all, err := c.service.cfg.Peek(ctx, q, int(settingsOf(q).MaxLength.Value))
 	if err != nil {
 		return nil, amqp.Errorf(amqp.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
 	}
@@ -145,12 +147,36 @@ func (c *topology) replay(ctx context.Context, history []message.Message, b *sta
 	if err := await(ctx, confirms.done); err != nil {
 		return err
 	}
-	for name := range used {
-		if q, ok := c.service.cfg.Routes.Queue(c.vhost, name); ok && q.Status == state.QueueDown {
-			return replayFailed(b, "queue '"+name+"' is down")
-		}
+	if why := c.shortfall(used, confirms.refused.Load()); why != "" {
+		return replayFailed(b, why)
 	}
 	return nil
+}
+
+// shortfall says why queues that have answered a replay lack the history; "" if they have it, or may have been full.
+func (c *topology) shortfall(queues map[string]bool, refused bool) string {
+	unexplained := refused
+	for name := range queues {
+		switch q, exists := c.service.cfg.Routes.Queue(c.vhost, name); {
+		case !exists:
+		case q.Status == state.QueueDown:
+			return "queue '" + name + "' is down"
+		case refused && !q.HasMinCopies():
+			return "queue '" + name + "' has too few synchronised copies"
+		default:
+			s := settingsOf(q)
+			unexplained = unexplained && (s.Overflow == queue.DropHead || !s.MaxLength.Set && !s.MaxBytes.Set)
+		}
+	}
+	if unexplained {
+		return "a queue has refused it"
+	}
+	return ""
+}
+
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
 }
 
 func replayFailed(b *state.Binding, why string) error {
@@ -182,8 +208,9 @@ func (c *topology) replayTargets(m message.Message, b *state.Binding) (queues []
 
 // replayConfirms closes done when all publishes of a replay are answered.
 type replayConfirms struct {
-	open atomic.Int64 // one more than the unanswered publishes until the last one is sent
-	done chan struct{}
+	open    atomic.Int64 // one more than the unanswered publishes until the last one is sent
+	done    chan struct{}
+	refused atomic.Bool
 }
 
 func (r *replayConfirms) answered(n int) {
@@ -193,7 +220,12 @@ func (r *replayConfirms) answered(n int) {
 }
 
 // Confirm implements queueproxy.Receiver.
-func (r *replayConfirms) Confirm(seqs []uint64, _ bool) { r.answered(len(seqs)) }
+func (r *replayConfirms) Confirm(seqs []uint64, ok bool) {
+	if !ok {
+		r.refused.Store(true)
+	}
+	r.answered(len(seqs))
+}
 
 // Deliver implements queueproxy.Receiver.
 func (*replayConfirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}

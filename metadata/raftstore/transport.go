@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -94,13 +95,27 @@ func (t *transport) run() {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if err := t.refuses(rpc.Command); err != nil {
 				rpc.Respond(nil, err)
-			} else if !t.put(rpc) {
+			} else if !t.answersOldSnapshot(rpc) && !t.put(rpc) {
 				return
 			}
 		case <-t.stop:
 			return
 		}
 	}
+}
+
+// answersOldSnapshot confirms a snapshot that this node is past, without installing it. A leader sends one if it still replicates
+// to a member that was removed and added again. hashicorp/raft would go back to the snapshot's members, and stay there, since it
+// reads a change of them only when the entry is appended.
+func (t *transport) answersOldSnapshot(rpc raft.RPC) bool {
+	r := t.raft.Load()
+	req, is := rpc.Command.(*raft.InstallSnapshotRequest)
+	if !is || req.LastLogIndex >= r.AppliedIndex() || req.Term < r.CurrentTerm() {
+		return false
+	}
+	_, err := io.Copy(io.Discard, rpc.Reader)
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term, Success: err == nil}, err)
+	return true
 }
 
 // refuses says why a message may not reach Raft, if it may not.

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"warren/metadata/state"
 )
 
 // pipes are connections to itself.
@@ -57,4 +60,28 @@ func TestPipelineWithoutReader(t *testing.T) {
 		}
 		t.Error("nobody took an answer, and the pipeline takes more")
 	})
+}
+
+// A leader's replication to a member that was removed may outlive the member's return, and send it a snapshot that it is past.
+func TestOldSnapshotIsNotInstalled(t *testing.T) {
+	c := newCluster(t, "a", "b", "c").start("a", "b", "c")
+	leader, follower := c.leader(), c.follower()
+	for i := range 3 {
+		c.propose(follower, vhost(i))
+	}
+	from, to := c.at(leader), c.at(follower)
+	empty, err := state.New().Image().Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(leader), Address: raft.ServerAddress(c.nodes[leader].addr)}}}
+	req := raft.InstallSnapshotRequest{
+		RPCHeader: from.header(), SnapshotVersion: 1, Term: from.raft.CurrentTerm(), LastLogIndex: 2, LastLogTerm: 1,
+		Configuration: raft.EncodeConfiguration(alone), ConfigurationIndex: 1, Size: int64(len(empty)),
+	}
+	var resp raft.InstallSnapshotResponse
+	err = from.trans.InstallSnapshot(raft.ServerID(follower), raft.ServerAddress(c.nodes[follower].addr), &req, &resp, bytes.NewReader(empty))
+	if members := to.raft.GetConfiguration().Configuration().Servers; err != nil || !resp.Success || len(members) != 3 {
+		t.Errorf("the answer is %t, %v, and the follower knows the members %v", resp.Success, err, members)
+	}
 }

@@ -103,11 +103,12 @@ type Process struct {
 	err   error // the Backing failed
 
 	// The small fields stand together, which saves a node with many queues some memory.
-	state    state
-	short    bool // too few members are synchronised (SetInSync); it outlives a term
-	doubtful bool // see Doubt
-	expiring bool // there may be messages that expire
-	waiting  bool // held publishes wait for something else than the ring's window
+	state         state
+	short         bool // too few members are synchronised (SetInSync); it outlives a term
+	doubtful      bool // see Doubt
+	doubtsRepeats bool // see DoubtRepeats
+	expiring      bool // there may be messages that expire
+	waiting       bool // held publishes wait for something else than the ring's window
 	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
 	letterbound  bool
 	sources      bool  // letters may have come here
@@ -264,7 +265,7 @@ func (p *Process) reset() {
 	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
 	p.marks, p.carried, p.tries, p.drops = nil, nil, nil, drops{}
-	p.toldHad, p.doubtful, p.lettersUntil = false, false, 0
+	p.toldHad, p.doubtful, p.doubtsRepeats, p.lettersUntil = false, false, false, 0
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are ignored.
@@ -314,9 +315,9 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 // anew begins the term again. Its operations go on where they are: what was done may not be stable yet.
 func (p *Process) anew() error {
 	last, stable, due := p.lastOp, p.stable, p.stableDue
-	doubtful := p.doubtful
+	doubtful, repeats := p.doubtful, p.doubtsRepeats
 	err := p.Promote(p.b, p.epoch, false)
-	p.doubtful = doubtful
+	p.doubtful, p.doubtsRepeats = doubtful, repeats
 	p.lastOp, p.stable, p.stableDue = max(p.lastOp, last), max(p.stable, stable), due
 	return err
 }
@@ -324,12 +325,16 @@ func (p *Process) anew() error {
 // Doubt says, right after Promote, that the last master may have delivered messages without telling anybody: those that
 // this copy holds, and those that nodes publish again in this term. They get the redelivered flag, and lose no attempt.
 func (p *Process) Doubt() error {
-	p.doubtful = true
+	p.doubtful, p.doubtsRepeats = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
 		p.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
 	return p.err
 }
+
+// DoubtRepeats is Doubt for what nodes publish again only. The master in between has marked what it held, but may have left before
+// the repeats arrived.
+func (p *Process) DoubtRepeats() { p.doubtsRepeats = true }
 
 // HadConsumers says that the metadata remember a consumer of an auto-delete queue.
 func (p *Process) HadConsumers() { p.opt.HadConsumers, p.had = true, true }

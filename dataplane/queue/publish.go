@@ -124,7 +124,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	if taken == TakenNew && !item.Void {
 		p.tally[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body)
-		if p.doubtful && item.Number <= o.tried {
+		if p.doubtsRepeats && item.Number <= o.tried {
 			p.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 		}
 		if p.holding() && p.ready.scanned {

@@ -18,8 +18,14 @@ type Doubt struct {
 	// Departed are the members about which a new master still has to ask the others.
 	Departed Departures
 
-	brokenUntil time.Duration
+	brokenUntil, repeatsUntil time.Duration
 }
+
+// repeatsTake is how long after a failover nodes may still be repeating the publishes and dead letters of the old master.
+const repeatsTake = time.Minute
+
+// AwaitsRepeats reports whether messages that a master in doubt has delivered may still be published again.
+func (d *Doubt) AwaitsRepeats(at time.Duration) bool { return at < d.repeatsUntil }
 
 // Note takes a change of the queue's record, at a time by the clock of the leases. unproved says whether a member's node was declared down
 // without proof that its process has ended.
@@ -27,7 +33,7 @@ func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(stat
 	recovers := now.Master == d.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0
 	inherits := was.Status == state.QueueDown && was.Master != d.Self && now.Master == d.Self // it may have left before that master did
 	if d.followsStray(at, was, now, unproved) || d.Crashed && recovers || inherits {
-		d.Epoch = now.Epoch
+		d.Epoch, d.repeatsUntil = now.Epoch, at+repeatsTake
 	}
 	d.Departed.Note(was, now)
 }

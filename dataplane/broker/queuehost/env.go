@@ -134,6 +134,8 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
 	if t.Missed || c.doubt.Epoch > t.After { // else the master in between has marked them
 		c.check(c.process.Doubt())
+	} else if c.doubt.AwaitsRepeats(c.host.cfg.Leases.Now()) {
+		c.process.DoubtRepeats()
 	}
 	c.doubt.Departed = nil
 	c.moves.reviewLater(0)

@@ -1,0 +1,45 @@
+package simulation
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// A master that has fallen silent delivers a publish. Its successor hands the queue over before the publisher's node has repeated it.
+func TestStagedRepeatAfterTwoChangesOfMaster(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, second := c.roles()
+		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader || n == master || n == second })
+		third, publisher := others[0], others[1]
+		must(t, setPolicy(leader, placed(master)))
+		c.fill(master, "q", 0)
+		must(t, setPolicy(leader, placed(master, second)))
+		leader.seesInSync(1)
+		must(t, setPolicy(leader, placed(master, second, third)))
+		leader.seesInSync(2)
+		ch := publisher.channel()
+		_, _, err := ch.Get("q", true) // the channel is attached to the queue
+		must(t, err)
+		deliveries, err := master.channel().Consume("q", "", false, false, false, false, nil)
+		must(t, err)
+		time.Sleep(time.Second)
+
+		defer c.cut(func(from, to string) bool {
+			return from == master.Machine.Name || from == publisher.Machine.Name && to == second.Machine.Name
+		})()
+		confirmed := send(t, ch, 0)
+		if d := <-deliveries; d.DeliveryTag != 1 {
+			t.Fatal("the silent master delivers nothing")
+		}
+
+		c.logs(`copy is master" node=` + second.Name())
+		must(t, order(leader, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: "q", Node: third.Name()}))
+		if !confirmed() {
+			t.Fatal("the message is not confirmed")
+		}
+		third.takes("", true)
+	})
+}

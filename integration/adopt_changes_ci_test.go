@@ -206,3 +206,26 @@ func TestSwitchThatStandsStill(t *testing.T) {
 	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "back").Stderr, "lets these queues expire")
 	checkNumbers(t, c, "long", 3000, 1000)
 }
+
+func TestUserOfTwoVirtualHostsFollowsTheOldCluster(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.Start(t, 1)
+	old.Ctl(1, "add_vhost", "other")
+	old.Ctl(1, "add_user", "app", "secret")
+	for _, vhost := range []string{"/", "other"} {
+		old.Ctl(1, "set_permissions", "-p", vhost, "app", ".*", ".*", ".*")
+		old.Ctl(1, "set_permissions", "-p", vhost, "guest", ".*", ".*", ".*")
+	}
+	start := []string{"adopt", "start", old.URI(1), "--management", old.HTTPAddress(1)}
+	c.Ctl(1, start...)
+	old.Ctl(1, "set_user_tags", "app", "policymaker")
+	old.Ctl(1, "set_user_limits", "app", `{"max-connections":0}`)
+	c.Ctl(1, "adopt", "switch", "--vhost", "/")
+	c.Ctl(1, "adopt", "finish", "--vhost", "/")
+	account := func() string { return c.Ctl(1, "list_users") + c.Ctl(1, "list_user_limits", "--user", "app") }
+	mentions(t, account(), "policymaker", "max-connections")
+	old.Ctl(1, "set_user_tags", "app")
+	old.Ctl(1, "clear_user_limits", "app", "all")
+	c.Ctl(1, append(start, "--vhost", "other")...)
+	mentions(t, account(), "!policymaker", "!max-connections")
+}

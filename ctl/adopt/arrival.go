@@ -220,6 +220,8 @@ func (c *carrier) checkArrival(p passage) {
 // loss says what the destination's limits have done to a queue's messages, or can do; "" if nothing.
 func (t *tally) loss() string {
 	switch {
+	case t.expired:
+		return "it has expired or was deleted at its source, with the messages that waited there"
 	case t.dropped > 0:
 		return fmt.Sprintf("the other cluster has dropped %d of the %d that it had confirmed: it has %s", t.dropped, t.moved, t.threats)
 	case t.threats != "":

@@ -5,44 +5,79 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 )
 
 // A queue with x-expires has no consumers while it moves, and would take its messages with it. Warren lets no queue expire meanwhile.
 // The old cluster cannot be told so: the mover keeps using its queues, and the account says if one has gone all the same.
 
-// shortExpiry is the time that a mover may be away, if its node fails together with others.
-const shortExpiry = 5 * time.Minute
+const (
+	// moverAbsence is how long a mover may be away, if its node fails together with others.
+	moverAbsence = 5 * time.Minute
+	// longestMove counts for RabbitMQ's quorum queues. Only a get or a consumer renews them, and neither can leave the messages alone.
+	longestMove = 24 * time.Hour
+)
 
-func (q queue) expiresSoon() bool {
+func (q queue) expiresWithin(d time.Duration) bool {
 	millis, set := q.limit("expires")
-	return set && int64(millis) < shortExpiry.Milliseconds()
+	return set && q.moves() && int64(millis) < d.Milliseconds()
 }
 
-// keep uses the queues that expire until ctx ends. It has a connection of its own, since an alarm blocks one that publishes.
-func (j *job) keep(ctx context.Context, in side) {
+// keep uses the queues that expire until ctx ends: during a move those of the old cluster, and afterwards those whose messages
+// have still to follow. It has a connection of its own, since an alarm blocks one that publishes.
+func (j *job) keep(ctx context.Context, r record) {
+	_, in := j.sides(r)
+	if r.Split() {
+		in = j.old(r)
+	}
 	var conn *bridge.Connection
 	for ok := true; ok; ok = pause(ctx, time.Second/2) {
-		queues := names(j.ledger.queuesListed(), func(q queue) bool { return q.moves() && q.has("expires") })
-		if conn != nil && conn.Err() != nil {
+		queues := j.ledger.dueForUse(r.Split())
+		if conn != nil && (conn.Err() != nil || len(queues) == 0) {
 			conn.Close()
 			conn = nil
 		}
 		if conn == nil && len(queues) > 0 {
 			conn, _ = in.dial(ctx) // the move reports a cluster that is away
 		}
-		if conn != nil {
-			_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { _, err := l.look(name); return err }) // a round reports it
+		if conn == nil {
+			continue
 		}
+		_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { // a round reports failures
+			_, err := l.look(name)
+			if err == nil || amqp.Refused(err, amqp.NotFound) {
+				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
+			}
+			return err
+		})
 	}
 	if conn != nil {
 		conn.Close()
 	}
 }
 
-// noteMissing enters into the account that the destination has lost queues with the messages that had arrived. t has just been aligned.
+// dueForUse names the queues that expire and have not been used for a tenth of their time; without emptyToo, only those with messages.
+func (l *Ledger) dueForUse(emptyToo bool) (due []string) {
+	l.locked(func() {
+		for name, t := range l.queues {
+			millis, expires := t.limit("expires")
+			holds := t.left > 0 || t.found == 0 && t.Messages > 0
+			if expires && t.moves() && (emptyToo || holds) && time.Since(t.used).Milliseconds() >= int64(millis)/10 {
+				due = append(due, name)
+			}
+		}
+	})
+	return due
+}
+
+// noteMissing enters into the account that a cluster has lost queues with their messages. t has just been aligned.
 // A mover that has taken over knows only which queues were withheld.
 func (l *Ledger) noteMissing(t topology, withheld []string) {
+	has := t.objects()
+	for _, name := range except(withheld, func(name string) bool { return has[object{kindQueue, name}] }) {
+		l.update(name, func(t *tally) { t.expired = t.expired || t.has("expires") })
+	}
 	_, whole := l.split()
 	for _, q := range t.without(topology{Queues: t.there}).Queues {
 		l.update(q.Name, func(t *tally) {

@@ -1,8 +1,11 @@
 package adopt
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
+	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 )
 
@@ -22,4 +25,27 @@ func TestQueueThatTheDestinationHasLostIsInTheAccount(t *testing.T) {
 	c.ledger = newLedger() // of a node that takes over
 	c.ledger.noteMissing(aligned, []string{"lost"})
 	bt.Says(t, c.account("lost").Problem, "may have dropped some")
+}
+
+func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
+	expires := amqp.Table{"x-expires": int64(1000)}.Describe()
+	c := &clusters{t: t, ledger: newLedger()}
+	c.ledger.list([]queue{{Name: "withheld", Arguments: expires}, {Name: "waiting", Arguments: expires}, {Name: "empty", Arguments: expires}}, true)
+	c.ledger.counted("waiting", 3)
+	c.ledger.update("waiting", func(t *tally) { t.swept = true })
+	if due := c.ledger.dueForUse(false); !slices.Equal(due, []string{"waiting"}) {
+		t.Errorf("after a move, the mover keeps %q", due)
+	}
+	c.ledger.noteMissing(topology{}, []string{"withheld"})
+	c.ledger.list(nil, true)
+	for name, want := range map[string]bool{"withheld": true, "waiting": true, "empty": false} {
+		if problem := c.account(name).Problem; strings.Contains(problem, "has expired") != want {
+			t.Errorf("the account says %q of %s", problem, name)
+		}
+	}
+}
+
+func TestQuorumQueueThatExpiresIsARisk(t *testing.T) {
+	e := estate{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: amqp.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
+	bt.Says(t, e.accepted(nil), "lets these quorum queues expire")
 }

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/metadata/state"
 )
 
 // followsDuringMove reports whether the definition with this key is imported again while messages move. The mover copies the
@@ -46,4 +47,33 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 		}
 	}
 	return nil
+}
+
+// shareUsers notes the users of a plan in the records of the other virtual hosts that have them, and returns all records to write. A record
+// that kept an older digest would take a change back to it for no change.
+func (s *Service) shareUsers(p plan, records []*record) []*record {
+	var vhosts []*state.Vhost
+	s.View(func(st *state.State) { vhosts = st.Vhosts() })
+	records = slices.Clone(records)
+	for _, v := range vhosts {
+		r, err := s.record(v.Name)
+		if _, planned := p.imported[v.Name]; planned || err != nil {
+			continue
+		}
+		other := &r
+		i := slices.IndexFunc(records, func(r *record) bool { return r.vhost == v.Name })
+		if i >= 0 {
+			other = records[i]
+		}
+		changed := false
+		for key, digest := range p.users {
+			if before, known := other.Imported[key]; known && before != digest {
+				other.Imported[key], changed = digest, true
+			}
+		}
+		if changed && i < 0 {
+			records = append(records, other)
+		}
+	}
+	return records
 }

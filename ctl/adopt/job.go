@@ -96,9 +96,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	defer watching.Wait()
 	current, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if r.Split() {
-		watching.Go(func() { j.keep(current, j.old(r)) })
-	}
+	watching.Go(func() { j.keep(current, r) })
 	if repeats && r.Phase != parameter.Cutting {
 		pause(ctx, rest)
 	}

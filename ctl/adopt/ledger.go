@@ -50,6 +50,9 @@ type tally struct {
 	touched            bool        // its oldest messages may have left
 	size               int         // of its messages, as far as known; 0: unknown
 	carried            time.Time   // when the mover last consumed from it
+	used               time.Time   // when the mover last kept it from expiring
+	expired            bool        // at its source, while messages may have waited there
+	swept              bool        // it was counted after its clients had left, so none of them has emptied or deleted it
 
 	problem  error // of the last attempt
 	since    time.Time
@@ -98,7 +101,8 @@ func (l *Ledger) list(all []queue, figures bool) {
 			}
 		}
 		for name, t := range gone {
-			if t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0; t.found == 0 && t.movesOrIsCopied() {
+			t.expired = t.expired || t.swept && t.left > 0 && t.moves() && t.has("expires")
+			if t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0; t.found == 0 && t.movesOrIsCopied() && !t.expired {
 				delete(l.queues, name)
 			}
 		}

@@ -123,7 +123,8 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	if err != nil {
 		return 0, err
 	}
-	t := c.ledger.counted(name, q.Messages)
+	c.ledger.counted(name, q.Messages)
+	t := c.ledger.update(name, func(t *tally) { t.swept = c.sweeping })
 	switch {
 	case q.Consumers > 0: // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
 		return 0, errConsumers

@@ -71,6 +71,8 @@ type plan struct {
 	withdrawn   []withdrawal
 	// imported are the keys that the records listed before, by virtual host.
 	imported map[string]map[string]string
+	// users are the digests of the users among the definitions, by their keys.
+	users map[string]string
 	// strict: nothing is imported while Warren has an exchange or a queue with other properties.
 	strict bool
 }
@@ -78,7 +80,7 @@ type plan struct {
 // plan covers some virtual hosts and their users; with shared, also all other users and the global parameters. It updates the records'
 // lists of what is imported.
 func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shared bool) (p plan, err error) {
-	p.imported = map[string]map[string]string{}
+	p.imported, p.users = map[string]map[string]string{}, map[string]string{}
 	take := make([]bool, len(settings))
 	var objects []admin.Definition
 	for _, r := range of {
@@ -93,6 +95,9 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 	for i, e := range settings {
 		if take[i] {
 			p.definitions = append(p.definitions, e.definition)
+		}
+		if take[i] && e.definition.Section == admin.SectionUsers {
+			p.users[e.key()] = e.digest()
 		}
 	}
 	p.definitions = append(p.definitions, objects...)
@@ -165,7 +170,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 		trial, err = s.Import(ctx, p.definitions, true, o)
 	}
 	var updates []state.Command
-	for _, r := range records {
+	for _, r := range s.shareUsers(p, records) {
 		if updates = append(updates, r.update()); len(trial.Differing) > 0 && p.strict {
 			return deletions, trial.Differing, err
 		}

@@ -60,10 +60,20 @@ func (c *checker) user(d admin.Definition) error {
 	if exists && !slices.Equal(was.Tags, now.Tags) {
 		differs = append(differs, "tags")
 	}
-	if err := c.replace(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || c.sameLimits(limits) {
+	if limits.All = c.o.Adopted && c.hasOtherLimits(limits); limits.All { // the old cluster has lifted them
+		differs = append(differs, "limits")
+	}
+	if err := c.replace(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {
 		return err
 	}
 	return c.do(limits, true)
+}
+
+func (c *checker) hasOtherLimits(l *state.SetUserLimits) bool {
+	now := c.s.UserLimits(l.User)
+	return now != nil && slices.ContainsFunc(now.Limits, func(has state.Limit) bool {
+		return !slices.ContainsFunc(l.Limits, func(given state.Limit) bool { return given.Name == has.Name })
+	})
 }
 
 func (c *checker) sameLimits(l *state.SetUserLimits) bool {

@@ -29,7 +29,7 @@ type Options struct {
 	// Single: the entries are declarations of single objects, not a file. Types of queues that Warren does not have are refused, and nothing
 	// is left out.
 	Single bool
-	// Adopted: the entries are those of an adoption, whose shovels wait for the switch.
+	// Adopted: the entries are those of an adoption, whose shovels wait for the switch, and whose users have no other limits.
 	Adopted bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool

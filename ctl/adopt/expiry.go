@@ -24,6 +24,14 @@ func (q queue) expiresWithin(d time.Duration) bool {
 	return set && q.moves() && int64(millis) < d.Milliseconds()
 }
 
+// expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
+func (e estate) expiryFindings(add func(risk, text string, about []string), ahead []string) {
+	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",
+		names(e.queues, func(q queue) bool { return e.back && q.expiresWithin(moverAbsence) && slices.Contains(ahead, q.Name) }))
+	add("limits", "RabbitMQ lets these quorum queues expire with their messages if the move takes longer than their expires",
+		names(e.queues, func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
+}
+
 // keep uses the queues that expire until ctx ends: during a move those of the old cluster, and afterwards those whose messages
 // have still to follow. It has a connection of its own, since an alarm blocks one that publishes.
 func (j *job) keep(ctx context.Context, r record) {

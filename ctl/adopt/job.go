@@ -169,10 +169,16 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	}
 	j.ledger.noteMissing(t, r.Withheld)
 	c.shards = t.shards()
-	queues := names(t.Queues, queue.moves)
-	if r.Return && c.nothingArrived(ctx, queues) {
+	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
 		return r.SettledAt(r.Here), nil
 	}
+	return j.advance(ctx, c, r, t)
+}
+
+// advance moves what a phase has to move of an aligned topology, and returns the next phase.
+func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (next parameter.Adoption, err error) {
+	from, to := j.sides(r)
+	queues := names(t.Queues, queue.moves)
 	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole {
 		if _, err := c.weigh(ctx, from); err != nil {
 			return next, err

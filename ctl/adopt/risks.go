@@ -105,10 +105,7 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
-	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",
-		queues(func(q queue) bool { return e.back && q.expiresWithin(moverAbsence) && slices.Contains(ahead, q.Name) }))
-	add("limits", "RabbitMQ lets these quorum queues expire with their messages if the move takes longer than their expires",
-		queues(func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
+	e.expiryFindings(add, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {
 			limit, ok := q.limit("delivery-limit")

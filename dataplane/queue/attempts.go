@@ -46,6 +46,20 @@ func (p *Process) attempts(e *backingqueue.Entry) int {
 	return n
 }
 
+// Doubt says, right after Promote, that the last master may have delivered messages without telling anybody: those that
+// this copy holds, and those that nodes publish again in this term. They get the redelivered flag, and lose no attempt.
+func (p *Process) Doubt() error {
+	p.doubtful, p.doubtsRepeats = true, true
+	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
+		p.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
+	}
+	return p.err
+}
+
+// DoubtRepeats is Doubt for what nodes publish again only. The master in between has marked what it held, but may have left before
+// the repeats arrived.
+func (p *Process) DoubtRepeats() { p.doubtsRepeats = true }
+
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (p *Process) inDoubt(seq uint64) bool {
 	line := uint64(p.b.Returns(DoubtLine))

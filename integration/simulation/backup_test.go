@@ -328,6 +328,7 @@ func backUpMovingLetter(t *testing.T, moment string) {
 	c := serving(t, 1, 3)
 	source, target, mirror := c.roles()
 	if moment == "past an expelled mirror" {
+		source, target = target, source // the mirror will be cut off from the leader, and not from the tool's node
 		must(t, order(source, admin.SetPolicy, info.Policy{
 			VHost: "/", Name: "ha", Pattern: "^q$", ApplyTo: "queues", Definition: info.JSON(placed(target, mirror)),
 		}))
@@ -355,7 +356,7 @@ func backUpMovingLetter(t *testing.T, moment string) {
 	case "past an expelled mirror":
 		source.seesInSync(1)
 		hooks = append(hooks, nth(1, watch, func(snap.SurveyRequest) {
-			c.cut(mirror.touches)
+			c.cut(func(from, to string) bool { return mirror.touches(from, to) && target.touches(from, to) })
 			source.seesInSync(0)
 			pass("source")
 		}))

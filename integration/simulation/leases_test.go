@@ -1,11 +1,13 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
@@ -37,7 +39,7 @@ func leases(t *testing.T, joining bool, lease time.Duration) {
 	c.all.Go(func() {
 		_ = setPolicy(next, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`, old.Name(), next.Name()))
 	})
-	next.sees("q", "has a mirror", func(q info.Queue) bool { return len(q.Mirrors) > 0 })
+	next.awaitMirror()
 	if !joining {
 		time.Sleep(2 * time.Second)
 	}
@@ -51,4 +53,19 @@ func leases(t *testing.T, joining bool, lease time.Duration) {
 	if <-delivered {
 		t.Error("the old master delivers after the next one has begun")
 	}
+}
+
+// awaitMirror waits until the node's record of its only queue has a mirror. Figures would come from the master, and so too late.
+func (n *Node) awaitMirror() {
+	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(5 * time.Millisecond) {
+		var queues []info.Queue
+		must(n.c.t, n.Ask(func(ctx context.Context, at admin.Node) (err error) {
+			queues, err = admin.ListQueues.All(ctx, at, admin.QueueQuery{VHost: "/"})
+			return err
+		}))
+		if len(queues) == 1 && len(queues[0].Mirrors) > 0 {
+			return
+		}
+	}
+	n.c.t.Fatalf("%s sees no mirror", n.Name())
 }

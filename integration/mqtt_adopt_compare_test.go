@@ -117,7 +117,7 @@ func TestMQTTAdoption(t *testing.T) {
 	writer, expires := gadgetAt(t, ours, "writer", packet.V5, nil), packet.Properties{{ID: packet.MessageExpiry, Number: 3000}}
 	writer.did(writer.Publish(writer.patience(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
 	writer.leave()
-	o.refuses("The way back", "", "stay in Warren: amq.mqtt.retained")
+	o.refuses("The way back", "", "amq.mqtt.retained (--accept mqtt)")
 	if out, err := o.try("The way back", "--accept mqtt"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -2,6 +2,7 @@ package test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +140,10 @@ func (h *host) boot(space, files string) {
 			out, _ := h.try("journalctl --no-pager --lines 40 --unit warren")
 			h.t.Logf("journal of %s:\n%s", h.name, out)
 		}
-		_ = cmd.Process.Signal(syscall.SIGKILL) // the system is thrown away
+		// The system is thrown away. It would outlive systemd-nspawn, whereas the end of its process 1 ends all of it, and systemd-nspawn too.
+		if len(ended) == 0 {
+			_ = syscall.Kill(cmp.Or(h.init, cmd.Process.Pid), syscall.SIGKILL)
+		}
 		<-ended
 	})
 	h.eventually(bootTime, "the system is up", func() bool {

@@ -137,7 +137,7 @@ func (d Definition) HA() HA {
 		h.MinInSync = int(n)
 	}
 	if n, ok := d.Int("ha-mirror-timeout"); ok && n > 0 {
-		h.MirrorTimeout = n
+		h.MirrorTimeout = min(n, LongestTime)
 	}
 	h.Locator = d.locator()
 	return h
@@ -155,6 +155,9 @@ func (d Definition) Placement() (mode string, count int, nodes []string) {
 	}
 	return mode, count, nodes
 }
+
+// LongestTime is what a longer time of a policy counts as, in milliseconds: a hundred years. People write the largest number for "never".
+const LongestTime = 100 * 365 * 24 * 60 * 60 * 1000
 
 // DefaultMirrorTimeout is ha-mirror-timeout's default in milliseconds (metadata.md, Promotion).
 const DefaultMirrorTimeout = 5000

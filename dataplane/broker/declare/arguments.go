@@ -41,9 +41,10 @@ var queueArguments = []queueArgument{
 			if byPolicy, ok := v.policies.Int(v.policyKey()); ok && v.policyFirst {
 				s.Expires.Value = byPolicy
 			}
+			s.Expires = duration(s.Expires)
 		}},
 	{key: "x-message-ttl", types: classic | quorum, compared: true, check: number(0, maxTimer),
-		set: func(s *Settings, v merged) { s.TTL = v.limit() }},
+		set: func(s *Settings, v merged) { s.TTL = duration(v.limit()) }},
 	{key: "x-dead-letter-routing-key", types: classic | quorum, compared: true, check: deadLetterKey,
 		set: func(s *Settings, v merged) { s.DeadLetters.Key, s.DeadLetters.HasKey = v.text() }},
 	{key: "x-max-length", types: classic | quorum, compared: true, check: number(0, math.MaxInt64),
@@ -186,6 +187,12 @@ func (m merged) limit() queue.Limit {
 		n, ok = a, true
 	}
 	return queue.Limit{Set: ok, Value: n}
+}
+
+// duration shortens a time that only a policy can give, and that would overflow when it is added to the clock.
+func duration(l queue.Limit) queue.Limit {
+	l.Value = min(l.Value, policy.LongestTime)
+	return l
 }
 
 func (m merged) text() (string, bool) {

@@ -231,6 +231,9 @@ func TestSettings(t *testing.T) {
 		}, Settings{Settings: queue.Settings{
 			TTL: limit(1), Expires: limit(2), MaxLength: limit(3), MaxBytes: limit(4), Overflow: queue.RejectPublishDLX,
 		}}},
+		{"times that would overflow", nil,
+			policy.Definition{{Key: "expires", Value: "9223372036854775807"}, {Key: "message-ttl", Value: "9223372036854775807"}},
+			Settings{Settings: queue.Settings{TTL: limit(policy.LongestTime), Expires: limit(policy.LongestTime)}}},
 		{"the smaller limit", amqp.Table{"x-max-length": int32(3), "x-message-ttl": int32(9)},
 			policy.Definition{{Key: "max-length", Value: "5"}, {Key: "message-ttl", Value: "8"}},
 			Settings{Settings: queue.Settings{MaxLength: limit(3), TTL: limit(8)}}},

@@ -2,8 +2,11 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 )
@@ -41,5 +44,27 @@ func TestStagedRepeatAfterTwoChangesOfMaster(t *testing.T) {
 			t.Fatal("the message is not confirmed")
 		}
 		third.takes("", true)
+	})
+}
+
+// A cut fills the master's socket, so that the word of a delivery waits in its process. It dies just after the network has healed, and
+// its kernel sends what the socket holds and ends the stream in order.
+func TestStagedMasterDiesAsTheCutHeals(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, strings.Replace(placed(master, mirror), "{", `{"ha-min-in-sync":2,`, 1)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		ch := master.channel()
+		mend := c.cut(func(from, to string) bool { return master.touches(from, to) && mirror.touches(from, to) })
+		for range 3 {
+			must(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: make([]byte, window/2)}))
+		}
+		time.Sleep(100 * time.Millisecond)
+		master.takes("0", false)
+		time.Sleep(time.Second)
+		mend()
+		master.Kill()
+		mirror.takes("0", true)
 	})
 }

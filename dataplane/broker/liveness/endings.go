@@ -21,21 +21,49 @@ const heardWait = 250 * time.Millisecond
 // heartbeatSlack is how late a heartbeat may be before it counts as missed.
 const heartbeatSlack = 100 * time.Millisecond
 
+// pulse is when a peer's heartbeats have come.
+type pulse struct {
+	last    time.Time
+	resumed time.Time // the newest that came after one was missed
+}
+
 // kindOf takes a reset after a missed heartbeat for a timeout. The peer was cut off, and died before the network healed: what it sent
-// meanwhile is gone. An orderly end of the stream comes after all of it.
-func kindOf(c link.Cause, heartbeat time.Duration) link.CauseKind {
-	if c.Kind == link.CauseLost && c.Silence >= heartbeat+heartbeatSlack && !errors.Is(c.Err, io.EOF) {
+// meanwhile is gone. An orderly end of the stream comes after all that the peer's socket had taken. But if the peer died just as the network
+// healed, more may have waited in its process.
+func (e *endings) kindOf(node string, c link.Cause) link.CauseKind {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	cutOff := c.Silence >= e.missed && !errors.Is(c.Err, io.EOF)
+	catchingUp := time.Since(e.pulses[node].resumed) < e.missed
+	delete(e.pulses, node)
+	if c.Kind == link.CauseLost && (cutOff || catchingUp) {
 		return link.CauseTimeout
 	}
 	return c.Kind
 }
 
+// heartbeat notes that one has come on the present link to a node.
+func (e *endings) heartbeat(node string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p, known := e.pulses[node]
+	now := time.Now()
+	if known && now.Sub(p.last) >= e.missed {
+		p.resumed = now
+	}
+	p.last = now
+	e.pulses[node] = p
+}
+
 // endings is how this node's links to others ended.
 type endings struct {
-	mu    sync.Mutex
-	links map[string]ending // the newest of each node
-	dead  map[string]uint64 // incarnations of each node up to this one were seen to end with their process
-	news  chan struct{}     // closed by the next change
+	missed time.Duration // after such a silence a heartbeat was missed
+
+	mu     sync.Mutex
+	pulses map[string]pulse
+	links  map[string]ending // the newest of each node
+	dead   map[string]uint64 // incarnations of each node up to this one were seen to end with their process
+	news   chan struct{}     // closed by the next change
 }
 
 type ending struct {
@@ -43,8 +71,11 @@ type ending struct {
 	cause       link.CauseKind
 }
 
-func newEndings() *endings {
-	return &endings{links: map[string]ending{}, dead: map[string]uint64{}, news: make(chan struct{})}
+func newEndings(heartbeat time.Duration) *endings {
+	return &endings{
+		missed: heartbeat + heartbeatSlack, pulses: map[string]pulse{}, links: map[string]ending{}, dead: map[string]uint64{},
+		news: make(chan struct{}),
+	}
 }
 
 func (e *endings) note(change func()) {

@@ -63,7 +63,7 @@ type Peers struct {
 var _ detector.Network = (*Peers)(nil)
 
 // New makes the Peers that a detector is made with; Serve has to follow.
-func New(cfg Config) *Peers { return &Peers{cfg: cfg, endings: newEndings()} }
+func New(cfg Config) *Peers { return &Peers{cfg: cfg, endings: newEndings(cfg.Heartbeat)} }
 
 // Serve hands to the detector what the other nodes send. The links must not have been started yet.
 func (p *Peers) Serve(d Detector) {
@@ -85,7 +85,10 @@ func (p *Peers) Serve(d Detector) {
 	})
 	links := p.cfg.Links
 	links.Handle(link.ProtoLife, p.lifelines.Serve)
-	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) { d.HandleHeartbeat(from.Node, body) })
+	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
+		p.endings.heartbeat(from.Node)
+		d.HandleHeartbeat(from.Node, body)
+	})
 	links.HandleFrame(FrameReport, func(from link.PeerID, body []byte) {
 		of, err := readPlace(body)
 		if err != nil {
@@ -139,7 +142,7 @@ func (p *Peers) LinkUp(peer link.PeerID) {
 // LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	p.lifelines.Disconnect(peer.Node)
-	p.endings.linkDown(peer, kindOf(cause, p.cfg.Heartbeat))
+	p.endings.linkDown(peer, p.endings.kindOf(peer.Node, cause))
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
 		p.detector.LinkEnded(peer.Node, peer.Incarnation)
 	}

@@ -343,8 +343,12 @@ func (r *Replica) tellOpened(ref, number uint64, id backingqueue.OriginID) error
 // openedNeed is what must be durable of an OriginOpened. A channel repeats its numbers to each master. A dead letter that counts as taken
 // was acknowledged before it came, and nothing else remembers that.
 func openedNeed(id backingqueue.OriginID, number uint64) need {
-	return needFor(queue.IsLetter(id) && number > 0, needSoon)
+	return needFor(queue.IsLetter(id) && number > 0 || queue.IsRestore(id), needSoon)
 }
+
+// closedNeed is the same for an OriginClosed. The origins of a restore are its state, such as the hold on its dead letters, and its
+// tool goes on when a barrier has passed them. Any other origin that comes back is closed again.
+func closedNeed(id backingqueue.OriginID) need { return needFor(queue.IsRestore(id), needSoon) }
 
 // unsettled tells whether something is remembered of publishes of ref up to number, which never come again.
 func (r *Replica) unsettled(ref, number uint64) bool {
@@ -369,6 +373,9 @@ func (r *Replica) closeOrigin(s *originState) error {
 	s.attached = false
 	if err := r.close(s); err != nil {
 		return err
+	}
+	if n := closedNeed(s.ID); n != needNothing && r.ring != nil {
+		return r.cast(gm.Barrier, encodeOriginClosed(s.Ref), n)
 	}
 	return r.tell(encodeOriginClosed(s.Ref))
 }
@@ -412,6 +419,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 // removed broadcasts a removal that was made here, and notes when it will be stable. What was removed before is stable
 // with all that was broadcast so far.
 func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Reason, n int, need bool) error {
+	urgency := removalNeed(reason)
 	if n == 0 {
 		need = r.cfg.Durable
 	} else if r.ring != nil {
@@ -420,13 +428,13 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 			class = gm.Barrier
 		}
 		d := deferred{
-			class: class, payload: encodeRemove(rs, uint8(reason), n), lsn: r.q.Last(), need: needFor(need, needSoon), lazy: true,
+			class: class, payload: encodeRemove(rs, uint8(reason), n), lsn: r.q.Last(), need: needFor(need, urgency), lazy: urgency != needNow,
 		}
 		if err := r.castDeferred(d); err != nil {
 			return err
 		}
 	}
-	r.term.removes = append(r.term.removes, r.wait(waiting{n: uint64(op), persist: need}, needSoon))
+	r.term.removes = append(r.term.removes, r.wait(waiting{n: uint64(op), persist: need}, urgency))
 	return nil
 }
 

@@ -45,6 +45,7 @@ type op struct {
 	ref    uint64                // Publish, Refused, OriginOpened, OriginClosed; Position: the next ref
 	number uint64                // Publish, Refused; OriginOpened: the lowest that is still kept, less one; SyncStart, SyncEnd: which
 	count  int                   // Remove: how many messages the master dropped; Position: how many it holds
+	reason uint8                 // Remove
 	first  bool                  // Origins: the first chunk
 	id     backingqueue.OriginID // OriginOpened
 	ranges []backingqueue.Range  // Remove, Delivered
@@ -302,7 +303,7 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		o.ref, o.number = r.Uint(), r.Uint()
 		return 2, nil
 	case opRemove:
-		r.Uint() // the reason is for who watches the ring
+		o.reason = uint8(r.Uint())
 		o.count, o.ranges = int(r.Uint()), readRanges(r)
 		return 3, nil
 	case opDelivered:

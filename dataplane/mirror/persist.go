@@ -3,6 +3,7 @@ package mirror
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/queue"
 )
 
 // persistQueue holds the ring messages whose effect on the local store is not known durable, in the order in which they
@@ -29,6 +30,14 @@ func needFor(some bool, n need) need {
 		return n
 	}
 	return needNothing
+}
+
+// removalNeed is the need of a removal of persistent messages. A client waits for that of a purge.
+func removalNeed(reason queue.Reason) need {
+	if reason == queue.ReasonPurged {
+		return needNow
+	}
+	return needSoon
 }
 
 // durable is what is left of n in this queue: nothing where nothing survives a restart.

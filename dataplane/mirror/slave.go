@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/queue"
 )
 
 // scratchOps spares each message an allocation, and each idle copy the size of an op.
@@ -101,7 +102,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case p.code == opRefused:
 		return needNothing, r.refuse(s, p.number)
 	}
-	return needNothing, r.close(s)
+	return closedNeed(s.ID), r.close(s)
 }
 
 // applyNewMaster begins an epoch. It counts as persisted when all that this copy holds is durable (gm.md).
@@ -155,7 +156,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 		r.noteBelow(r.incoming.removed, p.ranges)
 	}
 	r.missing = max(0, r.missing-max(0, p.count-n))
-	return needFor(persistent > 0, needSoon), nil
+	return needFor(persistent > 0, removalNeed(queue.Reason(p.reason))), nil
 }
 
 // drop removes from the store, and says how many messages, and how many persistent ones, that were.

@@ -315,6 +315,7 @@ func (p *Process) OpStable(op Op) {
 		p.releaseAcks(n)
 	}
 	p.confirmLetters()
+	p.answerPurges()
 }
 
 // hold notes that a node has a message.

@@ -5,7 +5,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
-	"warren/dataplane/queue/deque"
+
 	"warren/dataplane/queue/protocol"
 )
 
@@ -81,7 +81,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 	case protocol.OpDepth:
 		p.reply(n, m.ID, 0, p.readyCount())
 	case protocol.OpPurge:
-		p.reply(n, m.ID, 0, p.purge())
+		p.servePurge(n, m.ID)
 	case protocol.OpPrepareDelete:
 		p.prepareDelete(n, m)
 	case protocol.OpAbortDelete: // nothing is frozen, but it may be about to be
@@ -142,57 +142,6 @@ func (p *Process) get(n *node, m *protocol.Call) {
 	p.expireHeads() // what comes next is not counted if it expired
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)
 	p.toNode(n, r)
-}
-
-// purge removes what is ready: everything but the unacked, and what leaves with this Flush.
-func (p *Process) purge() int {
-	letters := p.purgeHeldLetters(func(*openRestore) bool { return true })
-	return letters + p.purgeReady()
-}
-
-func (p *Process) purgeReady() int {
-	stats := p.b.Stats()
-	count := p.readyCount()
-	if count == 0 {
-		return 0
-	}
-	held := make([]uint64, 0, len(p.unacked)+len(p.deadLetters)+p.drops.messages)
-	for _, r := range p.drops.ranges {
-		for seq := r.First; seq <= r.Last; seq++ {
-			held = append(held, seq)
-		}
-	}
-	for seq := range p.unacked {
-		held = append(held, seq)
-	}
-	for seq := range p.deadLetters {
-		held = append(held, seq)
-	}
-	slices.Sort(held)
-	var rs []backingqueue.Range
-	first := stats.FirstSeq
-	for _, seq := range held {
-		if seq > first {
-			rs = append(rs, backingqueue.Range{First: first, Last: seq - 1})
-		}
-		first = max(first, seq+1)
-	}
-	if first <= stats.LastSeq {
-		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
-	}
-	p.remove(rs, ReasonPurged)
-	p.discards.Purged += uint64(count)
-	p.ready.returned, p.ready.behind = nil, deque.Deque[requeued]{}
-	clear(p.ready.redelivered)
-	p.ready.cursor = max(p.ready.cursor, stats.LastSeq+1)
-	for l := range p.ready.levels {
-		p.ready.levels[l] = level{}
-	}
-	p.ready.scanned = p.ready.levels != nil
-	if p.keyed() {
-		p.rereadRows()
-	}
-	return count
 }
 
 // prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.

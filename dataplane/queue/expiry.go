@@ -88,6 +88,9 @@ func (p *Process) Wake() int64 {
 	if p.lettersUntil > p.now && (at == 0 || p.lettersUntil < at) {
 		at = p.lettersUntil
 	}
+	if len(p.purges) > 0 && (at == 0 || p.purges[0].until < at) {
+		at = p.purges[0].until
+	}
 	return at
 }
 

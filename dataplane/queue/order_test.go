@@ -49,7 +49,9 @@ func TestCallsFollowPublishes(t *testing.T) {
 				_, err = a.Consume(ch(1), origin.Consume{NoAck: true})
 			}
 			r.must(err)
-			r.run()
+			if r.run(); op == "purge" {
+				r.stable()
+			}
 			count := uint64(min(1, len(tc.want)))
 			switch {
 			case r.call == nil:

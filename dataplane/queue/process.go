@@ -168,6 +168,7 @@ type Process struct {
 	consumers   consumers
 	moments     uint64 // see moment; it outlives a term
 	calls       []pendingCall
+	purges      []purgeAnswer
 	delayed     int   // Flushes in a row that had more to deliver and left calls waiting
 	frozenBy    *node // a PrepareDelete holds
 	endTold     int64 // when the owner was told that it is ending, Unix milliseconds
@@ -261,7 +262,7 @@ func (p *Process) reset() {
 	p.removedLetters = deque.Deque[removedLetter]{}
 	p.tried, p.expiring, p.nextExpiry, p.waiting = 0, false, 0, false
 	p.consumers, p.passed = consumers{}, nil
-	p.calls, p.delayed, p.frozenBy, p.ending = nil, 0, nil, false
+	p.calls, p.purges, p.delayed, p.frozenBy, p.ending = nil, nil, 0, nil, false
 	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
 	p.marks, p.carried, p.tries, p.drops = nil, nil, nil, drops{}
@@ -449,6 +450,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			p.outs = nil
 			return nil, false, p.err
 		}
+		p.answerPurges()
 		p.endIfUnused()
 		p.unused()
 		if p.err == nil && len(p.outs) > 0 && !still() {

@@ -113,7 +113,7 @@ func TestPurge(t *testing.T) {
 	_, err := r.atts["b"].Purge(ch(1))
 	r.must(err)
 	r.run()
-	if r.call.Messages != 3 {
+	if r.stable(); r.call.Messages != 3 {
 		t.Errorf("purged %d, want 3", r.call.Messages)
 	}
 	r.wantHeld("m2 m4")

@@ -424,3 +424,33 @@ func TestDryRunKnowsTheRulesOfExistingQueues(t *testing.T) {
 		says(t, said, "its max-length is 2; it gets all 3 messages")
 	})
 }
+
+// The messages are not due when the restore ends, so nothing but the end of their hold is written.
+func TestHoldDoesNotComeBackAfterARestore(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				source := serving(t, 1, 1)
+				ch := source.Nodes[0].channel()
+				declareQueue(t, ch, "target", nil)
+				must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+				must(t, ch.QueueBind("target", "", "later", false, nil))
+				sendTransient(t, ch, "later", "", rabbit.Table{"x-delay": 60_000})
+				b := tool{node: source.Nodes[0], dir: t.TempDir()}
+				b.create()
+				source.close()
+
+				c := serving(t, 2, nodes)
+				tool{node: c.Nodes[0], dir: b.dir}.restore(backup.RestoreOptions{})
+				for _, n := range c.Nodes {
+					n.PowerOff()
+				}
+				for _, n := range c.Nodes {
+					n.PowerOn()
+				}
+				time.Sleep(2 * time.Minute)
+				c.Nodes[0].holdsNumbers("target", 0, 3)
+			})
+		})
+	}
+}

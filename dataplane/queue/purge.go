@@ -1,0 +1,92 @@
+package queue
+
+import (
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue/deque"
+)
+
+// purgePatience is how many milliseconds the answer to a purge waits for the copies' disks. It cannot wait for ever, because a purge is
+// also the cure for a queue whose disks are full.
+const purgePatience = 1000
+
+// purgeAnswer waits until the removal op is stable, so that no crash brings back what was reported as purged.
+type purgeAnswer struct {
+	node        *node
+	session, id uint64
+	messages    int
+	op          Op
+	until       int64 // Unix milliseconds
+}
+
+func (p *Process) servePurge(n *node, id uint64) {
+	messages := p.purge()
+	if messages == 0 {
+		p.reply(n, id, 0, 0)
+		return
+	}
+	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, p.now + purgePatience})
+	p.answerPurges()
+}
+
+// answerPurges sends the answers that need not wait any longer.
+func (p *Process) answerPurges() {
+	for len(p.purges) > 0 && p.active() && (p.purges[0].op <= p.stable || p.purges[0].until <= p.now) {
+		a := p.purges[0]
+		if p.purges = p.purges[1:]; a.node.open && a.node.session == a.session {
+			p.reply(a.node, a.id, 0, a.messages)
+		}
+	}
+}
+
+// purge removes what is ready: everything but the unacked, and what leaves with this Flush.
+func (p *Process) purge() int {
+	letters := p.purgeHeldLetters(func(*openRestore) bool { return true })
+	return letters + p.purgeReady()
+}
+
+func (p *Process) purgeReady() int {
+	stats := p.b.Stats()
+	count := p.readyCount()
+	if count == 0 {
+		return 0
+	}
+	held := make([]uint64, 0, len(p.unacked)+len(p.deadLetters)+p.drops.messages)
+	for _, r := range p.drops.ranges {
+		for seq := r.First; seq <= r.Last; seq++ {
+			held = append(held, seq)
+		}
+	}
+	for seq := range p.unacked {
+		held = append(held, seq)
+	}
+	for seq := range p.deadLetters {
+		held = append(held, seq)
+	}
+	slices.Sort(held)
+	var rs []backingqueue.Range
+	first := stats.FirstSeq
+	for _, seq := range held {
+		if seq > first {
+			rs = append(rs, backingqueue.Range{First: first, Last: seq - 1})
+		}
+		first = max(first, seq+1)
+	}
+	if first <= stats.LastSeq {
+		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
+	}
+	p.remove(rs, ReasonPurged)
+	p.discards.Purged += uint64(count)
+	p.ready.returned, p.ready.behind = nil, deque.Deque[requeued]{}
+	clear(p.ready.redelivered)
+	p.ready.cursor = max(p.ready.cursor, stats.LastSeq+1)
+	for l := range p.ready.levels {
+		p.ready.levels[l] = level{}
+	}
+	p.ready.scanned = p.ready.levels != nil
+	if p.keyed() {
+		p.rereadRows()
+	}
+	return count
+}

@@ -75,6 +75,12 @@ func httpAPIWorks(t *testing.T, c *cluster.Cluster) {
 		{1, "POST", "queues/web/q%2F1/move", `{"to":"there"}`, 200, `{"moved":1,"stayed":0}`},
 		{1, "POST", "queues/web/there/peek", `{}`, 200, `"properties":{"headers":{"n":1}},"payload":"hi"`},
 		{3, "POST", "queues/web/there/move", `{"to":"q/1","count":5}`, 200, `{"moved":1,"stayed":0}`},
+		{1, "PUT", "queues/web/first", `{"durable":true,"arguments":{"x-dead-letter-exchange":""}}`, 201, ""},
+		{1, "POST", "exchanges/web/amq.default/publish", `{"routing_key":"there","payload":"","payload_encoding":"string",` +
+			`"properties":{"headers":{"x-death":[{"queue":"second"},{"queue":"first"}]}}}`, 200, `{"routed":true}`},
+		{1, "POST", "queues/web/there/move", `{"to":"first"}`, 200, `{"moved":1,"stayed":0}`},
+		{1, "POST", "queues/web/first/peek", `{}`, 200, `"x-death":[{"queue":"first"}]`}, // or "second" would be taken for a cycle
+		{1, "DELETE", "queues/web/first", "", 204, ""},
 		{1, "GET", "queues/web/q%2F1/ring?columns=why", "", 200, `"text":"Queue 'q/1' is mirrored to all nodes: policy 'all' sets ha-mode to all."`},
 		{1, "GET", "copies?name=q%2F1", "", 200, `"messages":1,"policy":"all","state":"running","mirrored":true,"copies_wanted":3,`},
 		{2, "POST", "queues/web/q%2F1/actions", `{"action":"sync"}`, 204, ""},

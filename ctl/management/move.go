@@ -3,9 +3,13 @@ package management
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
+	"warren/ctl/admin"
 	"warren/dataplane/amqp"
+	"warren/dataplane/info"
 )
 
 // Limits of a request that moves messages: clients repeat it for more, as fast as they choose.
@@ -54,6 +58,10 @@ func (r *request) move() (any, error) {
 	case to == r.path["name"]:
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
+	forgets, err := r.makesDeadLetters(to)
+	if err != nil {
+		return nil, err
+	}
 	var result moved
 	// A message that is refused stays where it is, so the refusal must not make a dead letter of it.
 	err = r.withChannelAs(amqp.Table{amqp.Resends: true}, func(ch *amqp.OutboundChannel) error {
@@ -65,7 +73,7 @@ func (r *request) move() (any, error) {
 			if err != nil || !ok {
 				return err
 			}
-			gone, err := r.moveOne(ch, d, to)
+			gone, err := r.moveOne(ch, d, to, forgets)
 			if err != nil {
 				return err
 			}
@@ -83,10 +91,42 @@ func (r *request) move() (any, error) {
 	return result, r.audit("move_messages", err)
 }
 
-func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string) (bool, error) {
+// makesDeadLetters reports whether a queue has a dead letter exchange. None has the empty name.
+func (r *request) makesDeadLetters(name string) (makes bool, err error) {
+	if name == "" {
+		return false, nil
+	}
+	err = admin.ListQueues.Each(r.Context(), r.node(), admin.QueueQuery{VHost: r.path["vhost"], Name: name}, func(q info.Queue) error {
+		var byPolicy info.Arguments
+		_ = q.EffectivePolicy.Read(&byPolicy) // a queue without a policy has no definition
+		makes = makes || q.Name == name && slices.ContainsFunc(slices.Concat(q.Arguments, byPolicy), func(a info.Argument) bool {
+			return strings.TrimPrefix(a.Name, "x-") == "dead-letter-exchange"
+		})
+		return nil
+	})
+	return makes, err
+}
+
+// forgetLaterDeaths takes a dead letter's history back to its last death in a queue, or to before its first. When it dies there
+// again, the queues that it passed later would be taken for a cycle, and it would be dropped.
+func forgetLaterDeaths(p *amqp.PropertyEditor, queue string) {
+	header, _ := p.Header("x-death")
+	deaths, _ := header.([]any)
+	switch i := slices.IndexFunc(deaths, func(d any) bool { t, _ := d.(amqp.Table); return t["queue"] == queue }); {
+	case i > 0:
+		p.SetHeader("x-death", deaths[i:])
+	case i < 0 && len(deaths) > 0:
+		p.DeleteHeader("x-death")
+	}
+}
+
+func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string, forgets bool) (bool, error) {
 	p := amqp.EditProperties(d.Properties)
 	if deaths, _ := p.Header("x-death"); to == "" {
 		to = originOf(amqp.Table{"x-death": deaths})
+	}
+	if forgets {
+		forgetLaterDeaths(p, to)
 	}
 	if to == "" || to == r.path["name"] {
 		return false, nil

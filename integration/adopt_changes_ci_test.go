@@ -229,3 +229,31 @@ func TestUserOfTwoVirtualHostsFollowsTheOldCluster(t *testing.T) {
 	c.Ctl(1, append(start, "--vhost", "other")...)
 	mentions(t, account(), "!policymaker", "!max-connections")
 }
+
+// One user is deleted in the old cluster and put back as he was. Another is new there, and is deleted in Warren after the first switch.
+func TestSecondSwitchKnowsWhatTheFirstDidToUsers(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.Start(t, 1)
+	old.Ctl(1, "add_vhost", "other")
+	permit := func(user string, vhosts ...string) {
+		for _, vhost := range vhosts {
+			old.Ctl(1, "set_permissions", "-p", vhost, user, ".*", ".*", ".*")
+		}
+	}
+	permit("guest", "other")
+	hash := strings.TrimSpace(old.Ctl(1, "hash_password", "-q", "secret"))
+	add := func(user string) {
+		old.Ctl(1, "add_user", "--pre-hashed-password", user, hash)
+		permit(user, "/", "other")
+	}
+	add("returner")
+	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1))
+	old.Ctl(1, "delete_user", "returner")
+	add("newcomer")
+	c.Ctl(1, "adopt", "switch", "--vhost", "/")
+	mentions(t, c.Ctl(1, "list_users"), "!returner", "newcomer")
+	add("returner")
+	c.Ctl(1, "delete_user", "newcomer")
+	c.Ctl(1, "adopt", "switch", "--vhost", "other")
+	mentions(t, c.Ctl(1, "list_users"), "returner", "!newcomer")
+}

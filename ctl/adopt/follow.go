@@ -49,8 +49,9 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 	return nil
 }
 
-// shareUsers notes the users of a plan in the records of the other virtual hosts that have them, and returns all records to write. A record
-// that kept an older digest would take a change back to it for no change.
+// shareUsers notes what a plan does to users in the records of the other virtual hosts that have them, and returns all records to write. Otherwise
+// a later import would take a change back to an older digest for no change, a new user for one who was never imported, and a user whom the plan has
+// deleted for one whom an operator has.
 func (s *Service) shareUsers(p plan, records []*record) []*record {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
@@ -65,15 +66,37 @@ func (s *Service) shareUsers(p plan, records []*record) []*record {
 		if i >= 0 {
 			other = records[i]
 		}
-		changed := false
-		for key, digest := range p.users {
-			if before, known := other.Imported[key]; known && before != digest {
-				other.Imported[key], changed = digest, true
-			}
-		}
-		if changed && i < 0 {
+		if s.noteUsers(p, other) && i < 0 {
 			records = append(records, other)
 		}
 	}
 	return records
+}
+
+// noteUsers is shareUsers for one record. It reports whether that has changed.
+func (s *Service) noteUsers(p plan, r *record) (changed bool) {
+	if r.Imported == nil { // an earlier release has written it
+		return false
+	}
+	for key, before := range r.Imported {
+		if digest, imported := p.users[key]; imported && before != digest {
+			r.Imported[key], changed = digest, true
+		}
+	}
+	for _, key := range p.permitted[r.vhost] {
+		if digest, imported := p.users[key]; imported && r.Imported[key] != digest {
+			r.Imported[key], changed = digest, true
+		}
+	}
+	for _, w := range p.withdrawn {
+		key, stays := keyOf(w.kind, w.name), true
+		if _, known := r.Imported[key]; known && w.kind == admin.SectionUsers {
+			s.View(func(st *state.State) { _, stays = st.User(w.name) })
+		}
+		if !stays {
+			delete(r.Imported, key)
+			changed = true
+		}
+	}
+	return changed
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
@@ -27,9 +28,15 @@ func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
 	return h.dialer().Dial(ctx, parameter.URI{Local: true}, h.vhost, moverName)
 }
 
-func (h here) queues(ctx context.Context, figures bool) (all []queue, err error) {
-	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: figures}, func(q info.Queue) error {
-		if state.IsHistoryQueue(q.Name) || state.IsTable(q.Name) { // one has only copies, and no consumer gets the rows of the other
+func (h here) queues(ctx context.Context, figures bool) ([]queue, error) {
+	return h.named(ctx, "", figures)
+}
+
+// named lists one queue, or with "" all.
+func (h here) named(ctx context.Context, name string, figures bool) (all []queue, err error) {
+	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Name: name, Figures: figures}, func(q info.Queue) error {
+		// A history has only copies, and no consumer gets the rows of a table.
+		if state.IsHistoryQueue(q.Name) || state.IsTable(q.Name) || name != "" && q.Name != name {
 			return nil
 		}
 		one := queue{
@@ -37,7 +44,7 @@ func (h here) queues(ctx context.Context, figures bool) (all []queue, err error)
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
 		}
 		if figures {
-			one.uncounted = q.State == "down"
+			one.uncounted = q.State == "down" || q.State == "unknown"
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
 		}
 		all = append(all, one)
@@ -57,25 +64,10 @@ func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (fi
 	return filled, err
 }
 
-// named counts the messages of one queue, or with "" of all.
-func (h here) named(ctx context.Context, name string) ([]queue, error) {
-	if name == "" {
-		return h.queues(ctx, true)
-	}
-	c, err := h.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	q, err := c.Inspect(name)
-	if h.View(func(s *state.State) {
-		if _, exists := s.Queue(h.vhost, name); !exists {
-			err = nil
-		}
-	}); err != nil {
-		return nil, err
-	}
-	return []queue{{Name: name, Messages: uint64(q.Messages)}}, nil
+// mayHold reports whether a queue, or with "" any, may have messages. Those count that are not acknowledged: the mover may have taken them all.
+func (h here) mayHold(ctx context.Context, name string) bool {
+	all, err := h.named(ctx, name, true)
+	return err != nil || slices.ContainsFunc(all, queue.mayHold)
 }
 
 func (h here) consumers(ctx context.Context) (all []consumer, known bool, err error) {
@@ -155,4 +147,8 @@ func (h here) unbind(ctx context.Context, all []binding) error {
 		}
 	}
 	return nil
+}
+
+func (h here) deleteExchange(ctx context.Context, name string) error {
+	return h.remove(ctx, withdrawal{vhost: h.vhost, kind: kindExchange, name: name})
 }

@@ -300,6 +300,10 @@ func (o old) unbind(ctx context.Context, all []binding) error {
 	return nil
 }
 
+func (o old) deleteExchange(ctx context.Context, name string) error {
+	return o.request(ctx, http.MethodDelete, "exchanges/"+url.PathEscape(o.vhost)+"/"+url.PathEscape(name), nil, nil)
+}
+
 // impersonates says whether the user may publish messages with the user_id of others.
 func (o old) impersonates(ctx context.Context) (bool, error) {
 	login, _ := o.firstURI().Credentials()

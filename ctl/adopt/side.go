@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 )
 
@@ -32,6 +33,7 @@ type side interface {
 	exchangeTypes(ctx context.Context) ([]string, error)
 	declare(ctx context.Context, t topology) error
 	unbind(ctx context.Context, all []binding) error
+	deleteExchange(ctx context.Context, name string) error
 }
 
 // mostNamed is how many clients or queues a report names.
@@ -77,7 +79,7 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 	return s, nil
 }
 
-// align has the other side route as the home does, and returns the part of the home that moves. It deletes bindings only.
+// align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
 func align(ctx context.Context, home, other side) (want topology, err error) {
 	var have topology
 	var types []string
@@ -88,7 +90,13 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	if err := g.Wait(); err != nil {
 		return want, err
 	}
-	want = want.within(types).fitting(have)
+	want = want.within(types)
+	if outdated := have.outdated(want); len(outdated) > 0 {
+		if have, err = withoutExchanges(ctx, other, outdated); err != nil {
+			return want, err
+		}
+	}
+	want = want.fitting(have)
 	want.there = have.Queues
 	if stale := have.stale(want); len(stale) > 0 {
 		if err = other.unbind(ctx, stale); err == nil {
@@ -99,4 +107,19 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 		err = other.declare(ctx, lacking)
 	}
 	return want, err
+}
+
+// withoutExchanges deletes exchanges, and returns the topology that is left. A delayed exchange would take its messages along, and not
+// all of those can be counted, so the operator decides.
+func withoutExchanges(ctx context.Context, of side, all []info.Exchange) (topology, error) {
+	for _, x := range all {
+		if x.Type == exchange.Delayed {
+			return topology{}, fmt.Errorf("the delayed exchange '%s' has other properties in the other cluster; "+
+				"delete it there when none of its messages waits", x.Name)
+		}
+		if err := of.deleteExchange(ctx, x.Name); err != nil {
+			return topology{}, fmt.Errorf("replace exchange '%s', which has other properties in the other cluster: %w", x.Name, err)
+		}
+	}
+	return of.topology(ctx)
 }

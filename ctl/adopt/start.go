@@ -71,8 +71,12 @@ type plan struct {
 	withdrawn   []withdrawal
 	// imported are the keys that the records listed before, by virtual host.
 	imported map[string]map[string]string
+	// known are the keys that they list now or listed before.
+	known map[string]map[string]string
 	// users are the digests of the users among the definitions, by their keys.
 	users map[string]string
+	// permitted are the keys of the users who have permissions in the old cluster, by virtual host.
+	permitted map[string][]string
 	// strict: nothing is imported while Warren has an exchange or a queue with other properties.
 	strict bool
 }
@@ -81,6 +85,7 @@ type plan struct {
 // lists of what is imported.
 func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shared bool) (p plan, err error) {
 	p.imported, p.users = map[string]map[string]string{}, map[string]string{}
+	p.known, p.permitted = map[string]map[string]string{}, map[string][]string{}
 	take := make([]bool, len(settings))
 	var objects []admin.Definition
 	for _, r := range of {
@@ -90,6 +95,8 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 		}
 		s.choose(*r, settings, shared, take, now)
 		objects, p.withdrawn = append(objects, more...), append(p.withdrawn, r.withdrawn(now)...)
+		p.known[r.vhost] = maps.Clone(now)
+		maps.Copy(p.known[r.vhost], r.Imported)
 		p.imported[r.vhost], r.Imported = r.Imported, now
 	}
 	for i, e := range settings {
@@ -98,6 +105,9 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 		}
 		if take[i] && e.definition.Section == admin.SectionUsers {
 			p.users[e.key()] = e.digest()
+		}
+		if e.definition.Section == admin.SectionPermissions {
+			p.permitted[e.VHost] = append(p.permitted[e.VHost], keyOf(admin.SectionUsers, e.User))
 		}
 	}
 	p.definitions = append(p.definitions, objects...)
@@ -156,7 +166,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	for _, vhost := range slices.Sorted(maps.Keys(p.imported)) {
 		for key := range p.imported[vhost] {
 			if w := withdrawalOf(vhost, key); len(trial.Differing) > 0 && slices.Contains(trial.Differing, w.String()) {
-				w.differs = true
+				w.differs, w.boundTo = true, s.ownNeighbour(w, p.known[vhost])
 				p.withdrawn = append(p.withdrawn, w)
 			}
 		}
@@ -306,9 +316,21 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 	switch {
 	case err != nil || report.Imported:
 	case len(differing) > 0:
-		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren: %s", some(differing))
+		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren once they hold no messages, "+
+			"and bind them again after the switch: %s", some(withReasons(differing, report)))
 	default:
 		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}
 	return report, err
+}
+
+// withReasons adds to the names of definitions why they have stayed, where the report says so.
+func withReasons(subjects []string, report admin.ImportReport) []string {
+	subjects = slices.Clone(subjects)
+	for _, line := range report.Lines {
+		if i := slices.Index(subjects, line.Subject); i >= 0 && line.Outcome == admin.ImportIgnored {
+			subjects[i] += " (" + line.Reason + ")"
+		}
+	}
+	return subjects
 }

@@ -147,10 +147,14 @@ type binding struct {
 
 // identity is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their numbers.
 func identity(b info.Binding) string {
+	return canonical(b.Arguments, b.Source, b.DestinationKind, b.Destination, b.RoutingKey)
+}
+
+func canonical(arguments info.Arguments, properties ...any) string {
 	var args any
-	text, _ := json.Marshal(b.Arguments) // what JSON cannot hold counts as no arguments, on both sides
+	text, _ := json.Marshal(arguments) // what JSON cannot hold counts as no arguments, on both sides
 	_ = json.Unmarshal(text, &args)
-	text, _ = json.Marshal([]any{b.Source, b.DestinationKind, b.Destination, b.RoutingKey, args})
+	text, _ = json.Marshal(append(properties, args))
 	return string(text)
 }
 
@@ -216,6 +220,21 @@ func (t topology) stale(home topology) []binding {
 	has := home.objects()
 	return except(t.without(home).Bindings, func(b binding) bool {
 		return !has[object{"exchange", b.Source}] || b.DestinationKind == "exchange" && !has[object{"exchange", b.Destination}]
+	})
+}
+
+// outdated are the exchanges of t that were declared anew at home, with other properties.
+func (t topology) outdated(home topology) []info.Exchange {
+	properties := func(x info.Exchange) string {
+		return canonical(x.Arguments, x.Type, x.Durable, x.AutoDelete, x.Internal)
+	}
+	atHome := map[string]string{}
+	for _, x := range home.without(topology{}).Exchanges {
+		atHome[x.Name] = properties(x)
+	}
+	return except(t.Exchanges, func(x info.Exchange) bool {
+		now, exists := atHome[x.Name]
+		return !exists || now == properties(x)
 	})
 }
 

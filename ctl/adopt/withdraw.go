@@ -42,6 +42,8 @@ func (t topology) keys() map[string]string {
 type withdrawal struct {
 	vhost, kind, name, exchange string
 	differs                     bool
+	// boundTo is an exchange or a queue that only Warren has, and that would lose its binding if this one were declared anew.
+	boundTo string
 }
 
 func withdrawalOf(vhost, key string) withdrawal {
@@ -109,10 +111,17 @@ func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
 				}
 			}
 		})
+	case w.boundTo != "":
+		why = fmt.Sprintf("it has a binding with %s, which only Warren has", w.boundTo)
 	case w.kind == kindQueue, w.kind == admin.SectionVHosts:
-		all, err := here{Service: s, vhost: w.vhost}.named(ctx, w.name)
-		if err != nil || slices.ContainsFunc(all, queue.mayHold) {
+		if (here{Service: s, vhost: w.vhost}).mayHold(ctx, w.name) {
 			why = "it may hold messages here"
+		}
+	case w.kind == kindExchange:
+		delays := false
+		s.View(func(st *state.State) { _, delays = st.Queue(w.vhost, state.HoldingQueue(w.name)) })
+		if delays && (here{Service: s, vhost: w.vhost}).mayHold(ctx, state.HoldingQueue(w.name)) {
+			why = "it may hold delayed messages here"
 		}
 	case slices.Contains(parameter.Components(), w.kind):
 		why = "it begins to run in Warren at the switch" // operators clear them there to make way for Warren's
@@ -123,6 +132,21 @@ func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
 		}
 	}
 	return why
+}
+
+// ownNeighbour names an exchange or a queue that is bound to the object of w, and is not among the old cluster's keys; "" if there is none.
+func (s *Service) ownNeighbour(w withdrawal, theirs map[string]string) string {
+	for _, b := range (here{Service: s, vhost: w.vhost}).bindings() {
+		ends := []withdrawal{{vhost: w.vhost, kind: kindExchange, name: b.Source}, {vhost: w.vhost, kind: string(b.Kind), name: b.Destination}}
+		for i, end := range ends {
+			other := ends[1-i]
+			_, shared := theirs[keyOf(other.kind, other.name)]
+			if end.kind == w.kind && end.name == w.name && !shared && other.name != "" && !strings.HasPrefix(other.name, "amq.") {
+				return fmt.Sprintf("%s '%s'", other.kind, other.name)
+			}
+		}
+	}
+	return ""
 }
 
 func servedHere(st *state.State, vhost string) bool {

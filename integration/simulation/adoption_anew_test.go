@@ -1,0 +1,84 @@
+package simulation
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+)
+
+// Exchanges and queues that applications declare anew, with other properties, between a switch and the way back.
+
+// afterSwitch calls test when the adopting node serves the queue q and the direct exchange x.
+func afterSwitch(t *testing.T, test func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel)) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		old := c.addFar(1).Nodes[0]
+		must(t, old.Connect().Close())
+		must(t, old.importDefinitions(`{`+queueDefinition+`,"exchanges":[{"name":"x","vhost":"/","type":"direct","durable":true}]}`))
+		c.adopt()
+		c.moveStreams()
+		test(t, c, old, c.Nodes[0].channel())
+	})
+}
+
+func declareWithPriorities(t *testing.T, ch *rabbit.Channel) {
+	_, err := ch.QueueDelete("q", false, false, false)
+	must(t, err)
+	declareQueue(t, ch, "q", rabbit.Table{"x-max-priority": 3})
+}
+
+func (n *Node) askToMove(change admin.AdoptionChange) error {
+	change.VHost, change.IgnoreClients = "/", true
+	return n.Ask(func(ctx context.Context, a admin.Node) error {
+		_, err := admin.MoveAdoption.Ask(ctx, a, change)
+		return err
+	})
+}
+
+func TestStagedExchangeGoesBackAsItWasDeclaredAnew(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		must(t, ch.ExchangeDelete("x", false, false))
+		must(t, ch.ExchangeDeclare("x", "topic", true, false, false, false, nil))
+		must(t, ch.QueueBind("q", "a.#", "x", false, nil))
+		c.moveStreams()
+		ch = old.channel()
+		must(t, ch.ExchangeDeclare("x", "topic", true, false, false, false, nil))
+		sendTransient(t, ch, "x", "a.b", nil)
+		old.delivers("0", "1", "2")
+	})
+}
+
+// The mover has taken all messages of the queue, and waits for the old cluster's confirms.
+func TestStagedQueueIsNotReplacedUnderItsMover(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		declareWithPriorities(t, ch)
+		n.store("one", "two")
+		mend := c.far.stallMessages()
+		must(t, n.askToMove(admin.AdoptionChange{Back: true, Force: true}))
+		c.Eventually(3*time.Second, "the mover has the messages", func() bool { return n.running(1)[0].MessagesUnacknowledged == 2 })
+		c.adopt()
+		old.PowerOff()
+		mend()
+		old.PowerOn()
+		time.Sleep(time.Minute)
+		old.delivers("one", "two")
+	})
+}
+
+func TestStagedQueueIsNotReplacedUnderWarrensOwnBinding(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		declareWithPriorities(t, ch)
+		c.moveStreams()
+		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
+			`"bindings":[{"source":"own","vhost":"/","destination":"q","destination_type":"queue","routing_key":""}]}`))
+		if err := n.askToMove(admin.AdoptionChange{}); err == nil || !strings.Contains(err.Error(), "a binding with exchange 'own'") {
+			t.Errorf("the switch says: %v", err)
+		}
+	})
+}

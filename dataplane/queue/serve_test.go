@@ -116,6 +116,7 @@ func TestPurge(t *testing.T) {
 	if r.stable(); r.call.Messages != 3 {
 		t.Errorf("purged %d, want 3", r.call.Messages)
 	}
+	r.want("c1 confirmed 1-5")
 	r.wantHeld("m2 m4")
 	r.requeue("b", 1, "m2")
 	r.pub("c", 1, "m6")

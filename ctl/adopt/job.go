@@ -168,6 +168,9 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	j.ledger.noteMissing(t, r.Withheld)
+	if unlike := t.unlike(); len(unlike) > 0 && r.Phase == parameter.Cutting {
+		j.ledger.note("these queues keep the other arguments that they had at the destination, so a client's declaration can fail: " + some(unlike))
+	}
 	c.shards = t.shards()
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
 		return r.SettledAt(r.Here), nil

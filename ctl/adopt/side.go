@@ -91,7 +91,10 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 		return want, err
 	}
 	want = want.within(types)
-	if outdated := have.outdated(want); len(outdated) > 0 {
+	outdated := have.outdated(want)
+	// A delayed exchange would take its messages along, and not all of those can be counted, so the operator decides.
+	delayed := pick(outdated, func(x info.Exchange) (string, bool) { return x.Name, x.Type == exchange.Delayed })
+	if outdated = except(outdated, func(x info.Exchange) bool { return x.Type == exchange.Delayed }); len(outdated) > 0 {
 		if have, err = withoutExchanges(ctx, other, outdated); err != nil {
 			return want, err
 		}
@@ -106,17 +109,17 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	if lacking := want.without(have); err == nil && len(lacking.objects()) > 0 {
 		err = other.declare(ctx, lacking)
 	}
+	if err == nil && len(delayed) > 0 {
+		err = fmt.Errorf("these delayed exchanges have other properties in the other cluster; delete them there when none of their messages waits: %s",
+			some(delayed))
+	}
 	return want, err
 }
 
-// withoutExchanges deletes exchanges, and returns the topology that is left. A delayed exchange would take its messages along, and not
-// all of those can be counted, so the operator decides.
+// withoutExchanges deletes exchanges, and returns the topology that is left.
 func withoutExchanges(ctx context.Context, of side, all []info.Exchange) (topology, error) {
 	for _, x := range all {
-		if x.Type == exchange.Delayed {
-			return topology{}, fmt.Errorf("the delayed exchange '%s' has other properties in the other cluster; "+
-				"delete it there when none of its messages waits", x.Name)
-		}
+
 		if err := of.deleteExchange(ctx, x.Name); err != nil {
 			return topology{}, fmt.Errorf("replace exchange '%s', which has other properties in the other cluster: %w", x.Name, err)
 		}

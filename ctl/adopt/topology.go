@@ -238,6 +238,18 @@ func (t topology) outdated(home topology) []info.Exchange {
 	})
 }
 
+// unlike names the queues that the other cluster had with other properties when it was aligned.
+func (t topology) unlike() []string {
+	properties := func(q queue) string {
+		return canonical(except(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType }), cmp.Or(q.Type, "classic"), q.Durable)
+	}
+	there := map[string]string{}
+	for _, q := range t.there {
+		there[q.Name] = properties(q)
+	}
+	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
+}
+
 // within is the part whose exchanges are of the given types.
 func (t topology) within(types []string) topology {
 	if len(types) > 0 {

@@ -75,6 +75,13 @@ func TestStagedQueueIsNotReplacedUnderWarrensOwnBinding(t *testing.T) {
 		n := c.Nodes[0]
 		declareWithPriorities(t, ch)
 		c.moveStreams()
+		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+			account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
+			if !strings.Contains(strings.Join(account.Notes, "\n"), "a client's declaration can fail: q") {
+				t.Errorf("the way back notes %q", account.Notes)
+			}
+			return err
+		}))
 		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
 			`"bindings":[{"source":"own","vhost":"/","destination":"q","destination_type":"queue","routing_key":""}]}`))
 		if err := n.askToMove(admin.AdoptionChange{}); err == nil || !strings.Contains(err.Error(), "a binding with exchange 'own'") {

@@ -381,8 +381,8 @@ func (s *stage) serving(when string, publishers []string) {
 
 // judge reports what must not have happened.
 func (s *stage) judge(missing []string) {
-	events := s.h.Events()
-	for _, wrong := range [][]string{missing, s.t.Judge(events), s.h.Complaints(), Unordered(s.h.Changes()), Confessions(s.c.log.text(), s.rots())} {
+	events, log := s.h.Events(), s.c.log.text()
+	for _, wrong := range [][]string{missing, s.t.After(log).Judge(events), s.h.Complaints(), Unordered(s.h.Changes()), Confessions(log, s.rots())} {
 		for _, w := range wrong[:min(len(wrong), 5)] {
 			s.c.t.Errorf("%s\n%s", w, trace(events, w))
 		}

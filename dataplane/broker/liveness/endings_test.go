@@ -31,7 +31,7 @@ func TestEndings(t *testing.T) {
 		{"old news after new", 5, link.CauseLost, []uint64{5, 4}, true, true},
 		{"cut off before it died", 5, link.CauseTimeout, []uint64{5}, false, true},
 	} {
-		e := newEndings()
+		e := newEndings(time.Second)
 		e.linkDown(link.PeerID{Node: "x", Incarnation: tc.link}, tc.cause)
 		e.processEnded("another", 5)
 		for _, incarnation := range tc.dead {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -173,4 +174,32 @@ func TestStagedDiskFillsDuringALargeWrite(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The node is told to stop before its failing write of the metadata has taken long enough to count as hanging.
+func TestStagedStopJustAfterTheDiskHasFailed(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, n, _ := c.roles()
+		must(t, setPolicy(leader, mirrored))
+		c.fill(n, "q", 1)
+		mend := n.disk.fail(unix.EIO)
+		send(t, n.channel(), 1)
+		c.logs("storage failed")
+		mend()
+		c.logs("copies of queues are closed until its disk works again")
+		defer n.disk.fail(unix.EIO)()
+		defer leader.changeMetadata()()
+		began := time.Now()
+		if _ = n.Stop(); time.Since(began) > 30*time.Second {
+			t.Errorf("the stop took %v", time.Since(began))
+		}
+	})
+}
+
+// changeMetadata returns when a change has reached all nodes. The answer to it waits for those that cannot write, and so does wait.
+func (n *Node) changeMetadata() (wait func()) {
+	var asking sync.WaitGroup
+	asking.Go(func() { _ = order(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":99}`}) })
+	time.Sleep(50 * time.Millisecond)
+	return asking.Wait
 }

@@ -88,3 +88,20 @@ func (d *retrying) Close() error {
 	d.giveUp()
 	return d.Disk.Close()
 }
+
+// giveUpWrites ends the writes that the disk keeps refusing while the store closes, because Raft's shutdown waits for them.
+func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
+	d, retries := s.disk.Disk.(*retrying)
+	if !retries {
+		return
+	}
+	for !s.hangs() {
+		select {
+		case <-shutDown:
+			return
+		case <-time.After(refusedPause):
+		}
+	}
+	s.mute.Store(true)
+	d.giveUp()
+}

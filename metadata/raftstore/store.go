@@ -258,12 +258,11 @@ func newSession() uint64 {
 func (s *Store) Close() error {
 	s.cancel()
 	s.over.Store(true)
-	if d, ok := s.disk.Disk.(*retrying); ok && s.hangs() {
-		s.mute.Store(true)
-		d.giveUp()
-	}
+	shutDown := make(chan struct{})
+	s.wg.Go(func() { s.giveUpWrites(shutDown) })
 	s.questions.close()
 	err := s.raft.Shutdown().Error()
+	close(shutDown)
 	terr := s.trans.close()
 	s.wg.Wait()
 	return errors.Join(err, terr, s.disk.Close())

@@ -68,3 +68,33 @@ func TestStagedMasterDiesAsTheCutHeals(t *testing.T) {
 		mirror.takes("0", true)
 	})
 }
+
+// The last mirror of a ring learns late, and all at once, that the one before it was cut off and has come back, and that the master is dead.
+func TestStagedBrokenRingIsLearnedOfLate(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, master, middle := c.roles()
+		last := c.Nodes[slices.IndexFunc(c.Nodes, func(n *Node) bool { return n != leader && n != master && n != middle })]
+		must(t, setPolicy(leader, placed(master)))
+		c.fill(master, "q", 1)
+		must(t, setPolicy(leader, placed(master, middle)))
+		leader.seesInSync(1)
+		must(t, setPolicy(leader, placed(master, middle, last)))
+		leader.seesInSync(2)
+		ch := master.channel()
+		time.Sleep(time.Second)
+
+		mendDisk := last.disk.hang()
+		defer leader.changeMetadata()() // what follows this entry arrives in one batch
+		mendFirewall := c.paths(middle.touches, refusing)
+		c.logs(`peer is down" node=` + master.Name())
+		_, _, err := ch.Get("q", false)
+		must(t, err)
+		mendFirewall()
+		c.logs(`peer is up" node=` + leader.Name())
+		master.Kill()
+		c.logs(`peer is down" node=` + leader.Name())
+		mendDisk()
+		c.logs(`copy is master" node=` + last.Name())
+		last.takes("0", true)
+	})
+}

@@ -91,7 +91,9 @@ func (h *Host) unproved(m state.Member) (unproved bool) {
 		n, known := s.Node(m.Node)
 		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
 	})
-	return unproved
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return unproved || h.unfenced[m.Node] == m.Incarnation
 }
 
 func (c *queueCopy) nodesChanged(ev evNodes) error {

@@ -175,28 +175,54 @@ func (c *checker) vhost(d admin.Definition) error {
 
 func (c *checker) permission(d admin.Definition) error {
 	p, err := read[info.Permission](d)
-	if err == nil {
-		err = Patterns(p.Configure, p.Write, p.Read)
-	}
 	if err != nil {
 		return err
 	}
 	now := state.Permission{User: p.User, Vhost: p.VHost, Configure: p.Configure, Write: p.Write, Read: p.Read}
 	was, exists := c.s.Permission(p.User, p.VHost)
+	if err := Patterns(p.Configure, p.Write, p.Read); err != nil {
+		if exists {
+			c.deny(&state.SetPermission{Permission: state.Permission{
+				User: p.User, Vhost: p.VHost, Configure: orNothing(p.Configure), Write: orNothing(p.Write), Read: orNothing(p.Read),
+			}})
+		}
+		return err
+	}
 	return c.replace(&state.SetPermission{Permission: now}, subject(d), exists, different(exists && *was != now, "patterns"))
 }
 
 func (c *checker) topicPermission(d admin.Definition) error {
 	p, err := read[info.TopicPermission](d)
-	if err == nil {
-		err = Patterns(p.Write, p.Read)
-	}
 	if err != nil {
+		return err
+	}
+	if err := Patterns(p.Write, p.Read); err != nil {
+		c.deny(&state.SetTopicPermission{Permission: state.TopicPermission{
+			User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: orNothing(p.Write), Read: orNothing(p.Read),
+		}})
 		return err
 	}
 	now := state.TopicPermission{User: p.User, Vhost: p.VHost, Exchange: p.Exchange, Write: p.Write, Read: p.Read}
 	was, exists := c.s.TopicPermission(p.VHost, p.User, p.Exchange)
 	return c.replace(&state.SetTopicPermission{Permission: now}, subject(d), exists, different(exists && *was != now, "patterns"))
+}
+
+// matchesNothing stands in for a pattern that is refused.
+const matchesNothing = "(?!)"
+
+func orNothing(pattern string) string {
+	if Patterns(pattern) != nil {
+		return matchesNothing
+	}
+	return pattern
+}
+
+// deny sets what is left of a refused permission if the import skips it. Otherwise skipping would grant more than the file: a user would keep
+// an older, wider permission, and one without a topic permission may use every topic.
+func (c *checker) deny(rest state.Command) {
+	if c.o.Skip {
+		_ = c.do(rest, true) // it fails if the user or the virtual host is left out, and then nobody has the right
+	}
 }
 
 func different(differs bool, what string) []string {

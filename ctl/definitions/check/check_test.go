@@ -197,3 +197,24 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+func TestSkippingGrantsNoMoreThanTheFile(t *testing.T) {
+	s := cluster(t)
+	apply(t, s, &state.PutUser{User: state.User{Name: "app"}})
+	apply(t, s, &state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
+	apply(t, s, &state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitQueues, Value: 3}}})
+	r := file(t, s, `{"permissions":[{"user":"app","vhost":"/","configure":"^own","write":"(","read":"("}],
+		"topic_permissions":[{"user":"app","vhost":"/","exchange":"amq.topic","write":"(","read":"^own"}],
+		"parameters":[{"component":"vhost-limits","name":"limits","vhost":"/","value":[]}]}`, Options{Skip: true})
+	for _, cmd := range r.Commands {
+		apply(t, s, cmd)
+	}
+	p, _ := s.Permission("app", "/")
+	topic, restricted := s.TopicPermission("/", "app", "amq.topic")
+	if r.Report.Refused != 2 || p.Configure != "^own" || p.Read != matchesNothing || !restricted || topic.Write != matchesNothing {
+		t.Errorf("the user has %+v and %+v after %q", p, topic, printed(&r.Report))
+	}
+	if err := Patterns(matchesNothing); err != nil || s.VhostLimits("/") != nil {
+		t.Errorf("the pattern gives %v, and the limits are %+v", err, s.VhostLimits("/"))
+	}
+}

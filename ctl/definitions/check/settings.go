@@ -41,11 +41,16 @@ func (c *checker) parameter(d admin.Definition) error {
 	}
 	switch p.Component {
 	case ComponentLimits:
-		all, err := Limits(string(p.Value), "limits", state.LimitConnections, state.LimitQueues)
+		// RabbitMQ keeps the parameter when its last limit is cleared, and exports it as an empty list.
+		all, err := Limits(string(objectOf(json.RawMessage(p.Value))), "limits", state.LimitConnections, state.LimitQueues)
 		if err != nil {
 			return err
 		}
 		was := c.s.VhostLimits(p.VHost)
+		if was == nil && len(all) == 0 {
+			c.unchanged()
+			return nil
+		}
 		same := was != nil && len(was.Limits) == len(all)
 		for _, l := range all {
 			same = same && slices.Contains(was.Limits, l)

@@ -42,7 +42,9 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 		return fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}
 	for _, line := range report.Lines {
-		if slices.ContainsFunc(p.withdrawn, func(w withdrawal) bool { return w.String() == line.Subject }) {
+		if line.Outcome == admin.ImportRefused {
+			j.ledger.note(line.Subject + " is skipped: " + line.Reason)
+		} else if slices.ContainsFunc(p.withdrawn, func(w withdrawal) bool { return w.String() == line.Subject }) {
 			j.ledger.note(line.Subject + ": " + line.Reason)
 		}
 	}

@@ -240,7 +240,7 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 	if _, err := align(ctx, home, other); err != nil {
 		report.Ignored, report.Lines = 1, []admin.ImportLine{{
 			Outcome: admin.ImportIgnored, Subject: fmt.Sprintf("new exchanges, queues and bindings in vhost '%s'", r.vhost),
-			Reason: "they cannot be copied: " + err.Error(), Cure: "declare those that are missing; then their messages follow",
+			Reason: "they cannot be copied: " + err.Error(), Cure: "declare those that are missing or differ; then their messages follow",
 		}}
 	}
 	return report

@@ -149,6 +149,29 @@ func (s *Service) ownNeighbour(w withdrawal, theirs map[string]string) string {
 	return ""
 }
 
+// ownBindings are the definitions that only Warren has and that the plan's deletions could take along, so that its import restores them.
+func (s *Service) ownBindings(ctx context.Context, p plan) (all []admin.Definition, _ error) {
+	for _, vhost := range slices.Sorted(maps.Keys(p.present)) {
+		if !slices.ContainsFunc(p.withdrawn, func(w withdrawal) bool { return w.vhost == vhost && (w.kind == kindQueue || w.kind == kindExchange) }) {
+			continue
+		}
+		t, err := here{Service: s, vhost: vhost}.topology(ctx)
+		if err != nil {
+			return nil, err
+		}
+		among := func(keys map[string]string, o object) bool { _, ok := keys[keyOf(o.kind, o.name)]; return ok }
+		more, err := t.attachedTo(
+			func(o object) bool { return among(p.present[vhost], o) },
+			func(o object) bool { return !among(p.known[vhost], o) && !strings.HasPrefix(o.name, "amq.") },
+		).entries()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, more...)
+	}
+	return all, nil
+}
+
 func servedHere(st *state.State, vhost string) bool {
 	p := st.Adoption(vhost)
 	if p == nil {

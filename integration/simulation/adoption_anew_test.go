@@ -89,3 +89,35 @@ func TestStagedQueueIsNotReplacedUnderWarrensOwnBinding(t *testing.T) {
 		}
 	})
 }
+
+func TestStagedExchangeStaysIfItsReplacementWouldFail(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		must(t, order(old, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":1}`}))
+		declareQueue(t, ch, "one too many", nil)
+		must(t, ch.ExchangeDelete("x", false, false))
+		must(t, ch.ExchangeDeclare("x", "topic", true, false, false, false, nil))
+		must(t, c.Nodes[0].askToMove(admin.AdoptionChange{Back: true, Force: true}))
+		must(t, old.channel().ExchangeDeclarePassive("x", "direct", true, false, false, false, nil))
+	})
+}
+
+// The old cluster has replaced the only queue of an auto-delete exchange. In Warren the exchange goes with that queue, and comes back.
+func TestStagedOwnBindingOutlastsAnAutoDeleteExchange(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		declareQueue(t, ch, "former", nil)
+		must(t, ch.ExchangeDeclare("e", "fanout", true, true, false, false, nil))
+		must(t, ch.QueueBind("former", "", "e", false, nil))
+		c.moveStreams()
+		c.adopt()
+		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
+			`"bindings":[{"source":"own","vhost":"/","destination":"e","destination_type":"exchange","routing_key":""}]}`))
+		ch = old.channel()
+		must(t, ch.QueueBind("q", "", "e", false, nil))
+		_, err := ch.QueueDelete("former", false, false, false)
+		must(t, err)
+		c.moveStreams()
+		sendTransient(t, n.channel(), "own", "", nil)
+		n.delivers("0", "1", "2")
+	})
+}

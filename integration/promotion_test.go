@@ -186,9 +186,9 @@ func TestPromotionOnShutdown(t *testing.T) {
 		t.Errorf("promote without --yes: exit %d, %q", r.Code, r.Stdout)
 	}
 	c.Ctl(3, "promote", "plain", "--on", c.Name(3), "--yes")
-	if n := logged(c, "level=ERROR", "queue=plain ", "promoted without being synchronised", "messages_lost=20"); n != 1 {
-		t.Errorf("what the promotion cost was logged %d times", n)
-	}
+	cluster.Eventually(t, hang, "what the promotion cost is logged once", func() bool { // the command returns before the copy acts
+		return logged(c, "level=ERROR", "queue=plain ", "promoted without being synchronised", "messages_lost=20") == 1
+	})
 	if q := listAll(c, 2)["plain"]; q.master != c.Name(3) {
 		t.Errorf("after the promotion of the copy on %s: %+v", c.Name(3), q)
 	}

@@ -304,6 +304,9 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.sources = !fresh
 	p.beginLog()
 	p.findRestores()
+	if !fresh { // a mirror may lack the last removals of the term before, so what is gone here is not stable yet
+		p.remove(emptyRemoval(), ReasonDropped)
+	}
 	for _, id := range p.up {
 		n := p.node(id)
 		n.awaited = !fresh

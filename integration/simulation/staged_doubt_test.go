@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -96,5 +97,32 @@ func TestStagedBrokenRingIsLearnedOfLate(t *testing.T) {
 		mendDisk()
 		c.logs(`copy is master" node=` + last.Name())
 		last.takes("0", true)
+	})
+}
+
+// The master has removed a message, and cannot tell its mirror. It begins a new term when its handover fails, and there the repeated
+// acknowledgement finds nothing to remove. The consumer's node must keep it for the mirror all the same.
+func TestStagedAcknowledgementOutlastsAFailedHandover(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		ch := leader.channel()
+		d, _, err := ch.Get("q", false)
+		must(t, err)
+		time.Sleep(time.Second)
+		defer c.cut(func(from, to string) bool { return master.touches(from, to) && mirror.touches(from, to) })()
+		must(t, d.Ack(false))
+		time.Sleep(100 * time.Millisecond)
+		var moving sync.WaitGroup
+		defer moving.Wait()
+		moving.Go(func() {
+			_ = order(master, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: "q", Node: mirror.Name()})
+		})
+		c.logs("master transfer timed out")
+		time.Sleep(100 * time.Millisecond)
+		master.Kill()
+		leader.delivers()
 	})
 }

@@ -29,13 +29,16 @@ func (c *checker) user(d admin.Definition) error {
 	}
 	was, exists := c.s.User(u.Name)
 	now := state.User{Name: u.Name, Tags: u.Tags}
+	refused := func(err error) error {
+		if exists && c.o.Adopted { // operators lock a user out by spoiling his hash
+			c.deny(&state.PutUser{User: now})
+		}
+		return err
+	}
 	switch {
 	case u.PasswordHash != "":
-		if now.PasswordHash, err = base64.StdEncoding.DecodeString(u.PasswordHash); err != nil {
-			return admin.Errorf(admin.CodeValidation, "password_hash is not base64: %v", err)
-		}
-		if a := now.HashingAlgorithm(); a == "" || u.Algorithm != "" && u.Algorithm != a {
-			return admin.Errorf(admin.CodeValidation, "password_hash has %d bytes, the wrong length for %s", len(now.PasswordHash), u.Algorithm)
+		if now.PasswordHash, err = hashOf(u.User); err != nil {
+			return refused(err)
 		}
 	case u.Password != nil && exists && was.CheckPassword(*u.Password):
 		now.PasswordHash = was.PasswordHash
@@ -50,7 +53,7 @@ func (c *checker) user(d admin.Definition) error {
 	limits := &state.SetUserLimits{User: u.Name}
 	if text := strings.TrimSpace(string(u.Limits)); text != "" && text != "null" && text != "[]" { // Erlang exports an empty map as a list
 		if limits.Limits, err = Limits(text, "user-limits", state.LimitConnections, state.LimitChannels); err != nil {
-			return err
+			return refused(err)
 		}
 	}
 	var differs []string
@@ -67,6 +70,17 @@ func (c *checker) user(d admin.Definition) error {
 		return err
 	}
 	return c.do(limits, true)
+}
+
+func hashOf(u info.User) ([]byte, error) {
+	hash, err := base64.StdEncoding.DecodeString(u.PasswordHash)
+	if err != nil {
+		return nil, admin.Errorf(admin.CodeValidation, "password_hash is not base64: %v", err)
+	}
+	if a := (&state.User{PasswordHash: hash}).HashingAlgorithm(); a == "" || u.Algorithm != "" && u.Algorithm != a {
+		return nil, admin.Errorf(admin.CodeValidation, "password_hash has %d bytes, the wrong length for %s", len(hash), u.Algorithm)
+	}
+	return hash, nil
 }
 
 func (c *checker) hasOtherLimits(l *state.SetUserLimits) bool {
@@ -217,7 +231,7 @@ func orNothing(pattern string) string {
 	return pattern
 }
 
-// deny sets what is left of a refused permission if the import skips it. Otherwise skipping would grant more than the file: a user would keep
+// deny sets what is left of a refused user or permission if the import skips it. Otherwise skipping would grant more than the file: a user would keep
 // an older, wider permission, and one without a topic permission may use every topic.
 func (c *checker) deny(rest state.Command) {
 	if c.o.Skip {

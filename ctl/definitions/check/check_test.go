@@ -218,3 +218,14 @@ func TestSkippingGrantsNoMoreThanTheFile(t *testing.T) {
 		t.Errorf("the pattern gives %v, and the limits are %+v", err, s.VhostLimits("/"))
 	}
 }
+
+func TestAdoptionLocksAUserWhoseHashIsSkipped(t *testing.T) {
+	s := cluster(t)
+	r := file(t, s, `{"users":[{"name":"guest","password_hash":"bG9ja2Vk","tags":[]}]}`, Options{Skip: true, Adopted: true})
+	for _, cmd := range r.Commands {
+		apply(t, s, cmd)
+	}
+	if u, _ := s.User("guest"); r.Report.Refused != 1 || u.CheckPassword("guest") || len(u.Tags) > 0 {
+		t.Errorf("the user is %+v after %q", u, printed(&r.Report))
+	}
+}

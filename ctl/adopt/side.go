@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 )
 
@@ -77,60 +74,4 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 		}
 	}
 	return s, nil
-}
-
-// align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
-func align(ctx context.Context, home, other side) (want topology, err error) {
-	var have topology
-	var types []string
-	g, both := errgroup.WithContext(ctx)
-	g.Go(func() (err error) { want, err = home.topology(both); return err })
-	g.Go(func() (err error) { have, err = other.topology(both); return err })
-	g.Go(func() (err error) { types, err = other.exchangeTypes(both); return err })
-	if err := g.Wait(); err != nil {
-		return want, err
-	}
-	want = want.within(types)
-	want.there = have.Queues
-	atHome := want.objects()
-	own := have.attachedTo(func(o object) bool { return atHome[o] }, func(o object) bool { return o.kind == kindExchange && !atHome[o] })
-	outdated := have.outdated(want)
-	// A delayed exchange would take its messages along, and not all of those can be counted, so the operator decides.
-	delayed := pick(outdated, func(x info.Exchange) (string, bool) { return x.Name, x.Type == exchange.Delayed })
-	if outdated = except(outdated, func(x info.Exchange) bool { return x.Type == exchange.Delayed }); len(outdated) > 0 {
-		if have, err = withoutExchanges(ctx, other, outdated, want.without(have).Queues); err != nil {
-			return want, err
-		}
-	}
-	want = want.fitting(have)
-	if stale := have.stale(want); len(stale) > 0 {
-		if err = other.unbind(ctx, stale); err == nil {
-			have, err = other.topology(ctx) // an auto-delete exchange goes with its last binding
-		}
-	}
-	if lacking := want.with(own).without(have); err == nil && len(lacking.objects()) > 0 {
-		err = other.declare(ctx, lacking)
-	}
-	if err == nil && len(delayed) > 0 {
-		err = fmt.Errorf("these delayed exchanges have other properties in the other cluster; delete them there when none of their messages waits: %s",
-			some(delayed))
-	}
-	return want, err
-}
-
-// withoutExchanges deletes exchanges, and returns the topology that is left. It first declares the queues that are lacking: if one
-// is refused, the exchanges would not be declared again either.
-func withoutExchanges(ctx context.Context, of side, all []info.Exchange, lacking []queue) (topology, error) {
-	if len(lacking) > 0 {
-		if err := of.declare(ctx, topology{Queues: lacking}); err != nil {
-			return topology{}, err
-		}
-	}
-	for _, x := range all {
-
-		if err := of.deleteExchange(ctx, x.Name); err != nil {
-			return topology{}, fmt.Errorf("replace exchange '%s', which has other properties in the other cluster: %w", x.Name, err)
-		}
-	}
-	return of.topology(ctx)
 }

@@ -71,8 +71,8 @@ type plan struct {
 	withdrawn   []withdrawal
 	// imported are the keys that the records listed before, by virtual host.
 	imported map[string]map[string]string
-	// present are the keys that they list now, and known are both.
-	present, known map[string]map[string]string
+	// known are the keys that they list now or listed before.
+	known map[string]map[string]string
 	// users are the digests of the users among the definitions, by their keys.
 	users map[string]string
 	// permitted are the keys of the users who have permissions in the old cluster, by virtual host.
@@ -85,7 +85,7 @@ type plan struct {
 // lists of what is imported.
 func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shared bool) (p plan, err error) {
 	p.imported, p.users = map[string]map[string]string{}, map[string]string{}
-	p.present, p.known, p.permitted = map[string]map[string]string{}, map[string]map[string]string{}, map[string][]string{}
+	p.known, p.permitted = map[string]map[string]string{}, map[string][]string{}
 	take := make([]bool, len(settings))
 	var objects []admin.Definition
 	for _, r := range of {
@@ -95,7 +95,7 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 		}
 		s.choose(*r, settings, shared, take, now)
 		objects, p.withdrawn = append(objects, more...), append(p.withdrawn, r.withdrawn(now)...)
-		p.present[r.vhost], p.known[r.vhost] = now, maps.Clone(now)
+		p.known[r.vhost] = maps.Clone(now)
 		maps.Copy(p.known[r.vhost], r.Imported)
 		p.imported[r.vhost], r.Imported = r.Imported, now
 	}
@@ -166,20 +166,19 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	for _, vhost := range slices.Sorted(maps.Keys(p.imported)) {
 		for key := range p.imported[vhost] {
 			if w := withdrawalOf(vhost, key); len(trial.Differing) > 0 && slices.Contains(trial.Differing, w.String()) {
-				w.differs, w.boundTo = true, s.ownNeighbour(w, p.known[vhost])
+				w.differs = true
 				p.withdrawn = append(p.withdrawn, w)
 			}
 		}
+	}
+	if err := s.findStakes(ctx, p); err != nil {
+		return trial.Report, nil, err
 	}
 	if dryRun {
 		err = s.withdraw(ctx, p.withdrawn, true, &trial.Report)
 		return trial.Report, trial.Differing, err
 	}
-	own, err := s.ownBindings(ctx, p)
-	if err != nil {
-		return trial.Report, nil, err
-	}
-	p.definitions = slices.Concat(p.definitions, own)
+
 	var deletions admin.ImportReport
 	if err = s.withdraw(ctx, p.withdrawn, false, &deletions); err == nil && len(trial.Differing) > 0 {
 		trial, err = s.Import(ctx, p.definitions, true, o)

@@ -250,26 +250,6 @@ func (t topology) unlike() []string {
 	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
 }
 
-// attachedTo is what only t has of the ways to and from the objects of shared: bindings with one end there, and the exchanges at their other ends.
-// They go when an exchange is replaced, or deletes itself with its last binding, and the other cluster cannot bring them back.
-func (t topology) attachedTo(shared, own func(object) bool) (out topology) {
-	ends := map[object]bool{}
-	for _, b := range t.Bindings {
-		source, destination := object{kindExchange, b.Source}, object{b.DestinationKind, b.Destination}
-		if own(source) && shared(destination) || shared(source) && own(destination) {
-			out.Bindings, ends[source], ends[destination] = append(out.Bindings, b), true, true
-		}
-	}
-	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { o := object{kindExchange, x.Name}; return !ends[o] || !own(o) })
-	return out
-}
-
-// with is t and more.
-func (t topology) with(more topology) topology {
-	t.Exchanges, t.Bindings = slices.Concat(t.Exchanges, more.Exchanges), slices.Concat(t.Bindings, more.Bindings)
-	return t
-}
-
 // within is the part whose exchanges are of the given types.
 func (t topology) within(types []string) topology {
 	if len(types) > 0 {

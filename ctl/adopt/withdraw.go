@@ -42,8 +42,8 @@ func (t topology) keys() map[string]string {
 type withdrawal struct {
 	vhost, kind, name, exchange string
 	differs                     bool
-	// boundTo is an exchange or a queue that only Warren has, and that would lose its binding if this one were declared anew.
-	boundTo string
+	// atStake is an exchange or a queue that only Warren has, and that the deletion would harm.
+	atStake object
 }
 
 func withdrawalOf(vhost, key string) withdrawal {
@@ -111,8 +111,8 @@ func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
 				}
 			}
 		})
-	case w.boundTo != "":
-		why = fmt.Sprintf("it has a binding with %s, which only Warren has", w.boundTo)
+	case w.atStake != object{}:
+		why = fmt.Sprintf("that could take a binding of %s '%s' along, which cannot be imported again as it is", w.atStake.kind, w.atStake.name)
 	case w.kind == kindQueue, w.kind == admin.SectionVHosts:
 		if (here{Service: s, vhost: w.vhost}).mayHold(ctx, w.name) {
 			why = "it may hold messages here"
@@ -132,44 +132,6 @@ func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
 		}
 	}
 	return why
-}
-
-// ownNeighbour names an exchange or a queue that is bound to the object of w, and is not among the old cluster's keys; "" if there is none.
-func (s *Service) ownNeighbour(w withdrawal, theirs map[string]string) string {
-	for _, b := range (here{Service: s, vhost: w.vhost}).bindings() {
-		ends := []withdrawal{{vhost: w.vhost, kind: kindExchange, name: b.Source}, {vhost: w.vhost, kind: string(b.Kind), name: b.Destination}}
-		for i, end := range ends {
-			other := ends[1-i]
-			_, shared := theirs[keyOf(other.kind, other.name)]
-			if end.kind == w.kind && end.name == w.name && !shared && other.name != "" && !strings.HasPrefix(other.name, "amq.") {
-				return fmt.Sprintf("%s '%s'", other.kind, other.name)
-			}
-		}
-	}
-	return ""
-}
-
-// ownBindings are the definitions that only Warren has and that the plan's deletions could take along, so that its import restores them.
-func (s *Service) ownBindings(ctx context.Context, p plan) (all []admin.Definition, _ error) {
-	for _, vhost := range slices.Sorted(maps.Keys(p.present)) {
-		if !slices.ContainsFunc(p.withdrawn, func(w withdrawal) bool { return w.vhost == vhost && (w.kind == kindQueue || w.kind == kindExchange) }) {
-			continue
-		}
-		t, err := here{Service: s, vhost: vhost}.topology(ctx)
-		if err != nil {
-			return nil, err
-		}
-		among := func(keys map[string]string, o object) bool { _, ok := keys[keyOf(o.kind, o.name)]; return ok }
-		more, err := t.attachedTo(
-			func(o object) bool { return among(p.present[vhost], o) },
-			func(o object) bool { return !among(p.known[vhost], o) && !strings.HasPrefix(o.name, "amq.") },
-		).entries()
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, more...)
-	}
-	return all, nil
 }
 
 func servedHere(st *state.State, vhost string) bool {

@@ -84,7 +84,7 @@ func TestStagedQueueIsNotReplacedUnderWarrensOwnBinding(t *testing.T) {
 		}))
 		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
 			`"bindings":[{"source":"own","vhost":"/","destination":"q","destination_type":"queue","routing_key":""}]}`))
-		if err := n.askToMove(admin.AdoptionChange{}); err == nil || !strings.Contains(err.Error(), "a binding with exchange 'own'") {
+		if err := n.askToMove(admin.AdoptionChange{}); err == nil || !strings.Contains(err.Error(), "a binding of exchange 'own'") {
 			t.Errorf("the switch says: %v", err)
 		}
 	})
@@ -101,7 +101,7 @@ func TestStagedExchangeStaysIfItsReplacementWouldFail(t *testing.T) {
 	})
 }
 
-// The old cluster has replaced the only queue of an auto-delete exchange. In Warren the exchange goes with that queue, and comes back.
+// The old cluster has replaced the only queue of an auto-delete exchange. In Warren, two exchanges would go with that queue.
 func TestStagedOwnBindingOutlastsAnAutoDeleteExchange(t *testing.T) {
 	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
 		n := c.Nodes[0]
@@ -110,7 +110,7 @@ func TestStagedOwnBindingOutlastsAnAutoDeleteExchange(t *testing.T) {
 		must(t, ch.QueueBind("former", "", "e", false, nil))
 		c.moveStreams()
 		c.adopt()
-		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
+		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true,"auto_delete":true}],`+
 			`"bindings":[{"source":"own","vhost":"/","destination":"e","destination_type":"exchange","routing_key":""}]}`))
 		ch = old.channel()
 		must(t, ch.QueueBind("q", "", "e", false, nil))
@@ -119,5 +119,8 @@ func TestStagedOwnBindingOutlastsAnAutoDeleteExchange(t *testing.T) {
 		c.moveStreams()
 		sendTransient(t, n.channel(), "own", "", nil)
 		n.delivers("0", "1", "2")
+		if strays := n.takeAll("former"); len(strays) > 0 {
+			t.Errorf("the deleted queue is still bound, and has got %d messages", len(strays))
+		}
 	})
 }

@@ -1,0 +1,86 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/exchange"
+	"warren/dataplane/info"
+)
+
+// align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
+func align(ctx context.Context, home, other side) (want topology, err error) {
+	var have topology
+	var types []string
+	g, both := errgroup.WithContext(ctx)
+	g.Go(func() (err error) { want, err = home.topology(both); return err })
+	g.Go(func() (err error) { have, err = other.topology(both); return err })
+	g.Go(func() (err error) { types, err = other.exchangeTypes(both); return err })
+	if err := g.Wait(); err != nil {
+		return want, err
+	}
+	want = want.within(types)
+	want.there = have.Queues
+	atHome := want.objects()
+	own := have.stakes(func(o object) bool { return !have.ofOld && o.kind == kindExchange && !atHome[o] })
+	// A delayed exchange would take its messages along, and not all of those can be counted.
+	precious := func(x info.Exchange) bool {
+		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}
+	}
+	outdated := have.outdated(want)
+	if replaced := except(outdated, precious); len(replaced) > 0 {
+		if have, err = withoutExchanges(ctx, other, replaced, want.without(have).Queues); err != nil {
+			return want, err
+		}
+	}
+	want = want.fitting(have)
+	if err := rebind(ctx, other, have, want, own); err != nil {
+		return want, err
+	}
+	if kept := pick(outdated, func(x info.Exchange) (string, bool) { return x.Name, precious(x) }); len(kept) > 0 {
+		return want, fmt.Errorf("these exchanges have other properties in the other cluster, where they delay messages or are bound to an "+
+			"exchange that cannot be replaced; delete them there when no message waits for them: %s", some(kept))
+	}
+	return want, nil
+}
+
+// rebind removes stale bindings and declares what is lacking. Removals come first, because a hash exchange ignores a second binding of a
+// queue. But a fragile binding goes only when its exchange has another.
+func rebind(ctx context.Context, of side, have, want topology, own stakes) (err error) {
+	stale := have.stale(want)
+	if first := except(stale, own.fragile); len(first) > 0 {
+		if err = of.unbind(ctx, first); err == nil {
+			have, err = of.topology(ctx) // an auto-delete exchange goes with its last binding
+		}
+	}
+	if lacking := want.without(have); err == nil && len(lacking.objects()) > 0 {
+		err = of.declare(ctx, lacking)
+	}
+	last := except(stale, func(b binding) bool {
+		return !own.fragile(b) || !slices.ContainsFunc(want.Bindings, func(other binding) bool { return other.Source == b.Source })
+	})
+	if err == nil && len(last) > 0 {
+		err = of.unbind(ctx, last)
+	}
+	return err
+}
+
+// withoutExchanges deletes exchanges, and returns the topology that is left. It first declares the queues that are lacking: if one
+// is refused, the exchanges would not be declared again either.
+func withoutExchanges(ctx context.Context, of side, all []info.Exchange, lacking []queue) (topology, error) {
+	if len(lacking) > 0 {
+		if err := of.declare(ctx, topology{Queues: lacking}); err != nil {
+			return topology{}, err
+		}
+	}
+	for _, x := range all {
+
+		if err := of.deleteExchange(ctx, x.Name); err != nil {
+			return topology{}, fmt.Errorf("replace exchange '%s', which has other properties in the other cluster: %w", x.Name, err)
+		}
+	}
+	return of.topology(ctx)
+}

@@ -1,0 +1,81 @@
+package adopt
+
+import (
+	"context"
+	"strings"
+
+	"warren/dataplane/exchange"
+)
+
+// What only Warren has cannot be imported again, and its messages may be on their way: a delayed exchange that the old cluster lacks
+// holds some. So nothing is deleted that would take such an object or its binding along.
+
+// stakes finds those objects in a topology of Warren.
+type stakes struct {
+	own        func(object) bool
+	autoDelete map[object]bool
+	sources    map[object][]object // by destination
+	neighbours map[object][]object
+}
+
+// stakes takes whether only Warren has an object. An auto-delete exchange that delays messages counts as one, since its messages are
+// in one cluster only.
+func (t topology) stakes(own func(object) bool) stakes {
+	s := stakes{autoDelete: map[object]bool{}, sources: map[object][]object{}, neighbours: map[object][]object{}}
+	delays := map[object]bool{}
+	for _, x := range t.Exchanges {
+		o := object{kindExchange, x.Name}
+		s.autoDelete[o], delays[o] = x.AutoDelete, x.AutoDelete && x.Type == exchange.Delayed
+	}
+	s.own = func(o object) bool { return delays[o] || own(o) && !strings.HasPrefix(o.name, "amq.") }
+	for _, b := range t.Bindings {
+		from, to := object{kindExchange, b.Source}, object{b.DestinationKind, b.Destination}
+		s.sources[to] = append(s.sources[to], from)
+		s.neighbours[to], s.neighbours[from] = append(s.neighbours[to], from), append(s.neighbours[from], to)
+	}
+	return s
+}
+
+// of returns an own object that is bound to o, or to an auto-delete exchange that may go with o; none is the zero value. It does
+// not ask whether such an exchange has other bindings, since those may go as well.
+func (s stakes) of(o object) object {
+	seen := map[object]bool{o: true}
+	for going := []object{o}; len(going) > 0; going = going[1:] {
+		for _, neighbour := range s.neighbours[going[0]] {
+			if s.own(neighbour) {
+				return neighbour
+			}
+		}
+		for _, source := range s.sources[going[0]] {
+			if s.autoDelete[source] && !seen[source] {
+				seen[source], going = true, append(going, source)
+			}
+		}
+	}
+	return object{}
+}
+
+// fragile reports whether the removal of a binding may have its exchange delete itself, and harm an own object.
+func (s stakes) fragile(b binding) bool {
+	source := object{kindExchange, b.Source}
+	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})
+}
+
+// findStakes notes in the withdrawals of a plan what they would harm.
+func (s *Service) findStakes(ctx context.Context, p plan) error {
+	found := map[string]stakes{}
+	for i, w := range p.withdrawn {
+		if w.kind != kindQueue && w.kind != kindExchange {
+			continue
+		}
+		if _, known := found[w.vhost]; !known {
+			t, err := here{Service: s, vhost: w.vhost}.topology(ctx)
+			if err != nil {
+				return err
+			}
+			found[w.vhost] = t.stakes(func(o object) bool { _, shared := p.known[w.vhost][keyOf(o.kind, o.name)]; return !shared })
+		}
+		p.withdrawn[i].atStake = found[w.vhost].of(object{w.kind, w.name})
+	}
+	return nil
+}

@@ -258,6 +258,9 @@ func (s *stage) storm() {
 		s.c.Note(what)
 		s.struck++
 		undo := f.Do(n, s.rng)
+		if f.Traits&Destructive != 0 && slices.Contains(s.policies, fewer) {
+			time.Sleep(time.Second) // if the other copy left before its promotion, the queue would wait for an operator
+		}
 		s.weather.changed, s.weather.faults = time.Now(), append(s.weather.faults, struck{f.Name, n, time.Now()})
 		switch mend := func() { s.c.Note("mend " + what); undo() }; {
 		case f.Traits&Operated != 0:

@@ -177,8 +177,9 @@ func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.
 	return answer, nil
 }
 
-// changeAttempts is how often an operator's request begins again because the mover has changed the record meanwhile.
-const changeAttempts = 3
+// changeAttempts is how often an operator's request begins again because the mover, or the move of another virtual host
+// with the same users, has changed the record meanwhile.
+const changeAttempts = 10
 
 func repeatIfStale(change func() error) error {
 	for attempt := 1; ; attempt++ {

@@ -47,6 +47,7 @@ type stallGuard struct {
 	inc     *incarnation
 	turn    chan struct{} // held by the one client that asks for all
 	checked atomic.Int64  // when the incarnation was last known to be up, by the detector's clock
+	asking  atomic.Bool   // on behalf of passed
 }
 
 // askAgain is the pause between two questions to a leader that does not answer.
@@ -64,6 +65,20 @@ func (g *stallGuard) await(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// passed reports whether await would return at once. If not, it sees to it that somebody asks.
+func (g *stallGuard) passed() bool {
+	if g.checked.Load() >= int64(g.inc.node.detector.AwakeSince()) {
+		return true
+	}
+	if g.asking.CompareAndSwap(false, true) {
+		g.inc.tasks.Go(func() {
+			defer g.asking.Store(false)
+			g.await(g.inc.ctx)
+		})
+	}
+	return false
 }
 
 func (g *stallGuard) ask(ctx context.Context, woke time.Duration) {

@@ -34,7 +34,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		ReplaceLeader: n.replaceLeader(),
 		Deaths:        &n.Traffic.Deaths,
 		RetainedLimit: n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
-		WillGrace: n.cfg.MQTT.WillGrace, Paused: func() bool { return n.Paused() != "" },
+		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {
@@ -210,7 +210,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.Logger = logcategory.Connection.Of(inc.log)
 	server.Version, server.UnfinishedBytes = n.cfg.Version, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
-	server.AwaitAwake = (&stallGuard{inc: inc, turn: make(chan struct{}, 1)}).await
+	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate
 	server.ClusterName = func() (name string) {
 		n.meta.View(func(s *state.State) { name = s.ClusterName() })

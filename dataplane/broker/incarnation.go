@@ -45,6 +45,7 @@ type incarnation struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	tasks    tasks.Group
+	stall    *stallGuard
 
 	queues   *queuehost.Host   // this node's copies
 	proxies  *queueproxy.Table // of all queues, for this node's clients and dead letters
@@ -75,6 +76,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
 		log: n.log, queueLog: events.Summarised(logcategory.Mirroring.Of(n.log)), ctx: ctx, cancel: cancel,
 	}
+	inc.stall = &stallGuard{inc: inc, turn: make(chan struct{}, 1)}
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	n.meta.LimitSessions(n.cfg.MQTT.SessionLimit)
 	inc.routes = routing.New(inc.log)

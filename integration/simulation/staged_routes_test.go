@@ -109,3 +109,20 @@ func TestStagedRepeatedDeclarationWaitsLikeTheFirst(t *testing.T) {
 		})
 	}
 }
+
+// The only copy of a queue is on a node that is cut off. Its message expires after the others have bound a queue to its dead letter exchange.
+func TestStagedCutOffMasterDropsNoLetterByOldBindings(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, behind, _ := c.roles()
+		c.fill(leader, "q", 0)
+		ch := behind.channel()
+		declareQueue(t, ch, "source", rabbit.Table{"x-message-ttl": 15_000, "x-dead-letter-exchange": "amq.fanout"})
+		publish(t, ch, "source", 0, 1)
+		mend := c.cut(behind.touches)
+		must(t, leader.channel().QueueBind("q", "", "amq.fanout", false, nil))
+		time.Sleep(20 * time.Second)
+		mend()
+		time.Sleep(time.Minute)
+		leader.delivers("0")
+	})
+}

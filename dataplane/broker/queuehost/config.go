@@ -108,8 +108,9 @@ type Config struct {
 	RetainedLimit, RetainedBytes int64
 	// WillGrace is how long clients have to come back once a table of sessions serves again.
 	WillGrace time.Duration
-	// Paused reports whether this node serves no clients for want of a majority. nil: never.
-	Paused func() bool
+	// Behind reports whether the others may have changed the metadata without this node: it is paused, or has not caught up since it
+	// stood still. nil: never.
+	Behind func() bool
 }
 
 // ErrKept means that an unused queue stays, because it is protected, a restore keeps it, or it has just been used again.

@@ -33,11 +33,13 @@ func (l *leases) held() bool {
 	return l.check()
 }
 
-// check is held, with a new look at the clock.
+// check is held, with a new look at the clock. No lease stops a master without mirrors whose node is behind. It would drop messages by
+// policies that are cleared, and dead letters for want of bindings that exist.
 func (l *leases) check() bool {
 	known := l.c.host.cfg.Leases
 	until := l.need.Until(known.HeldUntil)
-	l.good = known.Now() < until
+	behind := l.c.host.cfg.Behind
+	l.good = known.Now() < until && (behind == nil || !behind())
 	return l.good
 }
 

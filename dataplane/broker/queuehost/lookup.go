@@ -103,9 +103,9 @@ func (h *Host) limitTable(name string, s *queue.Settings) {
 	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
 }
 
-// noteService tells a table whether clients can use it. A master without mirrors needs no lease, so the node's pause counts, too.
+// noteService tells a table whether clients can use it.
 func (c *queueCopy) noteService(leased bool) {
-	if paused := c.host.cfg.Paused; c.q.IsTable() {
-		c.process.NoteService(leased && (paused == nil || !paused()))
+	if c.q.IsTable() {
+		c.process.NoteService(leased)
 	}
 }

@@ -25,7 +25,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	want = want.within(types)
 	want.there = have.Queues
 	atHome := want.objects()
-	own := have.stakes(func(o object) bool { return !have.ofOld && o.kind == kindExchange && !atHome[o] })
+	own := have.stakes(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
 	// A delayed exchange would take its messages along, and not all of those can be counted.
 	precious := func(x info.Exchange) bool {
 		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}

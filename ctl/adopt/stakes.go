@@ -7,10 +7,10 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// What only Warren has cannot be imported again, and its messages may be on their way: a delayed exchange that the old cluster lacks
+// What only one cluster has cannot be copied again, and its messages may be on their way: a delayed exchange that the other lacks
 // holds some. So nothing is deleted that would take such an object or its binding along.
 
-// stakes finds those objects in a topology of Warren.
+// stakes finds those objects in a topology.
 type stakes struct {
 	own        func(object) bool
 	autoDelete map[object]bool
@@ -18,7 +18,7 @@ type stakes struct {
 	neighbours map[object][]object
 }
 
-// stakes takes whether only Warren has an object. An auto-delete exchange that delays messages counts as one, since its messages are
+// stakes takes whether only that cluster has an object. An auto-delete exchange that delays messages counts as one, since its messages are
 // in one cluster only.
 func (t topology) stakes(own func(object) bool) stakes {
 	s := stakes{autoDelete: map[object]bool{}, sources: map[object][]object{}, neighbours: map[object][]object{}}

@@ -124,3 +124,21 @@ func TestStagedOwnBindingOutlastsAnAutoDeleteExchange(t *testing.T) {
 		}
 	})
 }
+
+// The same on the way back, for an exchange that only the old cluster has.
+func TestStagedOldClustersOwnBindingOutlastsTheWayBack(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		there := old.channel()
+		declareQueue(t, there, "former", nil)
+		for _, ch := range []*rabbit.Channel{ch, there} {
+			must(t, ch.ExchangeDeclare("e", "fanout", true, true, false, false, nil))
+		}
+		must(t, there.ExchangeDeclare("own", "fanout", true, false, false, false, nil))
+		must(t, there.ExchangeBind("e", "", "own", false, nil))
+		must(t, there.QueueBind("former", "", "e", false, nil))
+		must(t, ch.QueueBind("q", "", "e", false, nil))
+		c.moveStreams()
+		sendTransient(t, old.channel(), "own", "", nil)
+		old.delivers("0", "1", "2")
+	})
+}

@@ -14,16 +14,17 @@ import (
 // align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
 func align(ctx context.Context, home, other side) (want topology, err error) {
 	var have topology
-	var types []string
+	var types, homeTypes []string
 	g, both := errgroup.WithContext(ctx)
 	g.Go(func() (err error) { want, err = home.topology(both); return err })
 	g.Go(func() (err error) { have, err = other.topology(both); return err })
 	g.Go(func() (err error) { types, err = other.exchangeTypes(both); return err })
+	g.Go(func() (err error) { homeTypes, err = home.exchangeTypes(both); return err })
 	if err := g.Wait(); err != nil {
 		return want, err
 	}
 	want = want.within(types)
-	want.there = have.Queues
+	want.there, want.types = have.Queues, homeTypes
 	atHome := want.objects()
 	own := have.stakes(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
 	// A delayed exchange would take its messages along, and not all of those can be counted.

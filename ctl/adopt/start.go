@@ -320,7 +320,7 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 	switch {
 	case err != nil || report.Imported:
 	case len(differing) > 0:
-		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren once they hold no messages, "+
+		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren once no message is in them or delayed for them, "+
 			"and bind them again after the switch: %s", some(withReasons(differing, report)))
 	default:
 		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())

@@ -3,6 +3,7 @@ package adopt
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -167,6 +168,8 @@ type topology struct {
 	hasExchangePolicy bool
 	// there are the queues that the other cluster had when it was aligned.
 	there []queue
+	// types are the exchange types of its cluster when it was aligned, if those are known.
+	types []string
 	// ofOld: it is the old cluster's.
 	ofOld bool
 }
@@ -215,11 +218,18 @@ func (t topology) without(other topology) topology {
 	}
 }
 
-// stale are the bindings of t that were removed at home. Those of exchanges that the home does not have stay: it may be unable to have them.
+// stale are the bindings of t that were removed at home. Those of exchanges that the home does not have stay, and so do those to one that it
+// may be unable to have.
 func (t topology) stale(home topology) []binding {
 	has := home.objects()
+	possible := maps.Clone(has)
+	for _, x := range t.Exchanges {
+		if slices.Contains(home.types, x.Type) {
+			possible[object{"exchange", x.Name}] = true
+		}
+	}
 	return except(t.without(home).Bindings, func(b binding) bool {
-		return !has[object{"exchange", b.Source}] || b.DestinationKind == "exchange" && !has[object{"exchange", b.Destination}]
+		return !has[object{"exchange", b.Source}] || b.DestinationKind == "exchange" && !possible[object{"exchange", b.Destination}]
 	})
 }
 

@@ -142,3 +142,20 @@ func TestStagedOldClustersOwnBindingOutlastsTheWayBack(t *testing.T) {
 		old.delivers("0", "1", "2")
 	})
 }
+
+// The old cluster has deleted an exchange that Warren keeps for its own binding. What was routed to it there goes to the alternate exchange now.
+func TestStagedKeptExchangeLosesTheOldClustersBinding(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		must(t, ch.ExchangeDeclare("in", "fanout", true, false, false, false, rabbit.Table{"alternate-exchange": "amq.fanout"}))
+		must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+		must(t, ch.ExchangeBind("x", "", "in", false, nil))
+		c.moveStreams()
+		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
+			`"bindings":[{"source":"own","vhost":"/","destination":"x","destination_type":"exchange","routing_key":""}]}`))
+		must(t, old.channel().ExchangeDelete("x", false, false))
+		c.moveStreams()
+		sendTransient(t, n.channel(), "in", "", nil)
+		n.delivers("0", "1", "2")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -182,7 +183,7 @@ func stopNode(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.Stop.Do(ctx, node, admin.None{}); err != nil {
+	if err := askToStop(ctx, node); err != nil {
 		return err
 	}
 	if process.PID == 0 {
@@ -195,6 +196,14 @@ func stopNode(ctx context.Context, c *call) error {
 		return err
 	}
 	return c.message(fmt.Sprintf("process %d (take from pid file %s) is no longer running", process.PID, c.args[0]))
+}
+
+// askToStop is for commands that go on to wait for the node's end. An idle node can end before its answer has left.
+func askToStop(ctx context.Context, node admin.Node) error {
+	if err := admin.Stop.Do(ctx, node, admin.None{}); !errors.Is(err, io.EOF) {
+		return err
+	}
+	return nil
 }
 
 // readPIDFile reads the number in a file's first line.

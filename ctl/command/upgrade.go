@@ -204,7 +204,7 @@ func shutdownCommand() command {
 			if err := c.message(fmt.Sprintf("Shutting down RabbitMQ node %s running at PID %d", c.node, status.PID)); err != nil {
 				return err
 			}
-			if err := admin.Stop.Do(ctx, node, admin.None{}); err != nil {
+			if err := askToStop(ctx, node); err != nil {
 				return err
 			}
 			if err := c.message(fmt.Sprintf("Waiting for PID %d to terminate", status.PID)); err != nil {

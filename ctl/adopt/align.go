@@ -78,7 +78,6 @@ func withoutExchanges(ctx context.Context, of side, all []info.Exchange, lacking
 		}
 	}
 	for _, x := range all {
-
 		if err := of.deleteExchange(ctx, x.Name); err != nil {
 			return topology{}, fmt.Errorf("replace exchange '%s', which has other properties in the other cluster: %w", x.Name, err)
 		}

@@ -3,6 +3,7 @@ package adopt
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -14,17 +15,18 @@ import (
 // align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
 func align(ctx context.Context, home, other side) (want topology, err error) {
 	var have topology
-	var types, homeTypes []string
+	var types []string
 	g, both := errgroup.WithContext(ctx)
 	g.Go(func() (err error) { want, err = home.topology(both); return err })
 	g.Go(func() (err error) { have, err = other.topology(both); return err })
 	g.Go(func() (err error) { types, err = other.exchangeTypes(both); return err })
-	g.Go(func() (err error) { homeTypes, err = home.exchangeTypes(both); return err })
+
 	if err := g.Wait(); err != nil {
 		return want, err
 	}
-	want = want.within(types)
-	want.there, want.types = have.Queues, homeTypes
+	if want, err = compared(ctx, home, want, have, types); err != nil {
+		return want, err
+	}
 	atHome := want.objects()
 	own := have.stakes(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
 	// A delayed exchange would take its messages along, and not all of those can be counted.
@@ -46,6 +48,28 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 			"exchange that cannot be replaced; delete them there when no message waits for them: %s", some(kept))
 	}
 	return want, nil
+}
+
+// compared is the part of the home that the other side's exchange types allow, with what only the other side has.
+func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
+	want = whole.within(types)
+	want.there = have.Queues
+	extra := have.without(whole)
+	if want.spared, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
+		return want, err
+	}
+	maps.Copy(want.spared, whole.without(want).objects())
+	for o := range extra.bound(have.stale(want)).objects() {
+		want.unbound = append(want.unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
+	}
+	slices.Sort(want.unbound)
+	return want, nil
+}
+
+// unboundNote tells the operator which routes an alignment has removed beyond what the home has.
+func (t topology) unboundNote() string {
+	return "only the destination has these, so they are unbound from the exchanges that move; bind them again if they should get messages: " +
+		some(t.unbound)
 }
 
 // rebind removes stale bindings and declares what is lacking. Removals come first, because a hash exchange ignores a second binding of a

@@ -1,10 +1,12 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"warren/ctl/admin"
@@ -122,6 +124,26 @@ func (t topology) entries() ([]admin.Definition, error) {
 		return nil, fmt.Errorf("encode definitions: %w", err)
 	}
 	return definitions.Parse(text)
+}
+
+// cannotHave tries an import, and halves what is refused until it knows the objects.
+func (h here) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
+	all, err := t.entries()
+	if err != nil || len(all) == 0 {
+		return map[object]bool{}, err
+	}
+	r, err := h.Import(ctx, all, true, check.Options{})
+	switch {
+	case err != nil || r.Report.Refused == 0:
+		return map[object]bool{}, err
+	case len(all) == 1:
+		return t.objects(), nil
+	}
+	x, q := (len(t.Exchanges)+1)/2, len(t.Queues)/2
+	refused, errFirst := h.cannotHave(ctx, topology{Exchanges: t.Exchanges[:x], Queues: t.Queues[:q]})
+	more, errRest := h.cannotHave(ctx, topology{Exchanges: t.Exchanges[x:], Queues: t.Queues[q:]})
+	maps.Copy(refused, more)
+	return refused, cmp.Or(errFirst, errRest)
 }
 
 func (h here) declare(ctx context.Context, t topology) error {

@@ -262,6 +262,14 @@ func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
 	return all, err
 }
 
+func (o old) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
+	if len(t.Exchanges) == 0 {
+		return map[object]bool{}, nil
+	}
+	types, err := o.exchangeTypes(ctx)
+	return topology{Exchanges: except(t.Exchanges, func(x info.Exchange) bool { return slices.Contains(types, x.Type) })}.objects(), err
+}
+
 // topology does not use the export of definitions, which leaves out internal exchanges.
 func (o old) topology(ctx context.Context) (t topology, err error) {
 	g, ctx := errgroup.WithContext(ctx)

@@ -28,6 +28,8 @@ type side interface {
 	policies(ctx context.Context) (policies, error)
 	// exchangeTypes are those that can be declared; nil if the import is left to decide.
 	exchangeTypes(ctx context.Context) ([]string, error)
+	// cannotHave are those exchanges and queues of t that would be refused. That they are missing does not mean that they were deleted.
+	cannotHave(ctx context.Context, t topology) (map[object]bool, error)
 	declare(ctx context.Context, t topology) error
 	unbind(ctx context.Context, all []binding) error
 	deleteExchange(ctx context.Context, name string) error

@@ -321,7 +321,8 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 	case err != nil || report.Imported:
 	case len(differing) > 0:
 		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren once no message is in them or delayed for them, "+
-			"and bind them again after the switch: %s", some(withReasons(differing, report)))
+			"and bind them again after the switch. An exchange cannot be deleted while clients are passed through: declare it in the old cluster "+
+			"as Warren has it, or switch with --force and declare it anew: %s", some(withReasons(differing, report)))
 	default:
 		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}

@@ -3,7 +3,6 @@ package adopt
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -168,8 +167,10 @@ type topology struct {
 	hasExchangePolicy bool
 	// there are the queues that the other cluster had when it was aligned.
 	there []queue
-	// types are the exchange types of its cluster when it was aligned, if those are known.
-	types []string
+	// spared are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
+	spared map[object]bool
+	// unbound names those that only the other cluster has, and that have lost a binding there.
+	unbound []string
 	// ofOld: it is the old cluster's.
 	ofOld bool
 }
@@ -218,19 +219,25 @@ func (t topology) without(other topology) topology {
 	}
 }
 
-// stale are the bindings of t that were removed at home. Those of exchanges that the home does not have stay, and so do those to one that it
-// may be unable to have.
+// stale are the bindings of t that were removed at home. Those of exchanges that the home does not have stay, and so do those to what is
+// spared.
 func (t topology) stale(home topology) []binding {
 	has := home.objects()
-	possible := maps.Clone(has)
-	for _, x := range t.Exchanges {
-		if slices.Contains(home.types, x.Type) {
-			possible[object{"exchange", x.Name}] = true
-		}
-	}
 	return except(t.without(home).Bindings, func(b binding) bool {
-		return !has[object{"exchange", b.Source}] || b.DestinationKind == "exchange" && !possible[object{"exchange", b.Destination}]
+		return !has[object{"exchange", b.Source}] || home.spared[object{b.DestinationKind, b.Destination}]
 	})
+}
+
+// bound are the exchanges and queues of t that are the destination of one of the bindings.
+func (t topology) bound(by []binding) topology {
+	destinations := map[object]bool{}
+	for _, b := range by {
+		destinations[object{b.DestinationKind, b.Destination}] = true
+	}
+	return topology{
+		Exchanges: except(t.Exchanges, func(x info.Exchange) bool { return !destinations[object{kindExchange, x.Name}] }),
+		Queues:    except(t.Queues, func(q queue) bool { return !destinations[object{kindQueue, q.Name}] }),
+	}
 }
 
 // outdated are the exchanges of t that were declared anew at home, with other properties.

@@ -75,13 +75,7 @@ func TestStagedQueueIsNotReplacedUnderWarrensOwnBinding(t *testing.T) {
 		n := c.Nodes[0]
 		declareWithPriorities(t, ch)
 		c.moveStreams()
-		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
-			account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
-			if !strings.Contains(strings.Join(account.Notes, "\n"), "a client's declaration can fail: q") {
-				t.Errorf("the way back notes %q", account.Notes)
-			}
-			return err
-		}))
+		n.accountNotes("a client's declaration can fail: q")
 		must(t, n.importDefinitions(`{"exchanges":[{"name":"own","vhost":"/","type":"fanout","durable":true}],`+
 			`"bindings":[{"source":"own","vhost":"/","destination":"q","destination_type":"queue","routing_key":""}]}`))
 		if err := n.askToMove(admin.AdoptionChange{}); err == nil || !strings.Contains(err.Error(), "a binding of exchange 'own'") {
@@ -157,5 +151,53 @@ func TestStagedKeptExchangeLosesTheOldClustersBinding(t *testing.T) {
 		c.moveStreams()
 		sendTransient(t, n.channel(), "in", "", nil)
 		n.delivers("0", "1", "2")
+	})
+}
+
+// Warren has deleted an exchange, and the old cluster has made a queue. Neither may get what the alternate exchange got in Warren.
+func TestStagedWayBackNamesWhatItUnbinds(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		there := old.channel()
+		for _, ch := range []*rabbit.Channel{ch, there} {
+			must(t, ch.ExchangeDeclare("in", "fanout", true, false, false, false, rabbit.Table{"alternate-exchange": "amq.fanout"}))
+		}
+		must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+		must(t, ch.ExchangeDelete("x", false, false))
+		declareQueue(t, there, "late", nil)
+		must(t, there.ExchangeBind("x", "", "in", false, nil))
+		must(t, there.QueueBind("late", "", "in", false, nil))
+		c.moveStreams()
+		c.Nodes[0].accountNotes("if they should get messages: exchange 'x', queue 'late'")
+		sendTransient(t, old.channel(), "in", "", nil)
+		old.delivers("0", "1", "2")
+	})
+}
+
+func (n *Node) accountNotes(text string) {
+	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
+		account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
+		if !strings.Contains(strings.Join(account.Notes, "\n"), text) {
+			n.c.t.Errorf("the account notes %q, want %q", account.Notes, text)
+		}
+		return err
+	}))
+}
+
+// Warren lacks a queue because it cannot have it, which is no reason to unbind it in the old cluster.
+func TestStagedWayBackSparesWhatWarrenRefuses(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		must(t, order(c.Nodes[0], admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":1}`}))
+		there := old.channel()
+		for _, name := range []string{"one", "two"} {
+			declareQueue(t, there, name, nil)
+			must(t, there.QueueBind(name, "", "x", false, nil))
+		}
+		c.moveStreams()
+		sendTransient(t, old.channel(), "x", "", nil)
+		for _, name := range []string{"one", "two"} {
+			if got := old.takeAll(name); len(got) != 3 {
+				t.Errorf("queue %s has got %d of 3 messages", name, len(got))
+			}
+		}
 	})
 }

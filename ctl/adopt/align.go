@@ -39,7 +39,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 			return want, err
 		}
 	}
-	want = want.fitting(have)
+	want = want.fitting(have).declarable(have)
 	if err := rebind(ctx, other, have, want, own); err != nil {
 		return want, err
 	}
@@ -53,23 +53,24 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 // compared is the part of the home that the other side's exchange types allow, with what only the other side has.
 func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.within(types)
-	want.there = have.Queues
+	want.there, want.ofOld = have.Queues, whole.ofOld
 	extra := have.without(whole)
 	if want.spared, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
 		return want, err
 	}
 	maps.Copy(want.spared, whole.without(want).objects())
+	var unbound []string
 	for o := range extra.bound(have.stale(want)).objects() {
-		want.unbound = append(want.unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
+		unbound = append(unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
 	}
-	slices.Sort(want.unbound)
+	if slices.Sort(unbound); len(unbound) > 0 {
+		want.notes = append(want.notes, "only the destination has these, so they are unbound from the exchanges that move; "+
+			"bind them again if they should get messages: "+some(unbound))
+	}
+	if inexact := want.inexact(); len(inexact) > 0 {
+		want.notes = append(want.notes, inexactBindings+": "+some(inexact))
+	}
 	return want, nil
-}
-
-// unboundNote tells the operator which routes an alignment has removed beyond what the home has.
-func (t topology) unboundNote() string {
-	return "only the destination has these, so they are unbound from the exchanges that move; bind them again if they should get messages: " +
-		some(t.unbound)
 }
 
 // rebind removes stale bindings and declares what is lacking. Removals come first, because a hash exchange ignores a second binding of a

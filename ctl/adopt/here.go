@@ -90,7 +90,8 @@ func (h here) topology(ctx context.Context) (t topology, err error) {
 	}
 	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost})
 	for _, b := range h.bindings() {
-		t.Bindings = append(t.Bindings, binding{Binding: describe(b)})
+		table, _ := amqp.DecodeTable(b.Arguments) // no bytes are no arguments
+		t.Bindings = append(t.Bindings, binding{Binding: describe(b), table: table})
 	}
 	return t.moving(), err
 }

@@ -168,8 +168,8 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	j.ledger.noteMissing(t, r.Withheld)
-	if len(t.unbound) > 0 {
-		j.ledger.note(t.unboundNote())
+	for _, note := range t.notes {
+		j.ledger.note(note)
 	}
 	if unlike := t.unlike(); len(unlike) > 0 && r.Phase == parameter.Cutting {
 		j.ledger.note("these queues keep the other arguments that they had at the destination, so a client's declaration can fail: " + some(unlike))

@@ -16,7 +16,7 @@ import (
 // risks are the names that --accept takes (docs/moving.md, What needs care).
 var risks = []string{
 	"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types",
-	"stream-shovels", "mqtt",
+	"stream-shovels", "mqtt", "binding-values",
 }
 
 // lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
@@ -125,6 +125,7 @@ func (e estate) findings() (all []finding) {
 		shards.disordered(e.queues))
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
+	add("binding-values", inexactBindings, e.topology.inexact())
 
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))

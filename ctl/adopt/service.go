@@ -238,15 +238,18 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
 	home, other := s.sides(r)
-	if t, err := align(ctx, home, other); err != nil {
+	t, err := align(ctx, home, other)
+	if err != nil {
 		report.Ignored, report.Lines = 1, []admin.ImportLine{{
 			Outcome: admin.ImportIgnored, Subject: fmt.Sprintf("new exchanges, queues and bindings in vhost '%s'", r.vhost),
 			Reason: "they cannot be copied: " + err.Error(), Cure: "declare those that are missing or differ; then their messages follow",
 		}}
-	} else if len(t.unbound) > 0 {
-		report.Changed, report.Lines = 1, []admin.ImportLine{{
-			Outcome: admin.ImportChanged, Subject: fmt.Sprintf("bindings in vhost '%s'", r.vhost), Reason: t.unboundNote(),
-		}}
+	}
+	for _, note := range t.notes {
+		report.Changed++
+		report.Lines = append(report.Lines, admin.ImportLine{
+			Outcome: admin.ImportChanged, Subject: fmt.Sprintf("bindings in vhost '%s'", r.vhost), Reason: note,
+		})
 	}
 	return report
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
 	"warren/dataplane/info"
@@ -143,6 +144,8 @@ type binding struct {
 	Key string `json:"properties_key,omitempty"`
 	// optionsLost: it is a subscription of MQTT 5 whose options could not be read.
 	optionsLost bool
+	// table has the arguments with their exact types, if the binding is Warren's.
+	table amqp.Table
 }
 
 // identity is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their numbers.
@@ -169,8 +172,8 @@ type topology struct {
 	there []queue
 	// spared are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
 	spared map[object]bool
-	// unbound names those that only the other cluster has, and that have lost a binding there.
-	unbound []string
+	// notes say how the other cluster routes differently than before, or than this one, after it was aligned.
+	notes []string
 	// ofOld: it is the old cluster's.
 	ofOld bool
 }

@@ -201,3 +201,20 @@ func TestStagedWayBackSparesWhatWarrenRefuses(t *testing.T) {
 		}
 	})
 }
+
+// A binding that asks only for the presence of a header cannot travel as JSON, and a server-named queue cannot travel at all.
+func TestStagedWayBackWithWhatCannotBeDeclared(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		named, err := ch.QueueDeclare("", true, false, false, false, nil)
+		must(t, err)
+		must(t, ch.QueueBind(named.Name, "", "x", false, nil))
+		must(t, ch.QueueBind("q", "", "amq.match", false, rabbit.Table{"present": nil}))
+		if err := n.askToMove(admin.AdoptionChange{Back: true}); err == nil || !strings.Contains(err.Error(), "--accept binding-values") {
+			t.Fatalf("the way back says: %v", err)
+		}
+		must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"binding-values"}}))
+		c.awaitHome()
+		n.accountNotes("after the move: from 'amq.match' to 'q'")
+	})
+}

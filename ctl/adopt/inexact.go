@@ -1,0 +1,107 @@
+package adopt
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/exchange"
+	"warren/dataplane/info"
+)
+
+// Bindings travel as JSON, which has fewer types than AMQP. A binding that matches headers can arrive with another value, and
+// then matches other messages.
+
+// What RabbitMQ's HTTP API writes for a value that is void, and before one that is not UTF-8.
+const (
+	listedVoid   = "undefined"
+	listedBinary = "Not UTF-8, base64 is: "
+)
+
+// inexactBindings is what the operator is told about them.
+const inexactBindings = "these bindings have a key or a header's value that may not arrive as it is, and may then match nothing; " +
+	"bind them again by AMQP after the move"
+
+// inexact names the bindings of t that may route differently in the other cluster.
+func (t topology) inexact() []string {
+	matching := t.matchingHeaders()
+	return slices.Compact(slices.Sorted(slices.Values(pick(t.Bindings, func(b binding) (string, bool) {
+		return fmt.Sprintf("from '%s' to '%s'", b.Source, b.Destination), !isText(b.RoutingKey) || matching[b.Source] && !t.exact(b)
+	}))))
+}
+
+// matchingHeaders are the exchanges that route by their bindings' arguments.
+func (t topology) matchingHeaders() map[string]bool {
+	all := map[string]bool{}
+	for _, x := range t.Exchanges {
+		all[x.Name] = x.Type == exchange.Headers || x.Type == exchange.Delayed && textOf(x.Arguments, "x-delayed-type") == exchange.Headers
+	}
+	return all
+}
+
+// exact reports whether the values that a binding matches mean the same after a trip through JSON.
+func (t topology) exact(b binding) bool {
+	values := b.table
+	if values == nil {
+		values = amqp.TableOf(b.Arguments)
+	}
+	withX := strings.HasSuffix(textOf(b.Arguments, "x-match"), "-with-x")
+	for name, v := range values {
+		if (withX || !strings.HasPrefix(name, "x-")) && (!isText(name) || !survives(v, t.ofOld)) {
+			return false
+		}
+	}
+	return true
+}
+
+// survives judges a value of Warren's, or with listed one that the old cluster's HTTP API has written.
+func survives(value any, listed bool) bool {
+	switch v := value.(type) {
+	case nil, amqp.Decimal, amqp.Table, []any: // within lists and tables, the types must be equal, too
+		return false
+	case string:
+		return isText(v) && (!listed || v != listedVoid && !strings.HasPrefix(v, listedBinary))
+	case []byte:
+		return isText(string(v))
+	case float32:
+		return survives(float64(v), listed)
+	case float64:
+		return !listed && !math.IsNaN(v) && !math.IsInf(v, 0) // a decimal is listed as a float
+	}
+	return true
+}
+
+// isText is false also for the replacement character, which is what JSON makes of other bytes.
+func isText(s string) bool { return !strings.ContainsRune(s, utf8.RuneError) }
+
+// declarable is t without what RabbitMQ would refuse to import, and with it the whole file: bindings to a queue that it cannot
+// have, and arguments that are void. A binding that matches by those stays behind.
+func (t topology) declarable(other topology) topology {
+	if !other.ofOld {
+		return t
+	}
+	has, matching, all := other.objects(), t.matchingHeaders(), t.Bindings
+	t.Bindings = nil
+	for _, b := range all {
+		to := object{b.DestinationKind, b.Destination}
+		if to.kind == kindQueue && (queue{Name: to.name}).reserved() && !has[to] {
+			continue
+		}
+		if !has[object{"binding", identity(b.Binding)}] && slices.ContainsFunc(b.Arguments, hasVoid) {
+			if matching[b.Source] && !t.exact(b) {
+				continue
+			}
+			b.Arguments = except(b.Arguments, hasVoid)
+		}
+		t.Bindings = append(t.Bindings, b)
+	}
+	return t
+}
+
+func hasVoid(a info.Argument) bool {
+	return a.Value.Kind == info.KindVoid || slices.ContainsFunc(a.Value.Table, hasVoid) ||
+		slices.ContainsFunc(a.Value.List, func(v info.Value) bool { return hasVoid(info.Argument{Value: v}) })
+}

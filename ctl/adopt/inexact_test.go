@@ -1,0 +1,64 @@
+package adopt
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"warren/dataplane/amqp"
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/info"
+)
+
+func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {
+	for arguments, risky := range map[string]bool{
+		`"a":"b","n":7,"t":true`: false, `"x-note":[1]`: false, `"a":"undefined"`: true, `"a":"Not UTF-8, base64 is: //4="`: true,
+		`"a":1.15`: true, `"a":[1]`: true, `"a":{"b":1}`: true, `"x-match":"any-with-x","x-a":"undefined"`: true,
+	} {
+		to := `","destination":"q","destination_type":"queue","arguments":{` + arguments + `}}`
+		e, err := survey(t.Context(), listing(t, map[string]string{
+			"/api/exchanges/v": `[{"name":"h","type":"headers"},{"name":"f","type":"fanout"}]`,
+			"/api/queues/v":    `[{"name":"q"}]`,
+			"/api/bindings/v":  `[{"source":"h` + to + `,{"source":"f` + to + `]`,
+		}), stock{})
+		bt.Check(t, err)
+		if risky {
+			bt.Says(t, e.accepted(nil), ": from 'h' to 'q' (--accept binding-values)")
+		} else {
+			bt.Check(t, e.accepted(nil))
+		}
+	}
+}
+
+func boundBy(source, destination string, table amqp.Table) binding {
+	return binding{Binding: info.Binding{Source: source, Destination: destination, DestinationKind: kindQueue, Arguments: table.Describe()}, table: table}
+}
+
+func TestWarrensBindingsThatJSONWouldChange(t *testing.T) {
+	delayed := info.Exchange{Name: "h", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "headers"}.Describe()}
+	for want, values := range [][]any{
+		{"undefined", []byte("ab"), 1.5, int8(1), amqp.Timestamp(1)},
+		{nil, amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(math.Inf(1)), []any{}, amqp.Table{}},
+	} {
+		for _, v := range values {
+			ours := topology{Exchanges: []info.Exchange{delayed}, Bindings: []binding{boundBy("h", "q", amqp.Table{"a": v})}}
+			if got := ours.inexact(); len(got) != want {
+				t.Errorf("%#v: %q are inexact", v, got)
+			}
+		}
+	}
+}
+
+func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
+	void := amqp.Table{"a": nil}
+	ours := topology{
+		Exchanges: []info.Exchange{{Name: "h", Type: "headers"}, {Name: "f", Type: "fanout"}},
+		Bindings:  []binding{boundBy("h", "q", void), boundBy("f", "q", void), boundBy("f", "amq.gen-new", nil), boundBy("f", "amq.gen-old", nil)},
+	}
+	got := pick(ours.declarable(topology{ofOld: true, Queues: []queue{{Name: "amq.gen-old"}}}).Bindings, func(b binding) (string, bool) {
+		return identity(b.Binding), true
+	})
+	if want := []string{identity(boundBy("f", "q", nil).Binding), identity(ours.Bindings[3].Binding)}; !slices.Equal(got, want) {
+		t.Errorf("the bindings %q go back, want %q", got, want)
+	}
+}

@@ -72,6 +72,7 @@ type judge struct {
 	held      map[place]int    // by which session
 	seen      map[place]bool
 	marked    map[place]bool   // delivered as a repeat, at any time
+	unmarked  map[place]bool   // delivered as new, so far
 	safe      map[Message]bool // confirmed, at any time
 	unsafe    map[int]int      // by session: the deliveries of its present batch that were never confirmed
 	newest    map[lineage]int
@@ -91,7 +92,7 @@ func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
-		marked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
+		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
@@ -194,6 +195,13 @@ func (j *judge) prefetch(e *Event) {
 
 // once checks that a repeated delivery has a cause and its mark.
 func (j *judge) once(e *Event, at place) {
+	if first := !e.Redelivered && !j.unmarked[at]; first {
+		j.unmarked[at] = true
+		// It can wait in a suspended node until after its repetition. That node then closes its connections.
+		if j.seen[at] && !j.connected(e.Session, e) {
+			return
+		}
+	}
 	if by, ok := j.acked[at]; ok && j.connected(by, e) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
 	}

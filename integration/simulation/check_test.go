@@ -202,3 +202,16 @@ func TestChecksOfLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstDeliveryMayBeOvertakenOnADyingConnection(t *testing.T) {
+	m := Message{"p0.1", 1}
+	events := []Event{
+		{Kind: Published, Message: m}, again(on(Delivered, m, "single", 2), 0), on(Acked, m, "single", 2), on(Delivered, m, "single", 1),
+	}
+	if wrong := topology.Judge(events); len(wrong) != 2 {
+		t.Errorf("complaints about a connection that goes on: %q", wrong)
+	}
+	if wrong := topology.Judge(append(events, Event{Kind: Lost, Session: 1})); len(wrong) > 0 {
+		t.Errorf("complaints about a connection that ends: %q", wrong)
+	}
+}

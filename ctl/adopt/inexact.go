@@ -2,7 +2,7 @@ package adopt
 
 import (
 	"fmt"
-	"math"
+
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -28,8 +28,21 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 // inexact names the bindings of t that may route differently in the other cluster.
 func (t topology) inexact() []string {
 	matching := t.matchingHeaders()
+	return t.bindingsWith(func(b binding) bool { return !isText(b.RoutingKey) || matching[b.Source] && !t.exact(b) })
+}
+
+// retyped names the bindings that get other types of arguments, and so are other bindings for a client that unbinds them.
+func (t topology) retyped() []string {
+	return t.bindingsWith(func(b binding) bool {
+		return !b.subscribes() && slices.ContainsFunc(b.Arguments, func(a info.Argument) bool {
+			return a.Value.Kind != info.KindLongStr && a.Value.Kind != info.KindBool
+		})
+	})
+}
+
+func (t topology) bindingsWith(f func(binding) bool) []string {
 	return slices.Compact(slices.Sorted(slices.Values(pick(t.Bindings, func(b binding) (string, bool) {
-		return fmt.Sprintf("from '%s' to '%s'", b.Source, b.Destination), !isText(b.RoutingKey) || matching[b.Source] && !t.exact(b)
+		return fmt.Sprintf("from '%s' to '%s'", b.Source, b.Destination), f(b)
 	}))))
 }
 
@@ -60,16 +73,15 @@ func (t topology) exact(b binding) bool {
 // survives judges a value of Warren's, or with listed one that the old cluster's HTTP API has written.
 func survives(value any, listed bool) bool {
 	switch v := value.(type) {
-	case nil, amqp.Decimal, amqp.Table, []any: // within lists and tables, the types must be equal, too
+	case nil, amqp.Table, []any: // within lists and tables, the types must be equal, too
+		return false
+	case amqp.Decimal, float32, float64: // a decimal is listed as a float, and a whole float is read as an integer
 		return false
 	case string:
 		return isText(v) && (!listed || v != listedVoid && !strings.HasPrefix(v, listedBinary))
 	case []byte:
 		return isText(string(v))
-	case float32:
-		return survives(float64(v), listed)
-	case float64:
-		return !listed && !math.IsNaN(v) && !math.IsInf(v, 0) // a decimal is listed as a float
+
 	}
 	return true
 }

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"math"
 	"slices"
 	"testing"
 
@@ -37,8 +36,8 @@ func boundBy(source, destination string, table amqp.Table) binding {
 func TestWarrensBindingsThatJSONWouldChange(t *testing.T) {
 	delayed := info.Exchange{Name: "h", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "headers"}.Describe()}
 	for want, values := range [][]any{
-		{"undefined", []byte("ab"), 1.5, int8(1), amqp.Timestamp(1)},
-		{nil, amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(math.Inf(1)), []any{}, amqp.Table{}},
+		{"undefined", []byte("ab"), int8(1), amqp.Timestamp(1)},
+		{nil, amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(1), 1.5, []any{}, amqp.Table{}},
 	} {
 		for _, v := range values {
 			ours := topology{Exchanges: []info.Exchange{delayed}, Bindings: []binding{boundBy("h", "q", amqp.Table{"a": v})}}
@@ -60,5 +59,12 @@ func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
 	})
 	if want := []string{identity(boundBy("f", "q", nil).Binding), identity(ours.Bindings[3].Binding)}; !slices.Equal(got, want) {
 		t.Errorf("the bindings %q go back, want %q", got, want)
+	}
+}
+
+func TestNumbersInBindingsAreNoted(t *testing.T) {
+	ours := topology{Bindings: []binding{boundBy("h", "numbered", amqp.Table{"a": int8(1)}), boundBy("h", "named", amqp.Table{"a": "b", "c": true})}}
+	if got := (estate{topology: ours}).findings(); len(got) != 1 || got[0].risk != "" || !slices.Equal(got[0].about, []string{"from 'h' to 'numbered'"}) {
+		t.Errorf("findings: %v", got)
 	}
 }

@@ -118,14 +118,14 @@ func (e estate) findings() (all []finding) {
 		e.exchanges(func(name, kind string) bool {
 			return kind == exchange.Delayed && !slices.ContainsFunc(e.queues, func(q queue) bool { return q.Name == state.HoldingQueue(name) })
 		}))
-	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
-		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
-	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
+	e.linkFindings(add)
 	add("hash-order", "waiting messages stay in their queue, and the later ones of their key may reach another; let the queues get empty first",
 		shards.disordered(e.queues))
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
 	add("binding-values", inexactBindings, e.topology.inexact())
+	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
+		e.topology.retyped())
 
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))
@@ -142,6 +142,14 @@ func (e estate) findings() (all []finding) {
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all
+}
+
+func (e estate) linkFindings(add func(risk, text string, about []string)) {
+	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
+		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
+	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
+		"until they have declared them in the other cluster", names(e.queues, func(q queue) bool { return ofLink(q.Name) }))
+	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 }
 
 // speaking names the clients of some protocols.

@@ -218,3 +218,13 @@ func TestStagedWayBackWithWhatCannotBeDeclared(t *testing.T) {
 		n.accountNotes("after the move: from 'amq.match' to 'q'")
 	})
 }
+
+// The queue of a link that is defined elsewhere stays behind, and the old cluster would route nothing to it.
+func TestStagedWayBackNamesOthersLinks(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		declareQueue(t, ch, "federation: x -> downstream", nil)
+		if err := c.Nodes[0].askToMove(admin.AdoptionChange{Back: true}); err == nil || !strings.Contains(err.Error(), "downstream (--accept links)") {
+			t.Errorf("the way back says: %v", err)
+		}
+	})
+}

@@ -25,6 +25,12 @@ const (
 const inexactBindings = "these bindings have a key or a header's value that may not arrive as it is, and may then match nothing; " +
 	"bind them again by AMQP after the move"
 
+func (e estate) bindingFindings(add func(risk, text string, about []string)) {
+	add("binding-values", inexactBindings, e.topology.inexact())
+	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
+		e.topology.retyped())
+}
+
 // inexact names the bindings of t that may route differently in the other cluster.
 func (t topology) inexact() []string {
 	matching := t.matchingHeaders()

@@ -123,9 +123,7 @@ func (e estate) findings() (all []finding) {
 		shards.disordered(e.queues))
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
-	add("binding-values", inexactBindings, e.topology.inexact())
-	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
-		e.topology.retyped())
+	e.bindingFindings(add)
 
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))

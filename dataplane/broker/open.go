@@ -138,7 +138,7 @@ func (n *Node) openMetadata() (err error) {
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield,
-		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) },
+		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
 	})
 	n.peers.Serve(n.detector)
 	init, err := n.cfg.initCluster()

@@ -35,6 +35,7 @@ type core struct {
 	started     time.Duration
 	lastTick    time.Duration
 	inMinority  bool // as of the last tick, at which the node has paused for it
+	hunger      hunger
 
 	seq  uint64
 	sent [sentKept]time.Duration // by seq modulo sentKept

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/metadata/state"
@@ -65,6 +66,8 @@ type Config struct {
 	Unfit func() string
 	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
 	CatchUp func(context.Context) error
+	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
+	Stored func() uint64
 	// Yield asks that work which nobody waits for stands for a while, because heartbeats are late. May be nil.
 	Yield  func(time.Duration)
 	Timing Timing // zero: DefaultTiming
@@ -90,6 +93,7 @@ type Detector struct {
 	taken    chan struct{} // closed and replaced at each command
 
 	resumption resumption
+	starving   atomic.Bool
 
 	stalls stalls
 	events sync.Mutex // one event at a time
@@ -149,7 +153,7 @@ func (d *Detector) tick() {
 	now := d.cfg.Clock()
 	d.noteTick(now)
 	leads := d.cfg.Raft.IsLeader()
-	voters := d.cfg.Raft.Voters()
+	voters, stored := d.cfg.Raft.Voters(), d.stored()
 	_, term := d.cfg.Raft.Leader()
 	d.mu.Lock()
 	if gap := d.core.wake(now); gap > 0 {
@@ -165,7 +169,7 @@ func (d *Detector) tick() {
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
 	why, late := d.core.minority(now, voters, term), d.core.late(now)
-	paused := d.paused != ""
+	paused, starved := d.paused != "", d.noteHunger(now, stored, term)
 	d.core.inMinority = paused && why != ""
 	d.mu.Unlock()
 	if late && d.cfg.Yield != nil {
@@ -176,6 +180,8 @@ func (d *Detector) tick() {
 	switch unfit := d.unfit(); {
 	case unfit != "":
 		d.setPaused(unfit, "repair or replace this node's disk")
+	case starved != "":
+		d.setPaused(starved, starvedCure)
 	case why == "" && paused && !d.mayResume():
 		return
 	default:
@@ -195,7 +201,7 @@ func (d *Detector) beat() {
 }
 
 func (d *Detector) send(node string, ask bool) {
-	if d.unfit() != "" {
+	if d.unfit() != "" || d.starving.Load() {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
@@ -488,28 +494,6 @@ func (d *Detector) declare(down []state.DownNode) {
 	if !ok {
 		release()
 	}
-}
-
-// MajorityCure is the next step for the operator of a node without a majority.
-const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
-	"see 'warren recover --help'"
-
-func (d *Detector) setPaused(why, cure string) {
-	d.mu.Lock()
-	changed := (d.paused == "") != (why == "")
-	d.paused = why
-	d.mu.Unlock()
-	if !changed {
-		return
-	}
-	if why != "" {
-		d.log.Error("node paused", "reason", why, "cure", cure)
-	} else {
-		d.log.Info("node continues after a pause")
-	}
-	d.events.Lock()
-	defer d.events.Unlock()
-	d.cfg.Events.Pause(why != "", why)
 }
 
 // Gone judges, for a new leader, which of the incarnations that count as up are gone: those whose process is refused by all, those

@@ -1,0 +1,23 @@
+package detector
+
+// MajorityCure is the next step for the operator of a node without a majority.
+const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
+	"see 'warren recover --help'"
+
+func (d *Detector) setPaused(why, cure string) {
+	d.mu.Lock()
+	changed := (d.paused == "") != (why == "")
+	d.paused = why
+	d.mu.Unlock()
+	if !changed {
+		return
+	}
+	if why != "" {
+		d.log.Error("node paused", "reason", why, "cure", cure)
+	} else {
+		d.log.Info("node continues after a pause")
+	}
+	d.events.Lock()
+	defer d.events.Unlock()
+	d.cfg.Events.Pause(why != "", why)
+}

@@ -1,0 +1,60 @@
+package detector
+
+import "time"
+
+// Heartbeats share one link for both directions, but Raft needs connections that the leader opens. So a node can hear the leader
+// and get no entries from it, and would serve for ever with old users and bindings.
+
+// starvedAfter outlasts a connection of Raft that has to be replaced. The changes that wait for such a node still end within their 20 s.
+const starvedAfter = 10 * time.Second
+
+// starvedCure is the next step for the operator of such a node.
+const starvedCure = "let the leader open connections to this node: check the firewall, the cookies and the certificates"
+
+// hunger is since when a node has lacked entries and got none.
+type hunger struct {
+	lacking bool
+	stored  uint64
+	since   time.Duration
+}
+
+// starved says why this node, whose log ends at stored, has to fall silent so that the others go on without it; "" if it does not.
+func (c *core) starved(now time.Duration, stored, term uint64) (why string) {
+	leader := c.leaderAhead(now, stored, term)
+	if h := c.hunger; leader == "" || !h.lacking || h.stored != stored {
+		c.hunger = hunger{lacking: leader != "", stored: stored, since: now}
+	}
+	if now-c.hunger.since < starvedAfter {
+		return ""
+	}
+	return "the leader " + leader + " is heard, but its metadata do not arrive"
+}
+
+// leaderAhead is the node that says that it leads and has applied more than stored, if this node counts as up.
+func (c *core) leaderAhead(now time.Duration, stored, term uint64) string {
+	if own := c.nodes[c.self]; own == nil || own.Incarnation != c.incarnation || !own.Status.Up() {
+		return ""
+	}
+	for _, name := range c.order {
+		if p := c.peers[name]; p.last.Leader == name && p.last.Term >= term && p.last.Applied > stored && now-p.heard < c.t.Grant {
+			return name
+		}
+	}
+	return ""
+}
+
+// noteHunger is called at each tick, with d.mu held.
+func (d *Detector) noteHunger(now time.Duration, stored, term uint64) (why string) {
+	if d.cfg.Stored != nil {
+		why = d.core.starved(now, stored, term)
+	}
+	d.starving.Store(why != "")
+	return why
+}
+
+func (d *Detector) stored() uint64 {
+	if d.cfg.Stored == nil {
+		return 0
+	}
+	return d.cfg.Stored()
+}

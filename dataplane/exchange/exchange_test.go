@@ -113,7 +113,7 @@ func TestDirectAndFanout(t *testing.T) {
 	mustDeclare(t, tab, "d", Direct, nil)
 	mustDeclare(t, tab, "f", Fanout, nil)
 	mustBind(t, tab, Binding{Source: "d", Destination: "q1", Key: "a"})
-	mustBind(t, tab, Binding{Source: "d", Destination: "q1", Key: "a", Args: map[string]any{"x": 1}})
+	mustBind(t, tab, Binding{Source: "d", Destination: "q1", Key: "a", Args: map[string]any{"x": int64(1)}})
 	mustBind(t, tab, Binding{Source: "d", Destination: "q2", Key: "b"})
 	mustBind(t, tab, Binding{Source: "f", Destination: "q1"})
 	mustBind(t, tab, Binding{Source: "f", Destination: "q2", Key: "b"})

@@ -94,19 +94,38 @@ func integer(v any) (bits uint64, negative, ok bool) {
 	return 0, false, false
 }
 
-// identity is a binding's arguments in a canonical form: equal for equal arguments only.
+// identity is a binding's arguments in a canonical form. It tells types apart as the metadata do: if two of their bindings were
+// one here, the removal of either would end both.
 func identity(args map[string]any) string {
 	if len(args) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	for _, name := range sortedKeys(args) {
-		v := args[name]
-		if bits, negative, ok := integer(v); ok && reflect.TypeOf(v).PkgPath() == "" {
-			fmt.Fprintf(&b, "%q:int:%t:%d;", name, negative, bits)
-			continue
-		}
-		fmt.Fprintf(&b, "%q:%T:%#v;", name, v, v) // Go prints maps in the order of their keys
-	}
+	writeIdentity(&b, args)
 	return b.String()
+}
+
+func writeIdentity(b *strings.Builder, value any) {
+	fmt.Fprintf(b, "%T(", value)
+	switch v := value.(type) {
+	case []any:
+		for _, element := range v {
+			writeIdentity(b, element)
+		}
+	case float32:
+		fmt.Fprint(b, math.Float32bits(v))
+	case float64:
+		fmt.Fprint(b, math.Float64bits(v))
+	default:
+		if table := reflect.ValueOf(v); table.Kind() == reflect.Map {
+			fields := table.Convert(reflect.TypeFor[map[string]any]()).Interface().(map[string]any)
+			for _, name := range sortedKeys(fields) {
+				fmt.Fprintf(b, "%q:", name)
+				writeIdentity(b, fields[name])
+			}
+		} else {
+			fmt.Fprintf(b, "%#v", v)
+		}
+	}
+	b.WriteByte(')')
 }

@@ -3,6 +3,7 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -124,5 +125,58 @@ func TestStagedCutOffMasterDropsNoLetterByOldBindings(t *testing.T) {
 		mend()
 		time.Sleep(time.Minute)
 		leader.delivers("0")
+	})
+}
+
+// A firewall keeps the leader from opening connections to one node, whose own connections work.
+func TestStagedNodeThatGetsNoMetadataStopsServing(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		starved := c.Nodes[0] // it opens its links itself
+		c.roles()
+		must(t, starved.Stop())
+		starved.Start()
+		leader, third, b := c.roles()
+		if third == starved {
+			third = b
+		}
+		c.fill(third, "q", 0)
+		blocked := func(from, to string) bool { return from == leader.Machine.Name && to == starved.Machine.Name }
+		mend := c.paths(blocked, func(p *Path, on bool) { p.RefuseNew = on })
+		c.paths(blocked, refusing)()
+		time.Sleep(5 * time.Second)
+		publisher := starved.channel()
+		must(t, third.channel().QueueBind("q", "new", "amq.direct", false, nil))
+		starved.routes(publisher, "amq.direct", "new", third)
+		if found := third.findings(); !slices.Contains(found, "node_paused") && !slices.Contains(found, "node_down") {
+			t.Errorf("the findings are %v", found)
+		}
+		mend()
+		c.reportedHealthy()
+	})
+}
+
+// Two bindings differ only in the width of a number, as after an import and a client's own declaration.
+func TestStagedTwinBindingOutlastsTheOther(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		must(t, n.Connect().Close())
+		ch := n.channel()
+		declareQueue(t, ch, "q", nil)
+		for _, exchange := range []string{"amq.direct", "amq.fanout", "amq.topic", "amq.match"} {
+			for _, twins := range [][2]any{
+				{int32(1), int64(1)}, {[]any{int32(1)}, []any{int64(1)}}, {rabbit.Table{"a": int16(1)}, rabbit.Table{"a": int64(1)}},
+			} {
+				kept, removed := rabbit.Table{"x-note": twins[0]}, rabbit.Table{"x-note": twins[1]}
+				must(t, ch.QueueBind("q", "k", exchange, false, kept))
+				must(t, ch.QueueBind("q", "k", exchange, false, removed))
+				must(t, ch.QueueUnbind("q", "k", exchange, removed))
+				sendTransient(t, ch, exchange, "k", nil)
+				must(t, ch.QueueUnbind("q", "k", exchange, kept))
+				sendTransient(t, ch, exchange, "k", nil)
+				if got := n.takeAll("q"); len(got) != 3 {
+					t.Errorf("%s, %#v: the queue has %d messages, want the first 3", exchange, twins, len(got))
+				}
+			}
+		}
 	})
 }

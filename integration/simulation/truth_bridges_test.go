@@ -118,3 +118,38 @@ func TestStagedNodeThatRunsIsNotCalledStopped(t *testing.T) {
 		other.Kill()
 	})
 }
+
+// A shovel that waits for its destination loses its consumer, by a timeout or with its connection. Its source must not expire for that.
+func TestStagedBlockedShovelKeepsItsSource(t *testing.T) {
+	for name, args := range map[string]rabbit.Table{
+		"timeout": {"x-expires": 10_000, "x-queue-type": "quorum", "x-consumer-timeout": 1000}, "closed": {"x-expires": 10_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 1, func(t *testing.T, c *Cluster) {
+				n := c.Nodes[0]
+				must(t, n.Connect().Close())
+				ch := n.channel()
+				declareQueue(t, ch, "from", args)
+				declareQueue(t, ch, "to", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
+				sendTransient(t, ch, "", "from", nil)
+
+				must(t, c.setParameter("shovel", `{"src-uri":"amqp://guest:guest@n1","src-queue":"from","dest-uri":"amqp://","dest-queue":"to"}`))
+				time.Sleep(3 * time.Second)
+				if name == "closed" {
+					must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+						_, err := admin.CloseConnections.Ask(ctx, a, admin.CloseQuery{User: "guest", Reason: "test"})
+						return err
+					}))
+				}
+				time.Sleep(3 * time.Minute)
+				got := map[string]bool{}
+				c.Eventually(time.Minute, "all messages arrive", func() bool {
+					for _, d := range n.takeAll("to") {
+						got[string(d.Body)] = true
+					}
+					return len(got) == 3
+				})
+			})
+		})
+	}
+}

@@ -52,6 +52,8 @@ type Flow struct {
 	Got []amqp.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
 	Open func() (*amqp.OutboundChannel, error)
+	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
+	Redial func(context.Context) (*Connection, error)
 	// Patient: the run keeps its messages while Open fails.
 	Patient bool
 	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
@@ -113,6 +115,7 @@ func (f *Flow) Run(ctx context.Context) error {
 		f.Started()
 	}
 	defer r.alarm.start()()
+	defer f.keepInUse(ctx)()
 	err := r.loop(ctx)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err

@@ -125,6 +125,9 @@ func (l *link) flow(in *amqp.OutboundChannel, name string, address func(*amqp.Re
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
 		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: func(int) {},
 		Progress: l.progress, Refused: l.progress.Refused,
+		Redial: func(ctx context.Context) (*bridge.Connection, error) {
+			return l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
+		},
 	}
 }
 

@@ -236,7 +236,8 @@ func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue strin
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
 		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
-		Open: func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) },
+		Open:   func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) },
+		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
 		Started: func() {
 			s.position.noStream = false
 			s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())

@@ -1,0 +1,74 @@
+package bridge
+
+import (
+	"context"
+	"time"
+
+	"warren/dataplane/amqp"
+)
+
+// redialEvery is how often a run that has lost its source tries to reach it again.
+const redialEvery = 2 * time.Second
+
+// keeper keeps a source queue from expiring while a run waits for the destination and has lost its consumer, by a consumer timeout or
+// with the connection. A new consumer would be given the same messages, and use up their delivery limit.
+type keeper struct {
+	flow    *Flow
+	spare   *Connection
+	dialled time.Time
+}
+
+// touch uses the queue if the run does not. The next run reports what fails here.
+func (k *keeper) touch(ctx context.Context) {
+	if k.flow.Source.Err() == nil {
+		return
+	}
+	conn := k.flow.Source.Connection()
+	if conn.Err() != nil {
+		if !k.redial(ctx) {
+			return
+		}
+		conn = k.spare.Outbound
+	}
+	if ch, err := conn.Channel(); err == nil {
+		defer ch.Close()
+		_, _ = ch.QueueDeclare(amqp.QueueDeclare{Name: k.flow.Queue, Passive: true})
+	}
+}
+
+// redial reports whether there is a spare connection.
+func (k *keeper) redial(ctx context.Context) bool {
+	if k.spare != nil && k.spare.Err() != nil {
+		k.close()
+	}
+	if k.spare == nil && k.flow.Redial != nil && time.Since(k.dialled) >= redialEvery {
+		k.dialled = time.Now()
+		k.spare, _ = k.flow.Redial(ctx)
+	}
+	return k.spare != nil
+}
+
+func (k *keeper) close() {
+	if k.spare != nil {
+		k.spare.Close()
+		k.spare = nil
+	}
+}
+
+// keepInUse runs a keeper until the result is called.
+func (f *Flow) keepInUse(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		k := keeper{flow: f}
+		defer k.close()
+		for pause(ctx, alarmEvery, nil) {
+			k.touch(ctx)
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}

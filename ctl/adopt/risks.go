@@ -146,7 +146,7 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
-		"until they have declared them in the other cluster", names(e.queues, func(q queue) bool { return ofLink(q.Name) }))
+		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ofLink(q.Name) }))
 	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 }
 

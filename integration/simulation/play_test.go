@@ -150,11 +150,11 @@ func play(t *testing.T, p plot) figures {
 // drainAndJudge gives the consumers the time to get what is missing, ends them, and judges the history.
 func (s *stage) drainAndJudge(end func()) {
 	missing := s.t.Missing(s.h.Events())
-	patience := recovery
-	if strings.Contains(s.c.log.text(), "is held back") {
-		patience += longestHold
+	// A shovel is held back only when its last runner has certainly ended, which may be during this wait.
+	patient := func(waited time.Duration) bool {
+		return waited < recovery || waited < recovery+longestHold && strings.Contains(s.c.log.text(), "is held back")
 	}
-	for began := time.Now(); len(missing) > 0 && time.Since(began) < patience; missing = s.t.Missing(s.h.Events()) {
+	for began := time.Now(); len(missing) > 0 && patient(time.Since(began)); missing = s.t.Missing(s.h.Events()) {
 		time.Sleep(time.Second)
 	}
 	end()

@@ -83,6 +83,8 @@ func survives(value any, listed bool) bool {
 		return false
 	case amqp.Decimal, float32, float64: // a decimal is listed as a float, and a whole float is read as an integer
 		return false
+	case amqp.Timestamp: // RabbitMQ matches none
+		return false
 	case string:
 		return isText(v) && (!listed || v != listedVoid && !strings.HasPrefix(v, listedBinary))
 	case []byte:

@@ -36,8 +36,8 @@ func boundBy(source, destination string, table amqp.Table) binding {
 func TestWarrensBindingsThatJSONWouldChange(t *testing.T) {
 	delayed := info.Exchange{Name: "h", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "headers"}.Describe()}
 	for want, values := range [][]any{
-		{"undefined", []byte("ab"), int8(1), amqp.Timestamp(1)},
-		{nil, amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(1), 1.5, []any{}, amqp.Table{}},
+		{"undefined", []byte("ab"), int8(1)},
+		{nil, amqp.Timestamp(1), amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(1), 1.5, []any{}, amqp.Table{}},
 	} {
 		for _, v := range values {
 			ours := topology{Exchanges: []info.Exchange{delayed}, Bindings: []binding{boundBy("h", "q", amqp.Table{"a": v})}}

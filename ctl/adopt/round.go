@@ -164,7 +164,13 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 		}
 		return err
 	})
-	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error { _, err := l.look(name); return err }))
+	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error {
+		_, err := l.look(name)
+		if t := c.ledger.tally(name); amqp.Refused(err, amqp.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
+			return nil // it stays behind, and nothing is to be moved
+		}
+		return err
+	}))
 }
 
 // nothingArrived reports whether the destination is known to hold no message of the queues.

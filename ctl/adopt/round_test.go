@@ -311,3 +311,16 @@ func TestFailingAttemptsStop(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptyServerNamedQueueDoesNotHoldUpTheWayBack(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		ch, _ := c.here.Channel()
+		q, err := ch.QueueDeclare("", true, false, false, false, nil)
+		bt.Check(t, err)
+		c.listed = []queue{{Name: q.Name}}
+		back := c.carrier(false)
+		bt.Check(t, back.count(t.Context(), []string{q.Name}))
+		c.here.Publish("", q.Name, "a")
+		bt.Says(t, back.count(t.Context(), []string{q.Name}), "NOT_FOUND")
+	})
+}

@@ -153,3 +153,37 @@ func TestStagedBlockedShovelKeepsItsSource(t *testing.T) {
 		})
 	}
 }
+
+// A memory alarm of the far cluster holds up a shovel that pushes to it, and one that pulls from there.
+func TestStagedShovelKeepsItsSourceThroughAnAlarm(t *testing.T) {
+	for _, pulls := range []bool{false, true} {
+		t.Run(fmt.Sprint("pulls ", pulls), func(t *testing.T) {
+			stageOn(t, 1, func(t *testing.T, c *Cluster) {
+				from, to, set := c.Nodes[0], c.addFar(1).Nodes[0], shovel("amqp://", "from", farURI, "to")
+				if pulls {
+					from, to, set = to, from, shovel(farURI, "from", "amqp://", "to")
+				}
+				must(t, from.Connect().Close())
+				must(t, to.Connect().Close())
+				ch := from.channel()
+				declareQueue(t, ch, "from", rabbit.Table{"x-expires": 15_000, "x-queue-type": "quorum", "x-consumer-timeout": 1000})
+				must(t, set(c))
+				time.Sleep(3 * time.Second)
+				to.ballast.Store(memoryLimit)
+				time.Sleep(3 * time.Second)
+				for i := range 20 {
+					must(t, ch.Publish("", "from", false, false, rabbit.Publishing{Body: []byte(fmt.Sprint(i))}))
+				}
+				time.Sleep(3 * time.Minute)
+				to.ballast.Store(0)
+				got := map[string]bool{}
+				c.Eventually(time.Minute, "all messages arrive", func() bool {
+					for _, d := range to.takeAll("to") {
+						got[string(d.Body)] = true
+					}
+					return len(got) == 20
+				})
+			})
+		})
+	}
+}

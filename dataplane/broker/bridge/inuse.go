@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -10,21 +11,25 @@ import (
 // redialEvery is how often a run that has lost its source tries to reach it again.
 const redialEvery = 2 * time.Second
 
-// keeper keeps a source queue from expiring while a run waits for the destination and has lost its consumer, by a consumer timeout or
-// with the connection. A new consumer would be given the same messages, and use up their delivery limit.
+// keeper keeps a source queue from expiring while a run waits without a consumer: before it has one, or after it has lost it by a
+// consumer timeout or with the connection. A new consumer would be given the same messages, and use up their delivery limit.
 type keeper struct {
-	flow    *Flow
-	spare   *Connection
-	dialled time.Time
+	flow *Flow
+	// consuming is the run's window while it takes itself for a consumer.
+	consuming atomic.Pointer[amqp.Window]
+	spare     *Connection
+	dialled   time.Time
 }
 
 // touch uses the queue if the run does not. The next run reports what fails here.
 func (k *keeper) touch(ctx context.Context) {
-	if k.flow.Source.Err() == nil {
+	window := k.consuming.Load()
+	deaf := window != nil && window.Starved() // its connection is not read, so the end of the channel would go unnoticed
+	if window != nil && !deaf && k.flow.Source.Err() == nil {
 		return
 	}
 	conn := k.flow.Source.Connection()
-	if conn.Err() != nil {
+	if deaf || conn.Err() != nil {
 		if !k.redial(ctx) {
 			return
 		}
@@ -55,13 +60,13 @@ func (k *keeper) close() {
 	}
 }
 
-// keepInUse runs a keeper until the result is called.
-func (f *Flow) keepInUse(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
+// start keeps the queue until the result is called.
+func (k *keeper) start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a run that is to end may still wait in a write
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		k := keeper{flow: f}
+
 		defer k.close()
 		for pause(ctx, alarmEvery, nil) {
 			k.touch(ctx)

@@ -97,6 +97,8 @@ func (f *Flow) Run(ctx context.Context) error {
 	if f.Progress == nil {
 		f.Progress = Unwatched()
 	}
+	keep := &keeper{flow: f}
+	defer keep.start(ctx)()
 	if err := r.open(); err != nil {
 		return err
 	}
@@ -115,7 +117,8 @@ func (f *Flow) Run(ctx context.Context) error {
 		f.Started()
 	}
 	defer r.alarm.start()()
-	defer f.keepInUse(ctx)()
+	keep.consuming.Store(r.held)
+	defer keep.consuming.Store(nil)
 	err := r.loop(ctx)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err

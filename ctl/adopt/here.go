@@ -111,7 +111,7 @@ func describe(b *state.Binding) info.Binding {
 func (h here) clients(ctx context.Context) (all []client, err error) {
 	err = admin.ListConnections.Each(ctx, h.Node(h.Self), admin.None{}, func(c info.Connection) error {
 		if c.VHost == h.vhost && c.Protocol != info.ProtocolHTTP {
-			all = append(all, client{Name: c.Name(), User: c.User, Protocol: c.Protocol})
+			all = append(all, client{Name: c.Name(), User: c.User, Protocol: c.Protocol, Properties: c.Properties})
 		}
 		return nil
 	})

@@ -147,6 +147,12 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
 		"until they have declared them in the other cluster; RabbitMQ cannot federate an exchange from Warren at all", names(e.queues, func(q queue) bool { return ofLink(q.Name) }))
+	unnamed := slices.ContainsFunc(e.queues, func(q queue) bool { return q.reserved() && (q.Exclusive || q.AutoDelete) })
+	add("links", "these shovels are defined elsewhere, and if they read an exchange, they lose what is published until they have reconnected",
+		pick(e.clients, func(c client) (string, bool) {
+			name := textOf(c.Properties, "connection_name")
+			return name, unnamed && strings.HasPrefix(name, "Shovel ") && !c.belongsTo(e.links)
+		}))
 	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 }
 

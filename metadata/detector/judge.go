@@ -60,6 +60,9 @@ func (c *core) minority(now time.Duration, voters []string, term uint64) (why st
 		if !p.ever || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < term {
 			continue
 		}
+		if !c.reached(now, leader) && leader == name {
+			return "the leader " + leader + " is heard, but does not hear this node"
+		}
 		if !c.reached(now, leader) {
 			return "the leader " + leader + " cannot be reached, but " + name + " reaches it"
 		}

@@ -181,6 +181,9 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			err = moveAdoption(ctx, c, node, change)
 		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
 			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
+			if a.Home != info.HomeWarren {
+				c.say("vhost '%s': it has not moved to Warren; its messages and clients stay in the old cluster", a.VHost)
+			}
 		}
 		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))

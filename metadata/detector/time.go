@@ -28,6 +28,7 @@ type sharedTime struct {
 	known atomic.Bool  // the start is over: this node has led, has a prompt answer of the leader, or has given up waiting for one
 
 	mu     sync.Mutex
+	doubt  bool          // the time is from heartbeats that may all have been held up
 	led    time.Duration // when this node first led; 0: never
 	asked  time.Duration // when the leader was last asked because it seemed to be behind
 	behind []int64       // by how much the leader's time seemed to be behind, newest last
@@ -45,14 +46,14 @@ func (t *sharedTime) tell(now time.Duration) int64 {
 }
 
 // lead says whether this node, which leads, has the cluster's time. Its clock becomes that time if no voter has one to tell: when all
-// were heard, or after patience.
+// were heard, or after patience. So long it also waits for a prompt heartbeat.
 func (t *sharedTime) lead(now, patience time.Duration, allHeard bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.led == 0 {
 		t.led = now
 	}
-	if !t.has.Load() && !allHeard && now-t.led < patience {
+	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < patience {
 		return false
 	}
 	t.has.Store(true)
@@ -71,11 +72,12 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ahead := theirs - t.at(now)
+	ahead, doubted := theirs-t.at(now), t.doubt
+	t.doubt = !prompt && (doubted || !t.has.Load())
 	switch {
 	case !t.has.Load():
 	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a node of an earlier version has told its own clock
-	case !leader && (t.known.Load() || ahead <= 1):
+	case !leader && (t.known.Load() && !doubted || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
 	case ahead >= -timeTolerance.Milliseconds():

@@ -175,3 +175,20 @@ func TestSlowLineDoesNotSetTheTimeBack(t *testing.T) {
 		}
 	})
 }
+
+// A node that starts is elected when it has only heartbeats that a cut has held up. Its time must not become the cluster's.
+func TestNewLeaderMakesUpForLateHeartbeats(t *testing.T) {
+	var shared sharedTime
+	shared.hear(4*time.Second, 1000, false, false)
+	if shared.lead(4*time.Second, time.Second, true) {
+		t.Error("it does not wait for a prompt heartbeat")
+	}
+	if !shared.lead(5*time.Second, time.Second, true) {
+		t.Error("it waits for longer than its patience")
+	}
+	shared.hear(6*time.Second, 6000, false, true)
+	shared.hear(6*time.Second, 3_600_000, false, false) // from now on its own time counts
+	if got := shared.at(6 * time.Second); got != 6000 {
+		t.Errorf("the time is %d, the others' is 6000", got)
+	}
+}

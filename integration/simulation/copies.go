@@ -111,7 +111,7 @@ func (t *Topology) fill(c *Cluster) {
 			if err == nil {
 				d, err = ch.PublishWithDeferredConfirm("", q.Name, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Append(nil, q.Name, i)})
 			}
-			if err == nil && i == 4 && !d.Wait() {
+			if err == nil && i == 4 && !d.Wait() && q.Room == 0 { // a shovel's last repeats may have taken the room
 				err = fmt.Errorf("%s refuses messages", q.Name)
 			}
 		}

@@ -83,8 +83,8 @@ func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
 }
 
 // Publish implements deadletter.Targets.
-func (c clientSide) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again bool) {
-	c.inc.proxies.PublishLetter(target, letter, m, again)
+func (c clientSide) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
+	c.inc.proxies.PublishLetter(target, letter, m, again, kept)
 }
 
 // Confirm implements deadletter.Targets.

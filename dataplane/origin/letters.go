@@ -21,13 +21,14 @@ type letter struct {
 	message message.Message
 	done    bool // answered; its origin stays open until CloseLetter
 	tried   bool // it may have been sent to a master before
+	kept    bool // by its source, if it is refused
 	waits   bool // it is to be sent
 	named   bool // its origin, in this session
 }
 
 // PublishLetter takes a dead letter; a Lettered answers it once, however often the master changes. again: an earlier master of its source may
-// have sent it.
-func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again bool) {
+// have sent it. kept: the source keeps it if it is refused.
+func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
 	code := a.down
 	if a.closed {
 		code = protocol.ErrDeleted
@@ -43,7 +44,7 @@ func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, 
 		a.letters[id] = l
 		a.letterRefs[l.ref] = l
 	}
-	l.message, l.done, l.tried = m, false, l.tried || again
+	l.message, l.done, l.tried, l.kept = m, false, l.tried || again, kept
 	if a.state == open {
 		a.queueLetter(l)
 		a.pump()
@@ -79,7 +80,7 @@ func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 }
 
 func (l *letter) origin() protocol.AttachOrigin {
-	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1}
+	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept}
 	if l.tried {
 		o.Tried = 1
 	}

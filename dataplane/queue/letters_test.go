@@ -16,14 +16,14 @@ var letterID = backingqueue.OriginID{Incarnation: 77, Connection: 3, Channel: 9}
 func TestLetterTarget(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	m := message.Message{Body: body("dead")}
-	r.atts["b"].PublishLetter(letterID, m, false)
+	r.atts["b"].PublishLetter(letterID, m, false, false)
 	r.run()
 	r.want()
 	r.failover("c", len(r.b.log), false) // not answered yet: sent again
 	r.stable()
 	r.want("b0 lettered: no error")
 	r.wantHeld("dead")
-	r.atts["c"].PublishLetter(letterID, m, false)
+	r.atts["c"].PublishLetter(letterID, m, false, false)
 	r.run()
 	r.stable()
 	r.want("c0 lettered: no error")
@@ -38,7 +38,7 @@ func TestLetterTarget(t *testing.T) {
 	if n := len(r.proc.Sources()); n != 1 {
 		t.Fatalf("%d sources", n)
 	}
-	r.atts["a"].PublishLetter(letterID, m, false)
+	r.atts["a"].PublishLetter(letterID, m, false, false)
 	r.run()
 	r.stable()
 	r.want("a0 lettered: no error")
@@ -53,7 +53,7 @@ func TestLetterTarget(t *testing.T) {
 // What a source does not hold any more is forgotten by a sweep.
 func TestLetterSweep(t *testing.T) {
 	r := newRig(t, queue.Options{})
-	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false)
+	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false, false)
 	r.run()
 	r.stable()
 	r.atts["b"].ForgetLetter(letterID)
@@ -77,11 +77,11 @@ func TestLetterSweep(t *testing.T) {
 func TestLetterDown(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.cut["b"] = true
-	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false)
+	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false, false)
 	r.run()
 	r.atts["b"].Down(r.epoch)
 	r.want("b0 lettered: queue has no master")
-	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false)
+	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("dead")}, false, false)
 	r.want("b0 lettered: queue has no master")
 	if !r.atts["b"].Idle() {
 		t.Error("something is kept")
@@ -114,8 +114,8 @@ func TestDoubtfulLetters(t *testing.T) {
 	r.failover("c", len(r.b.log), false)
 	next := letterID
 	next.Channel++
-	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("sent before")}, true)
-	r.atts["b"].PublishLetter(next, message.Message{Body: body("new")}, false)
+	r.atts["b"].PublishLetter(letterID, message.Message{Body: body("sent before")}, true, false)
+	r.atts["b"].PublishLetter(next, message.Message{Body: body("new")}, false, false)
 	r.run()
 	r.consume("c", 1, origin.Consume{Tag: "t "})
 	r.want("c1 t sent before again", "c1 t new")

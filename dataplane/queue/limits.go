@@ -100,7 +100,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
 		return wait // nobody knows yet what is ready, or it is about to be delivered
-	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(ResendMark):
+	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(ResendMark) && !o.kept:
 		return deadLetter
 	}
 	return refuse

@@ -22,6 +22,7 @@ type originState struct {
 	due       uint64 // as the Backing reported, but too few members are synchronised
 	tried     uint64 // highest number that its node had sent to a master when it attached
 	closing   bool
+	kept      bool // a letter that its source keeps if it is refused
 }
 
 // publish takes what it can; the rest waits in order until the ring's window opens.
@@ -137,7 +138,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		p.published(seq, item.Message.Priority)
 		if ruling == deadLetter {
 			p.addDeadLetter(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
-			if !IsLetter(o.id) { // a source that keeps its letters would send it again, and each attempt would die here once more
+			if !IsLetter(o.id) { // an older node does not say that it keeps its letters, and each attempt would die here once more
 				taken = TakenRefused
 			}
 		}

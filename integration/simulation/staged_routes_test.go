@@ -180,3 +180,26 @@ func TestStagedTwinBindingOutlastsTheOther(t *testing.T) {
 		}
 	})
 }
+
+// The target is full, and its own dead letters go nowhere.
+func TestStagedKeptLettersWaitForATargetThatDeadLetters(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, here, there := c.roles()
+		declareQueue(t, there.channel(), "full", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "nowhere"})
+		ch := here.channel()
+		declareQueue(t, ch, "source", rabbit.Table{
+			"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish", "x-message-ttl": 0,
+			"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "full",
+		})
+		must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		must(t, ch.QueueBind("full", "", "later", false, nil))
+		sendTransient(t, ch, "", "source", nil)
+		sendTransient(t, ch, "later", "", rabbit.Table{"x-delay": 100})
+		time.Sleep(10 * time.Second)
+		got := 0
+		c.Eventually(3*time.Minute, "all six messages arrive", func() bool {
+			got += len(there.takeAll("full"))
+			return got == 6
+		})
+	})
+}

@@ -22,7 +22,8 @@ type Targets interface {
 	// Queue finds a queue by its name.
 	Queue(vhost, name string) (*state.Queue, bool)
 	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
-	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again bool)
+	// kept: it is sent anew if the queue refuses it.
+	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool)
 	// Confirm says that the letter will never be sent again: the target need not remember it.
 	Confirm(target backingqueue.ID, letter backingqueue.OriginID)
 	// Forget says that another node may send the letter again from now on.
@@ -128,8 +129,10 @@ func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, a
 		ln.flying++
 		ln.bytes += l.size
 	}
-	o.targets.Publish(target, o.id(l.at), m, again)
+	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
 }
+
+func (o *Outbox) keepsRefused() bool { return o.to.Keep || o.to.Due }
 
 // land ends a flight; ok is false if there was none.
 func (o *Outbox) land(f flight) (ok bool) {
@@ -174,7 +177,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		return Pending, at
 	}
 	unretained := code == protocol.ErrRefused && o.retains(target)
-	if refused := code == protocol.ErrRefused && (o.to.Keep || o.to.Due) && !unretained; refused || code == protocol.ErrDown {
+	if refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained; refused || code == protocol.ErrDown {
 		if refused { // the target would refuse a repeat for as long as it remembers the letter
 			o.targets.Confirm(target, id)
 		}

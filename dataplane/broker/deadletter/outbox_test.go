@@ -48,7 +48,7 @@ func (f *fakeTargets) note(what string, target backingqueue.ID, letter backingqu
 	f.calls = append(f.calls, fmt.Sprintf("%s %d/%d.%d to %d", what, letter.Incarnation, letter.Connection, letter.Channel, target))
 }
 
-func (f *fakeTargets) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, _ bool) {
+func (f *fakeTargets) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, _, _ bool) {
 	f.note("publish", target, letter)
 	f.sent = append(f.sent, m)
 }

@@ -104,8 +104,8 @@ func (n *node) Route(_ string, m *message.Message, _ *exchange.Scratch, each fun
 }
 
 // Publish, Confirm and Forget implement deadletter.Targets.
-func (n *node) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again bool) {
-	n.attachment(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again) })
+func (n *node) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
+	n.attachment(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again, kept) })
 }
 
 func (n *node) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {

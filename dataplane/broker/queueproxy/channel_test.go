@@ -501,13 +501,13 @@ func TestLetters(t *testing.T) {
 	id, _ := r.queue("q")
 	letter := backingqueue.OriginID{Incarnation: 7, Connection: 1, Channel: 1}
 	r.queues.Hold(id)
-	r.table.PublishLetter(backingqueue.ID(id), letter, text("dead"), false)
+	r.table.PublishLetter(backingqueue.ID(id), letter, text("dead"), false, false)
 	r.queues.Release(id)
 	if code := r.queues.Letter(letter); code != 0 {
 		t.Errorf("answer %v", code)
 	}
 	r.table.CloseLetter(backingqueue.ID(id), letter)
-	r.table.PublishLetter(backingqueue.ID(99999), letter, text("dead"), false)
+	r.table.PublishLetter(backingqueue.ID(99999), letter, text("dead"), false, false)
 	if code := r.queues.Letter(letter); code != protocol.ErrDeleted {
 		t.Errorf("to a queue that is gone: %v", code)
 	}

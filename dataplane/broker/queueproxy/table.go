@@ -228,8 +228,8 @@ func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
 
 // PublishLetter publishes a dead letter to a queue, and again to each new master of it, until CloseLetter or ForgetLetter.
 // Node.LetterAnswered follows once, perhaps before this returns.
-func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again bool) {
-	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again) })
+func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
+	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again, kept) })
 }
 
 // CloseLetter says that a letter will never be sent again: its target need not remember it.

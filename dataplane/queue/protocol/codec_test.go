@@ -132,6 +132,14 @@ func TestTriedOfOrigin(t *testing.T) {
 	}
 }
 
+func TestKeptOfOrigin(t *testing.T) {
+	origins := []AttachOrigin{{Ref: 1, Lowest: 1, Kept: true}, {Ref: 2, Lowest: 1}}
+	now, err := Decode(Append(nil, &Attach{Header: Header{1, 1}, Origins: origins}))
+	if err != nil || !reflect.DeepEqual(now.(*Attach).Origins, origins) {
+		t.Errorf("%+v, %v", now, err)
+	}
+}
+
 func TestLimits(t *testing.T) {
 	h := Header{1, 1}
 	for name, m := range map[string]Message{

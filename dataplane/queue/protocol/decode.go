@@ -227,6 +227,10 @@ func (d *decoder) attachOrigin() AttachOrigin {
 		o.Tried = d.Uint()
 		d.more--
 	}
+	if d.more > 0 {
+		o.Kept = d.Bool()
+		d.more--
+	}
 	return o
 }
 

@@ -181,12 +181,7 @@ func appendAck(b []byte, m *Ack) []byte {
 func appendAttach(b []byte, m *Attach) []byte {
 	b = wire.AppendArray(b, len(m.Origins))
 	for i := range m.Origins {
-		o := &m.Origins[i]
-		b = wire.AppendArray(b, 4)
-		b = wire.AppendUint(b, o.Ref)
-		b = appendOrigin(b, &o.ID)
-		b = wire.AppendUint(b, o.Lowest)
-		b = wire.AppendUint(b, o.Tried)
+		b = appendAttachOrigin(b, &m.Origins[i])
 	}
 	b = wire.AppendArray(b, len(m.Consumers))
 	for i := range m.Consumers {
@@ -197,6 +192,22 @@ func appendAttach(b []byte, m *Attach) []byte {
 		b = appendOutstanding(b, &m.Outstanding[i])
 	}
 	return wire.AppendBool(b, m.Last)
+}
+
+func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
+	fields := 4
+	if o.Kept {
+		fields++
+	}
+	b = wire.AppendArray(b, fields)
+	b = wire.AppendUint(b, o.Ref)
+	b = appendOrigin(b, &o.ID)
+	b = wire.AppendUint(b, o.Lowest)
+	b = wire.AppendUint(b, o.Tried)
+	if o.Kept {
+		b = wire.AppendBool(b, true)
+	}
+	return b
 }
 
 func appendOutstanding(b []byte, o *Outstanding) []byte {

@@ -88,6 +88,8 @@ type AttachOrigin struct {
 	ID     backingqueue.OriginID
 	Lowest uint64 // lowest number still kept, or the next one
 	Tried  uint64 // highest number that was sent to any master; 0 if the node runs an older version
+	// Kept: it is a letter whose source keeps it if it is refused. An older node does not say so.
+	Kept bool
 }
 
 // Consumer is a basic.consume. ID is given by the node and unique there.

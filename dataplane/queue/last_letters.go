@@ -4,12 +4,21 @@ import "warren/dataplane/queue/protocol"
 
 // A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
 // leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters that are on their way, but
-// not for those that are parked, whose targets are down.
+// not for those whose targets are down or refuse them.
 
 // lettersPatience is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
 const lettersPatience = 5000
 
-func (p *Process) lettersUnderWay() bool { return p.unsentLetters.Len() > 0 || p.lettersOut > 0 }
+func (p *Process) lettersUnderWay() bool {
+	return p.unsentLetters.Len() > 0 || p.lettersOut > 0 || p.lettersAwaited
+}
+
+// LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that is news, after which
+// the owner flushes again.
+func (p *Process) LettersAwaited(awaited bool) (changed bool) {
+	changed, p.lettersAwaited = p.lettersAwaited != awaited, awaited
+	return changed
+}
 
 // awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the patience.
 func (p *Process) awaitsLetters() bool {

@@ -203,3 +203,32 @@ func TestStagedKeptLettersWaitForATargetThatDeadLetters(t *testing.T) {
 		})
 	})
 }
+
+// A consumer rejects its messages and deletes its queue, while the master of their target is cut off for a moment or for good.
+func TestStagedDeletionWaitsForASilentTarget(t *testing.T) {
+	for _, lasts := range []time.Duration{1800 * time.Millisecond, 20 * time.Second} {
+		t.Run(lasts.String(), func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, silent, _ := c.roles()
+				declareQueue(t, silent.channel(), "target", rabbit.Table{"x-queue-type": "quorum", "x-queue-leader-locator": "client-local"})
+				ch := leader.channel()
+				_, err := ch.QueueDeclare("source", false, false, true, false, rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
+				must(t, err)
+				sendTransient(t, ch, "", "source", nil)
+				for range 3 {
+					_, _, err = ch.Get("source", false)
+					must(t, err)
+				}
+				time.Sleep(5 * time.Second)
+				time.AfterFunc(lasts, c.cut(silent.touches))
+				must(t, ch.Nack(0, true, false))
+				_, err = ch.QueueDelete("source", false, false, false)
+				must(t, err)
+				time.Sleep(time.Minute)
+				if got := leader.takeAll("target"); len(got) != 3 {
+					t.Errorf("%d of 3 dead letters have arrived", len(got))
+				}
+			})
+		})
+	}
+}

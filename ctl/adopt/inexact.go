@@ -27,6 +27,8 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 
 func (e estate) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
+	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
+		names(e.there, func(q queue) bool { return e.back && q.absent && q.reserved() && q.moves() }))
 	add("", "the arguments of these bindings can get other types, and then a client's unbind does not find them; delete them by the HTTP API instead",
 		e.topology.retyped())
 }

@@ -210,10 +210,10 @@ func TestStagedWayBackWithWhatCannotBeDeclared(t *testing.T) {
 		must(t, err)
 		must(t, ch.QueueBind(named.Name, "", "x", false, nil))
 		must(t, ch.QueueBind("q", "", "amq.match", false, rabbit.Table{"present": nil}))
-		if err := n.askToMove(admin.AdoptionChange{Back: true}); err == nil || !strings.Contains(err.Error(), "--accept binding-values") {
+		if err := n.askToMove(admin.AdoptionChange{Back: true}); err == nil || !strings.Contains(err.Error(), "--accept binding-values,temporary-queues") {
 			t.Fatalf("the way back says: %v", err)
 		}
-		must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"binding-values"}}))
+		must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"binding-values", "temporary-queues"}}))
 		c.awaitHome()
 		n.accountNotes("after the move: from 'amq.match' to 'q'")
 	})

@@ -2,8 +2,12 @@ package adopt
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
 )
 
 // A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
@@ -55,7 +59,33 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 			}
 		})
 	}
+	if err := c.auditCopies(ctx, names(all, queue.moves)); err != nil {
+		return err
+	}
 	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })
+}
+
+// auditCopies finds the queues whose damaged messages may come back from a copy that is away. No count includes those.
+func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
+	return eachQueue(ctx, c.from, queues, func(_ *looker, name string) error {
+		if c.ledger.tally(name).skipped {
+			return nil
+		}
+		err := whole(c.from, name)
+		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
+		if t.awaitsCopy || amqp.Refused(err, amqp.NotFound) { // the account names it, or it is gone
+			return nil
+		}
+		return err
+	})
+}
+
+// whole may return bridge.ErrAwaitsCopy. Only Warren gets messages back from a copy.
+func whole(conn *bridge.Connection, name string) (err error) {
+	if amqp.TakesResends(conn.Server) {
+		_, err = conn.InspectWhole(name)
+	}
+	return err
 }
 
 // keepsDeadLetters says whether dead letters wait in the queue until their target has them.

@@ -106,7 +106,10 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 		if q.Messages > 0 || q.Consumers > 0 {
 			return fmt.Errorf("%d messages and %d consumers are left in the cluster being retired", q.Messages, q.Consumers)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return whole(conn, name)
 	})
 }
 

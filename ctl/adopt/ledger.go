@@ -47,6 +47,7 @@ type tally struct {
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
+	awaitsCopy         bool        // as of the last audit
 	touched            bool        // its oldest messages may have left
 	size               int         // of its messages, as far as known; 0: unknown
 	carried            time.Time   // when the mover last consumed from it
@@ -258,6 +259,8 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	switch {
 	case t.problem != nil:
 		row.Problem = t.problem.Error()
+	case t.awaitsCopy:
+		row.Problem = bridge.ErrAwaitsCopy.Error()
 	case t.hidden > 0 && t.isStream():
 		row.Problem = "the other cluster's stream lacks them: they were not copied, or it has removed them since; a shovel can copy them"
 	case t.hidden > 0:

@@ -228,3 +228,40 @@ func TestStagedWayBackNamesOthersLinks(t *testing.T) {
 		}
 	})
 }
+
+// A message is damaged on the running copies, and whole on a stopped node. It is neither counted nor gone.
+func TestStagedWayBackAwaitsTheCopyWithALostMessage(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		declareQueue(t, old.channel(), "q", rabbit.Table{"x-queue-type": "quorum"})
+		c.adopt()
+		c.moveStreams()
+		n.store("first message", "rotten message", "last message")
+		time.Sleep(5 * time.Second)
+		must(t, c.Nodes[2].Stop())
+		for _, running := range c.Nodes[:2] {
+			running.Kill()
+			running.spoil("rotten message")
+		}
+		for _, running := range c.Nodes[:2] {
+			running.Start()
+		}
+		c.await(time.Minute, "the way back begins", func() error { return n.askToMove(admin.AdoptionChange{Back: true}) })
+		c.awaitHome()
+		time.Sleep(time.Minute)
+		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+			account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
+			if len(account.Queues) != 1 || !strings.Contains(account.Queues[0].Problem, "lost messages back") {
+				t.Errorf("the account is %+v", account)
+			}
+			refusal := admin.FinishAdoption.Do(ctx, a, admin.AdoptionChange{VHost: "/"})
+			if refusal == nil || !strings.Contains(refusal.Error(), "lost messages back") {
+				t.Errorf("the finish says: %v", refusal)
+			}
+			return err
+		}))
+		c.Nodes[2].Start()
+		time.Sleep(2 * time.Minute)
+		old.delivers("first message", "last message", "rotten message")
+	})
+}

@@ -3,29 +3,20 @@ package queue
 import "warren/dataplane/queue/protocol"
 
 // A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
-// leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters that are on their way, but
-// not for those whose targets are down or refuse them.
+// leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters, also for those that are
+// parked: their target may only be silent, or have room again before its next probe.
 
 // lettersPatience is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
 const lettersPatience = 5000
 
-func (p *Process) lettersUnderWay() bool {
-	return p.unsentLetters.Len() > 0 || p.lettersOut > 0 || p.lettersAwaited
-}
-
-// LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that is news, after which
-// the owner flushes again.
-func (p *Process) LettersAwaited(awaited bool) (changed bool) {
-	changed, p.lettersAwaited = p.lettersAwaited != awaited, awaited
-	return changed
-}
+func (p *Process) lettersUnderWay() bool { return len(p.deadLetters) > 0 }
 
 // awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the patience.
 func (p *Process) awaitsLetters() bool {
 	if !p.lettersUnderWay() {
 		return false
 	}
-	if p.lettersUntil == 0 {
+	if p.lettersUntil == 0 || p.now >= p.lettersUntil+lettersPatience { // the deletion that has waited then did not happen
 		p.lettersUntil = p.now + lettersPatience
 	}
 	return p.now < p.lettersUntil

@@ -232,3 +232,29 @@ func TestStagedDeletionWaitsForASilentTarget(t *testing.T) {
 		})
 	}
 }
+
+// The target has refused an older letter, so new ones wait in its line although it has room again.
+func TestStagedDeletionWaitsForATargetThatHasRefused(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		must(t, n.Connect().Close())
+		ch := n.channel()
+		declareQueue(t, ch, "target", rabbit.Table{"x-max-length-bytes": 100, "x-overflow": "reject-publish"})
+		declareQueue(t, ch, "source", rabbit.Table{
+			"x-queue-type": "quorum", "x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish", "x-message-ttl": 0,
+			"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target",
+		})
+		must(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: make([]byte, 1000)}))
+		time.Sleep(10 * time.Second)
+		if _, err := n.channel().QueueDelete("source", false, true, false); err == nil {
+			t.Fatal("a queue with a dead letter counts as empty")
+		}
+		time.Sleep(10 * time.Second)
+		sendTransient(t, ch, "", "source", nil)
+		_, err := ch.QueueDelete("source", false, false, false)
+		must(t, err)
+		if got := n.takeAll("target"); len(got) != 3 {
+			t.Errorf("%d of 3 dead letters have arrived", len(got))
+		}
+	})
+}

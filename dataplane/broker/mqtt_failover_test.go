@@ -174,6 +174,26 @@ func TestMQTTWillEndsWithItsRightDuringItsDelay(t *testing.T) {
 	})
 }
 
+func TestMQTTWillEndsWithItsRightWithoutALeader(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		i := slices.IndexFunc(n, func(m *member) bool { return m.meta.IsLeader() })
+		leader, master := n[i], n[(i+1)%3]
+		watcher := master.device(hello{id: "watcher", will: note("other", "makes the table here", 1)}).on("will", 1)
+		master.awaitMirrors(state.SessionTable, 2)
+		master.do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}},
+			&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
+		h := lasting("app")
+		h.user, h.password, h.will = "app", "app", note("will", "app", 1)
+		h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: 1}}
+		master.device(h).Close()
+		time.Sleep(50 * time.Millisecond)
+		master.do(&state.DeleteUser{Name: "app"})
+		defer leader.cutOff()()
+		time.Sleep(time.Minute)
+		watcher.gets()
+	})
+}
+
 func TestMQTTOutlastsARestartOfAll(t *testing.T) {
 	for name, ends := range map[string]func(...*member){"stop": stopAll, "crash": crashAll} {
 		t.Run(name, func(t *testing.T) {

@@ -202,20 +202,25 @@ func rightsDigest(st *state.State, vhost string) uint64 {
 // sweep sets the time of the wills whose nodes have gone, and drops those that wait for their time and are no longer
 // permitted. It reports whether it has seen all.
 func (s *Service) sweep(vhost string) bool {
-	var orphans []queuehost.Row
+	var releasing, orphans []string
 	wills := queuehost.LookupRequest{Part: willPart}
 	_, err := s.walk(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
-		if r.Releasing || s.orphaned(r.Key) {
-			orphans = append(orphans, *r)
+		if r.Releasing {
+			releasing = append(releasing, r.Key)
+		} else if s.orphaned(r.Key) {
+			orphans = append(orphans, r.Key)
 		}
 		return nil
 	})
+	for i := 0; i < len(releasing) && err == nil; i++ { // their time runs, also while there is no leader to catch up with
+		err = s.execute(vhost, releasing[i])
+	}
 	if err == nil && len(orphans) > 0 {
 		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
 	}
 	for i := 0; i < len(orphans) && err == nil; i++ {
-		if key := orphans[i].Key; orphans[i].Releasing || s.orphaned(key) {
-			err = s.execute(vhost, key)
+		if s.orphaned(orphans[i]) {
+			err = s.execute(vhost, orphans[i])
 		}
 	}
 	if err != nil && s.ctx.Err() == nil {

@@ -107,6 +107,8 @@ func (f *Flow) Run(ctx context.Context) error {
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
 	r.alarm.source = r.held
+	keep.consuming.Store(r.held) // from now on, a call on its connection would let deliveries past the window
+	defer keep.consuming.Store(nil)
 	r.take(f.Got, false)
 	r.answered = r.prepareSource(ctx)
 	defer r.answered()
@@ -117,8 +119,7 @@ func (f *Flow) Run(ctx context.Context) error {
 		f.Started()
 	}
 	defer r.alarm.start()()
-	keep.consuming.Store(r.held)
-	defer keep.consuming.Store(nil)
+
 	err := r.loop(ctx)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err

@@ -59,7 +59,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 			}
 		})
 	}
-	if err := c.auditCopies(ctx, names(all, queue.moves)); err != nil {
+	if err := c.auditCopies(ctx, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() })); err != nil {
 		return err
 	}
 	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })

@@ -245,6 +245,8 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	if !t.movesOrIsCopied() {
 		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
 		switch {
+		case t.awaitsCopy:
+			row.Problem = bridge.ErrAwaitsCopy.Error()
 		case state.IsHoldingQueue(t.Name):
 			row.Problem = "they are delayed, and follow when they are due"
 		case ofLink(t.Name):
@@ -300,7 +302,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		if t.skipped && t.problem != nil && out.Problem == "" {
 			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)
 		}
-		if !v.Account || !t.movesOrIsCopied() && t.Messages == 0 {
+		if !v.Account || !t.movesOrIsCopied() && t.Messages == 0 && !t.awaitsCopy {
 			continue
 		}
 		row, risk := t.row()

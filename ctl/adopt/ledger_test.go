@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/bridge"
 )
 
 func TestAccountExplainsMessagesThatExpired(t *testing.T) {
@@ -18,5 +19,14 @@ func TestAccountExplainsMessagesThatExpired(t *testing.T) {
 	l.Answer(admin.AdoptionVersion{Account: true}, &account)
 	if len(account.Notes) != 1 || !strings.HasSuffix(account.Notes[0], ": brief (9)") {
 		t.Errorf("notes: %q", account.Notes)
+	}
+}
+
+func TestOwnQueueThatAwaitsACopyIsInTheAccount(t *testing.T) {
+	l := newLedger()
+	l.update("amq.delayed.x", func(t *tally) { t.awaitsCopy = true })
+	var out admin.NodeAdoption
+	if l.Answer(admin.AdoptionVersion{Account: true}, &out); len(out.Queues) != 1 || out.Queues[0].Problem != bridge.ErrAwaitsCopy.Error() {
+		t.Errorf("the account has %+v", out.Queues)
 	}
 }

@@ -42,6 +42,7 @@ func (p *Process) due(c *pendingCall) bool {
 func (p *Process) serveCalls() (served bool) {
 	calls := p.calls
 	p.calls = nil
+	leaving := false // the last consumer's cancel waits: a declaration must not find a queue that is about to go
 	for _, c := range calls {
 		switch {
 		case !p.active() || !c.node.open || c.node.session != c.session || p.ending:
@@ -49,8 +50,10 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters():
+		case !p.due(&c) || leaving && c.call.Op == protocol.OpDepth:
 			p.calls = append(p.calls, c)
+		case p.deletes(c.call) && p.awaitsLetters():
+			p.calls, leaving = append(p.calls, c), leaving || c.call.Op == protocol.OpCancel
 		default:
 			p.serve(c.node, c.call)
 			served = true

@@ -3,13 +3,22 @@ package queue
 import "warren/dataplane/queue/protocol"
 
 // A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
-// leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters, also for those that are
-// parked: their target may only be silent, or have room again before its next probe.
+// leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters that are on their way, also to
+// a silent target. Only a queue that keeps its letters waits for a target that is down or refuses: a connection may end many others in turn.
 
 // lettersPatience is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
 const lettersPatience = 5000
 
-func (p *Process) lettersUnderWay() bool { return len(p.deadLetters) > 0 }
+func (p *Process) lettersUnderWay() bool {
+	return p.unsentLetters.Len() > 0 || p.lettersOut > 0 || p.lettersAwaited || p.set.KeepLetters && len(p.deadLetters) > 0
+}
+
+// LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that is news, after which
+// the owner flushes again.
+func (p *Process) LettersAwaited(awaited bool) (changed bool) {
+	changed, p.lettersAwaited = p.lettersAwaited != awaited, awaited
+	return changed
+}
 
 // awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the patience.
 func (p *Process) awaitsLetters() bool {

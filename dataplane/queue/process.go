@@ -110,12 +110,13 @@ type Process struct {
 	expiring      bool // there may be messages that expire
 	waiting       bool // held publishes wait for something else than the ring's window
 	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
-	letterbound  bool
-	sources      bool  // letters may have come here
-	lettersUntil int64 // how long a deletion waits for dead letters, Unix milliseconds; 0: none has waited
-	ending       bool  // an auto-delete queue that has lost its last consumer: it only waits for its deletion
-	had          bool
-	toldHad      bool
+	letterbound    bool
+	sources        bool  // letters may have come here
+	lettersUntil   int64 // how long a deletion waits for dead letters, Unix milliseconds; 0: none has waited
+	lettersAwaited bool  // see LettersAwaited
+	ending         bool  // an auto-delete queue that has lost its last consumer: it only waits for its deletion
+	had            bool
+	toldHad        bool
 
 	up      []protocol.NodeID         // sorted
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
@@ -266,7 +267,7 @@ func (p *Process) reset() {
 	p.lastOp, p.stable, p.stableDue = 0, 0, 0
 	p.outs = nil
 	p.marks, p.carried, p.tries, p.drops = nil, nil, nil, drops{}
-	p.toldHad, p.doubtful, p.doubtsRepeats, p.lettersUntil = false, false, false, 0
+	p.toldHad, p.doubtful, p.doubtsRepeats, p.lettersAwaited, p.lettersUntil = false, false, false, false, 0
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are ignored.

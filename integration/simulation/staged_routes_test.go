@@ -204,7 +204,7 @@ func TestStagedKeptLettersWaitForATargetThatDeadLetters(t *testing.T) {
 	})
 }
 
-// A consumer rejects its messages and deletes its queue, while the master of their target is cut off for a moment or for good.
+// A consumer rejects its messages and deletes its queue, while the master of their target is silent for a moment or for good.
 func TestStagedDeletionWaitsForASilentTarget(t *testing.T) {
 	for _, lasts := range []time.Duration{1800 * time.Millisecond, 20 * time.Second} {
 		t.Run(lasts.String(), func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestStagedDeletionWaitsForASilentTarget(t *testing.T) {
 					must(t, err)
 				}
 				time.Sleep(5 * time.Second)
-				time.AfterFunc(lasts, c.cut(silent.touches))
+				time.AfterFunc(lasts, c.paths(silent.touches, func(p *Path, on bool) { p.Held = on })) // after a cut, TCP would add a random pause
 				must(t, ch.Nack(0, true, false))
 				_, err = ch.QueueDelete("source", false, false, false)
 				must(t, err)
@@ -257,4 +257,40 @@ func TestStagedDeletionWaitsForATargetThatHasRefused(t *testing.T) {
 			t.Errorf("%d of 3 dead letters have arrived", len(got))
 		}
 	})
+}
+
+// The last consumer of an auto-delete queue leaves while a dead letter waits for its target, and a successor declares the queue.
+func TestStagedSuccessorDoesNotGetAQueueThatIsAboutToGo(t *testing.T) {
+	for _, how := range []string{"down", "silent"} {
+		t.Run(how, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, away, _ := c.roles()
+				declareQueue(t, away.channel(), "alone", nil)
+				declare := func(ch *rabbit.Channel) {
+					_, err := ch.QueueDeclare("q", true, true, false, false, rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+					must(t, err)
+				}
+				first, successor := leader.channel(), leader.channel()
+				declare(first)
+				if how == "down" {
+					must(t, away.Stop())
+				} else {
+					defer c.cut(away.touches)()
+				}
+				must(t, first.Publish("", "q", false, false, rabbit.Publishing{Expiration: "1"}))
+				time.Sleep(100 * time.Millisecond)
+				_, err := first.Consume("q", "", false, false, false, false, nil)
+				must(t, err)
+				time.AfterFunc(0, func() { _ = first.Close() })
+				time.Sleep(1500 * time.Millisecond)
+				began := time.Now()
+				if declare(successor); how == "down" && time.Since(began) > time.Second {
+					t.Errorf("the declaration has waited for %v", time.Since(began))
+				}
+				leader.store("new")
+				time.Sleep(20 * time.Second)
+				leader.delivers("new")
+			})
+		})
+	}
 }

@@ -111,6 +111,19 @@ func (o *Outbox) park(l *letter) {
 // Busy reports whether letters wait for an answer or for another attempt.
 func (o *Outbox) Busy() bool { return len(o.flights) > 0 || len(o.lines) > 0 }
 
+// AwaitsSilentTarget reports whether a parked letter is on its way to a target that has neither refused it nor is known to be down.
+func (o *Outbox) AwaitsSilentTarget() bool {
+	if len(o.lines) == 0 {
+		return false
+	}
+	for f := range o.flights {
+		if f.letter.parked && f.letter.refusals == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Stalled counts the letters whose targets take none at present. One that waits for several targets counts for each.
 func (o *Outbox) Stalled() (n uint64) {
 	for _, ln := range o.lines {

@@ -47,6 +47,9 @@ func (l *letters) report() error {
 			})
 		})
 	}
+	if l.c.process.LettersAwaited(l.out.AwaitsSilentTarget()) {
+		l.c.flushAgain = true
+	}
 	if len(done)+len(parked) == 0 {
 		return nil
 	}

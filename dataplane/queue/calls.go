@@ -42,7 +42,6 @@ func (p *Process) due(c *pendingCall) bool {
 func (p *Process) serveCalls() (served bool) {
 	calls := p.calls
 	p.calls = nil
-	leaving := false // the last consumer's cancel waits: a declaration must not find a queue that is about to go
 	for _, c := range calls {
 		switch {
 		case !p.active() || !c.node.open || c.node.session != c.session || p.ending:
@@ -50,10 +49,8 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c) || leaving && c.call.Op == protocol.OpDepth:
+		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters():
 			p.calls = append(p.calls, c)
-		case p.deletes(c.call) && p.awaitsLetters():
-			p.calls, leaving = append(p.calls, c), leaving || c.call.Op == protocol.OpCancel
 		default:
 			p.serve(c.node, c.call)
 			served = true

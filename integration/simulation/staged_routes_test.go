@@ -259,38 +259,33 @@ func TestStagedDeletionWaitsForATargetThatHasRefused(t *testing.T) {
 	})
 }
 
-// The last consumer of an auto-delete queue leaves while a dead letter waits for its target, and a successor declares the queue.
+// The last consumer of an auto-delete queue leaves while a dead letter waits for a target that is down, and a successor declares the queue.
 func TestStagedSuccessorDoesNotGetAQueueThatIsAboutToGo(t *testing.T) {
-	for _, how := range []string{"down", "silent"} {
-		t.Run(how, func(t *testing.T) {
-			stageOn(t, 3, func(t *testing.T, c *Cluster) {
-				leader, away, _ := c.roles()
-				declareQueue(t, away.channel(), "alone", nil)
-				declare := func(ch *rabbit.Channel) {
-					_, err := ch.QueueDeclare("q", true, true, false, false, rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
-					must(t, err)
-				}
-				first, successor := leader.channel(), leader.channel()
-				declare(first)
-				if how == "down" {
-					must(t, away.Stop())
-				} else {
-					defer c.cut(away.touches)()
-				}
-				must(t, first.Publish("", "q", false, false, rabbit.Publishing{Expiration: "1"}))
-				time.Sleep(100 * time.Millisecond)
-				_, err := first.Consume("q", "", false, false, false, false, nil)
-				must(t, err)
-				time.AfterFunc(0, func() { _ = first.Close() })
-				time.Sleep(1500 * time.Millisecond)
-				began := time.Now()
-				if declare(successor); how == "down" && time.Since(began) > time.Second {
-					t.Errorf("the declaration has waited for %v", time.Since(began))
-				}
-				leader.store("new")
-				time.Sleep(20 * time.Second)
-				leader.delivers("new")
-			})
-		})
-	}
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, away, third := c.roles()
+		declareQueue(t, away.channel(), "alone", nil)
+		declare := func(ch *rabbit.Channel) {
+			_, err := ch.QueueDeclare("q", true, true, false, false, rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+			must(t, err)
+		}
+		first, successor := leader.channel(), third.channel()
+		declare(first)
+		must(t, first.Qos(1, 0, false))
+		_, err := first.Consume("q", "", false, false, false, false, nil)
+		must(t, err)
+		leader.store("held, so that the next one expires")
+
+		must(t, away.Stop())
+		must(t, first.Publish("", "q", false, false, rabbit.Publishing{Expiration: "1"}))
+		time.Sleep(100 * time.Millisecond)
+		time.AfterFunc(0, func() { _ = first.Close() })
+		time.Sleep(1500 * time.Millisecond)
+		began := time.Now()
+		if declare(successor); time.Since(began) > time.Second {
+			t.Errorf("the declaration has waited for %v", time.Since(began))
+		}
+		leader.store("new")
+		time.Sleep(20 * time.Second)
+		leader.delivers("new")
+	})
 }

@@ -70,7 +70,7 @@ func stopApp(ctx context.Context, c *call, node Client) error {
 	if err != nil || status.State == stoppedState {
 		return err
 	}
-	if err := admin.StopApp.Do(ctx, node, admin.None{}); err != nil {
+	if err := askToChangeState(ctx, node, admin.StopApp); err != nil {
 		return err
 	}
 	return awaitStatus(ctx, c, func(s admin.NodeStatus) bool { return s.State == stoppedState })
@@ -82,7 +82,7 @@ func startAppCommand() command {
 		summary: "Starts the broker again after stop_app",
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Starting node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			if err := admin.StartApp.Do(ctx, node, admin.None{}); err != nil {
+			if err := askToChangeState(ctx, node, admin.StartApp); err != nil {
 				return err
 			}
 			return awaitStatus(ctx, c, func(s admin.NodeStatus) bool { return s.Running })

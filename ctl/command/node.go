@@ -200,7 +200,12 @@ func stopNode(ctx context.Context, c *call) error {
 
 // askToStop is for commands that go on to wait for the node's end. An idle node can end before its answer has left.
 func askToStop(ctx context.Context, node admin.Node) error {
-	if err := admin.Stop.Do(ctx, node, admin.None{}); !errors.Is(err, io.EOF) {
+	return askToChangeState(ctx, node, admin.Stop)
+}
+
+// askToChangeState is for commands that go on to wait for the new state. The change closes the connection, perhaps before the answer.
+func askToChangeState(ctx context.Context, node admin.Node, change admin.Action[admin.None]) error {
+	if err := change.Do(ctx, node, admin.None{}); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil

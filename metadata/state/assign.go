@@ -171,6 +171,18 @@ func (q *Queue) always(reason Reason) bool {
 	return ha.PromoteOnFailure == "always"
 }
 
+// awaitsFailedMaster says whether a queue that Warren has declared for itself waits for a complete copy in spite of the default of
+// ha-promote-on-failure: nobody has chosen a loss for it. Unlike under when-synced, it needs no operator once no such copy is left.
+func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
+	_, holding := q.HoldsFor()
+	own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0
+	if !own || !q.Durable || reason == ReasonShutdown || !s.FeatureEnabled(FeatureRelease3) {
+		return false
+	}
+	_, chosen := q.Effective.Raw("ha-promote-on-failure")
+	return !chosen && q.Effective.HA().SyncMode == "automatic"
+}
+
 // promote names a member that is in the view master under a new epoch.
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node

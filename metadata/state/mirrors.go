@@ -117,7 +117,7 @@ func (s *State) chooseAgain(q *Queue, m *Member) {
 			return
 		}
 	}
-	s.succeed(q, ReasonFailure, func() []Place { return nil })
+	s.succeed(q, q.always(ReasonFailure), func() []Place { return nil })
 	if old := q.member(node); q.Status == QueueRunning && q.Master != node {
 		old.State = MemberJoining
 	}

@@ -112,7 +112,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	}
 	q.Members = kept
 	if masterGone != nil {
-		s.succeed(q, masterGone.Reason, was.vouching)
+		s.succeed(q, q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason), was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
 			return closed(down, v.Node, v.Incarnation) == nil
 		}) {
@@ -128,8 +128,8 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 }
 
 // succeed names the next master by the promotion table, or takes the queue down. vouching returns those who held everything before.
-func (s *State) succeed(q *Queue, reason Reason, vouching func() []Place) {
-	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), q.always(reason))
+func (s *State) succeed(q *Queue, always bool, vouching func() []Place) {
+	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), always)
 	if ok {
 		q.promote(node, loss)
 		q.LastSynchronised = nil

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/session"
@@ -80,6 +81,11 @@ func (c clientSide) Route(vhost string, m *message.Message, s *exchange.Scratch,
 // Queue implements deadletter.Targets.
 func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
 	return c.inc.routes.Queue(vhost, name)
+}
+
+// MayRelease implements deadletter.Targets.
+func (c clientSide) MayRelease(vhost string, stored *message.Message) error {
+	return devices.MayRelease(c.inc.node.meta.View, vhost, stored)
 }
 
 // Publish implements deadletter.Targets.

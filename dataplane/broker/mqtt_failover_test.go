@@ -174,6 +174,25 @@ func TestMQTTWillEndsWithItsRightDuringItsDelay(t *testing.T) {
 	})
 }
 
+func TestMQTTWillEndsWithItsRightJustBeforeItIsDue(t *testing.T) {
+	withMQTT(t, 2, "", func(t *testing.T, n []*member) {
+		watcher := n[1].device(hello{}).on("will", 1)
+		for _, user := range numbered(3) { // at different moments between two sweeps
+			n[0].do(&state.PutUser{User: state.User{Name: user, PasswordHash: state.HashPassword([4]byte{}, user)}},
+				&state.SetPermission{Permission: state.Permission{User: user, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
+			h := lasting(user)
+			h.user, h.password, h.will = user, user, note("will", user, 1)
+			h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: 1}}
+			n[0].device(h).Close()
+			time.Sleep(900 * time.Millisecond)
+			n[0].do(&state.DeleteUser{Name: user})
+		}
+		time.Sleep(time.Minute)
+		watcher.gets()
+		n[0].tableIsEmpty(state.SessionTable)
+	})
+}
+
 func TestMQTTWillEndsWithItsRightWithoutALeader(t *testing.T) {
 	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
 		i := slices.IndexFunc(n, func(m *member) bool { return m.meta.IsLeader() })

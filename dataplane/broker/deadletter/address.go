@@ -100,6 +100,10 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 
 // addressReleased makes a will, or a message with QoS 2, as it was published. It is no loss if nobody has subscribed to it.
 func (o *Outbox) addressReleased(l *queue.Letter, released time.Time) (a addressed) {
+	if err := o.targets.MayRelease(o.q.Vhost, &l.Message); err != nil {
+		o.log.Warn("will dropped", "error", err)
+		return a
+	}
 	m, retained, err := tables.Unwrap(&l.Message, released.UnixMilli())
 	if err == nil {
 		err = o.targets.Route(o.q.Vhost, &m, o.scratch, func(t *state.Queue) {

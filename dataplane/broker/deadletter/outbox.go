@@ -21,6 +21,8 @@ type Targets interface {
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
 	// Queue finds a queue by its name.
 	Queue(vhost, name string) (*state.Queue, bool)
+	// MayRelease returns why a message in a table of sessions must not be published any more.
+	MayRelease(vhost string, stored *message.Message) error
 	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
 	// kept: it is sent anew if the queue refuses it.
 	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool)

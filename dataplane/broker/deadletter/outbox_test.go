@@ -57,6 +57,8 @@ func (f *fakeTargets) Confirm(target backingqueue.ID, letter backingqueue.Origin
 }
 func (f *fakeTargets) Queue(string, string) (*state.Queue, bool) { return nil, false }
 
+func (f *fakeTargets) MayRelease(string, *message.Message) error { return nil }
+
 func (f *fakeTargets) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
 	f.note("forget", target, letter)
 }

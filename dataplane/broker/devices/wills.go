@@ -247,7 +247,7 @@ func (s *Service) execute(vhost, key string) error {
 	}
 	clientID, t := readTestament(key)
 	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
-	if refusal := s.mayPublish(vhost, door.User{Name: t.User, ClientID: clientID}, &page.Rows[0]); refusal != nil {
+	if refusal := mayPublish(s.cfg.Node.View, vhost, key, new(page.Rows[0].Message())); refusal != nil {
 		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
 		c = tables.Change{Kind: queue.Delete}
 	} else if page.Rows[0].Releasing {
@@ -258,11 +258,26 @@ func (s *Service) execute(vhost, key string) error {
 	return nil
 }
 
-func (s *Service) mayPublish(vhost string, user door.User, will *queuehost.Row) error {
-	if user.Name == "" {
+// MayRelease refuses a message in the table of sessions if it is a will whose user has lost the right to it. The sweep alone would miss a
+// will that begins its delay after it, or becomes due before it.
+func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
+	key, _ := tables.Sessions{}.Of(stored)
+	if !strings.Contains(key, willPart) {
 		return nil
 	}
-	principal := rights.New(user, nil, rights.Metadata{View: s.cfg.Node.View})
+	if err := mayPublish(view, vhost, key, stored); err != nil {
+		clientID, _ := readTestament(key)
+		return fmt.Errorf("client '%s': %w", clientID, err)
+	}
+	return nil
+}
+
+func mayPublish(view func(func(*state.State)), vhost, key string, will *message.Message) error {
+	clientID, t := readTestament(key)
+	if t.User == "" {
+		return nil
+	}
+	principal := rights.New(door.User{Name: t.User, ClientID: clientID}, nil, rights.Metadata{View: view})
 	q := door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
 	if err := principal.Check(q); err != nil {
 		return err

@@ -114,6 +114,8 @@ func (n *node) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {
 
 func (n *node) Queue(string, string) (*state.Queue, bool) { return nil, false }
 
+func (n *node) MayRelease(string, *message.Message) error { return nil }
+
 func (n *node) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
 	n.attachment(target).do(func(core *origin.Attachment) { core.ForgetLetter(letter) })
 }

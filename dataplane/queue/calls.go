@@ -49,12 +49,15 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters():
+		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters() || c.call.Op == protocol.OpDepth && p.aboutToGo():
 			p.calls = append(p.calls, c)
 		default:
 			p.serve(c.node, c.call)
 			served = true
 		}
+	}
+	if served && p.opt.AutoDelete && len(p.calls) > 0 { // a new consumer may have saved the queue for those before it
+		p.serveCalls()
 	}
 	return served
 }

@@ -1,6 +1,10 @@
 package queue
 
-import "warren/dataplane/queue/protocol"
+import (
+	"slices"
+
+	"warren/dataplane/queue/protocol"
+)
 
 // A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
 // leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for the letters that are on their way, also to
@@ -34,4 +38,15 @@ func (p *Process) awaitsLetters() bool {
 // deletes says whether a call would end the queue, or freeze it for its deletion.
 func (p *Process) deletes(m *protocol.Call) bool {
 	return m.Op == protocol.OpPrepareDelete || m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1
+}
+
+// aboutToGo says whether an auto-delete queue's last consumer has left, or waits to leave. A declaration must not find such a queue: it
+// waits for the deletion, and then makes a new one.
+func (p *Process) aboutToGo() bool {
+	if !p.opt.AutoDelete || !p.had {
+		return false
+	}
+	return p.consumers.count == 0 || slices.ContainsFunc(p.calls, func(c pendingCall) bool {
+		return c.call.Op == protocol.OpCancel && p.deletes(c.call) && p.due(&c)
+	})
 }

@@ -289,3 +289,36 @@ func TestStagedSuccessorDoesNotGetAQueueThatIsAboutToGo(t *testing.T) {
 		leader.delivers("new")
 	})
 }
+
+// The same with a target that is silent, for which the deletion waits.
+func TestStagedSuccessorWaitsForAQueueThatIsAboutToGo(t *testing.T) {
+	for how, leave := range map[string]func(*rabbit.Channel) error{
+		"close": (*rabbit.Channel).Close, "cancel": func(ch *rabbit.Channel) error { return ch.Cancel("first", false) },
+	} {
+		t.Run(how, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, slow, third := c.roles()
+				declareQueue(t, slow.channel(), "alone", nil)
+				declare := func(ch *rabbit.Channel) {
+					_, err := ch.QueueDeclare("q", true, true, false, false, rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+					must(t, err)
+				}
+				first, successor := leader.channel(), third.channel()
+				declare(first)
+				deliveries, err := first.Consume("q", "first", false, false, false, false, nil)
+				must(t, err)
+				leader.store("rejected")
+				time.Sleep(time.Second)
+
+				time.AfterFunc(3*time.Second, slow.disk.hang())
+				must(t, (<-deliveries).Reject(false))
+				time.AfterFunc(0, func() { _ = leave(first) })
+				time.Sleep(1500 * time.Millisecond)
+				declare(successor)
+				leader.store("new")
+				time.Sleep(20 * time.Second)
+				leader.delivers("new")
+			})
+		})
+	}
+}

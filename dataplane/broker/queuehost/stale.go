@@ -1,26 +1,93 @@
 package queuehost
 
 import (
+	"slices"
+	"time"
+
 	"warren/dataplane/backingqueue"
 	"warren/metadata/state"
 )
 
+// The master of a stale copy's queue is asked so often, with such pauses, whether it has lost messages.
+const (
+	staleAttempts = 10
+	stalePause    = time.Second
+)
+
 // dropStaleCopies removes the copies on disk that lost their places while the node was away. No change of a record concerns them any more.
+// Such a copy may have the only whole form of a message that was damaged since, so it is set aside unless its queue is known to be whole.
 func (h *Host) dropStaleCopies() {
+	var stale []*state.Queue
 	for _, id := range h.cfg.Store.IDs() {
-		if h.copy(id) != nil {
-			continue
+		if q, ok := h.queue(uint64(id)); ok && h.copy(id) == nil && !h.placed(q) {
+			stale = append(stale, q)
 		}
-		if q, ok := h.queue(uint64(id)); ok {
-			if _, placed := q.Member(h.cfg.Self.Name); !placed {
-				h.dropStale(q)
-			}
+	}
+	for range staleAttempts {
+		if stale = h.dropJudged(stale); len(stale) == 0 {
+			return
 		}
+		select {
+		case <-time.After(stalePause):
+		case <-h.ctx.Done():
+			return
+		}
+	}
+	for _, q := range stale {
+		h.dropStale(q, true)
 	}
 }
 
+func (h *Host) placed(q *state.Queue) bool {
+	_, placed := q.Member(h.cfg.Self.Name)
+	return placed
+}
+
+// dropJudged drops the stale copies of the queues whose records or masters say whether they have lost messages, and returns the others.
+func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
+	byMaster := map[string][]*state.Queue{}
+	for _, was := range stale {
+		switch q, exists := h.queue(was.ID); {
+		case !exists:
+			h.dropStale(was, false)
+		case h.placed(q): // it returns as any mirror does
+		case q.Status == state.QueueDown || q.LastLossEpoch > 0:
+			h.dropStale(q, true)
+		default:
+			byMaster[q.Master] = append(byMaster[q.Master], q)
+		}
+	}
+	for master, all := range byMaster {
+		for queues := range slices.Chunk(all, FiguresAtOnce) {
+			unknown = append(unknown, h.dropAnswered(master, queues)...)
+		}
+	}
+	return unknown
+}
+
+// dropAnswered is dropJudged for queues that run on one node.
+func (h *Host) dropAnswered(master string, queues []*state.Queue) (unknown []*state.Queue) {
+	ids := make([]uint64, len(queues))
+	for i, q := range queues {
+		ids[i] = q.ID
+	}
+	figures, err := Remote{Caller: h.cfg.Peers}.Figures(h.ctx, master, ids)
+	if err != nil {
+		h.cfg.Log.Debug("could not ask whether the queues of stale copies are whole", "peer", master, "error", err)
+		return queues
+	}
+	for i, f := range figures {
+		if f.Known {
+			h.dropStale(queues[i], f.Lost > 0 || f.LostMore)
+		} else {
+			unknown = append(unknown, queues[i])
+		}
+	}
+	return unknown
+}
+
 // dropStale makes a copy that leaves at once, so that a place which the node is given meanwhile waits for that.
-func (h *Host) dropStale(q *state.Queue) {
+func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	id := backingqueue.ID(q.ID)
@@ -28,7 +95,7 @@ func (h *Host) dropStale(q *state.Queue) {
 		return
 	}
 	c := newCopy(h, q)
-	c.salvage = q.Status == state.QueueDown || q.LastLossEpoch > 0
+	c.salvage = salvage
 	h.copies[id] = c
 	c.post(evNodes{up: h.up})
 	h.assign(q)
@@ -43,7 +110,7 @@ func (c *queueCopy) keepForSalvage() error {
 		return err
 	}
 	if c.store.Stats().Messages > 0 {
-		if _, err := (env{c}).SetAside("this copy lost its place while its node was away, and the queue has lost messages or is down"); err != nil {
+		if _, err := (env{c}).SetAside("this copy lost its place while its node was away, and the queue has lost messages, is down or does not answer"); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ func (e *examination) delayedMessages() {
 	}
 	e.addAbout(stuck, "exchange cannot pass its delayed messages on", "exchanges cannot pass their delayed messages on", admin.Finding{
 		Kind: "delayed_messages_stuck", Severity: admin.SeverityWarning,
-		Cause: "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait, and are not lost.",
+		Cause: "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
 		Cure:  "Make room in that queue, or bring it back. The bindings of the exchange name it.",
 	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }

@@ -83,7 +83,7 @@ func (e *examination) releasedMessages() {
 	e.addAbout(stuck, "virtual host cannot pass wills or messages with QoS 2 on", "virtual hosts cannot pass wills or messages with QoS 2 on",
 		admin.Finding{
 			Kind: "mqtt_messages_stuck", Severity: admin.SeverityWarning,
-			Cause: "A queue that they go to is full, is down, or confirms nothing. They wait, and are not lost.",
+			Cause: "A queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
 			Cure:  "Make room in that queue, or bring it back.",
 		}, func(s admin.Subject) string {
 			return e.ctl("list_queues", "-p", s.VHost, "name", "state", "messages", "policy")

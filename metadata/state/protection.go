@@ -48,13 +48,29 @@ func (s *State) protected(v *Vhost) *Error {
 	}
 	for _, q := range s.VhostQueues(v.Name) {
 		if q.Protected && detail == "" {
-			detail = fmt.Sprintf("its queue '%s' is protected from deletion; remove the protection first", q.Name)
+			detail = protectedQueueText(q)
 		}
 	}
 	if detail == "" {
 		return nil
 	}
 	return &Error{Code: CodeInvalid, Kind: KindVhost, Name: v.Name, Detail: detail}
+}
+
+// protectedExchange is the refusal to delete an exchange whose own queue is protected; nil: there is none.
+func (s *State) protectedExchange(x *Exchange) *Error {
+	name := OwnQueue(x.Name, x.Type)
+	if name == "" || !s.FeatureEnabled(FeatureRelease3) {
+		return nil
+	}
+	if q, ok := s.Queue(x.Vhost, name); ok && q.Protected {
+		return &Error{Code: CodeInvalid, Kind: KindExchange, Vhost: x.Vhost, Name: x.Name, Detail: protectedQueueText(q)}
+	}
+	return nil
+}
+
+func protectedQueueText(q *Queue) string {
+	return fmt.Sprintf("its queue '%s' is protected from deletion; remove the protection first", q.Name)
 }
 
 const protectedText = "it is protected from deletion; remove the protection first"

@@ -168,7 +168,7 @@ func (s *State) dropBinding(b *Binding) {
 	s.bindingsTo.del(bindingToKey(b))
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 	x, ok := s.exchanges.get(key(b.Vhost, b.Source))
-	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 {
+	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchange(x) == nil {
 		s.dropExchange(x)
 	}
 }

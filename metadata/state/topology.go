@@ -168,6 +168,9 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 	if c.IfUnused && len(s.BindingsFrom(c.Vhost, c.Name)) > 0 {
 		return refused(CodeInUse, KindExchange, c.Vhost, c.Name)
 	}
+	if err := s.protectedExchange(x); err != nil {
+		return Result{Err: err}
+	}
 	s.dropExchange(x)
 	return Result{}
 }

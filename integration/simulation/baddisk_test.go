@@ -196,6 +196,25 @@ func TestStagedStopJustAfterTheDiskHasFailed(t *testing.T) {
 	})
 }
 
+// The node is to stand for election while its Raft waits for the disk.
+func TestStagedStopOnAFailedDiskAfterTheLeaderHasDied(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, n, _ := c.roles()
+		must(t, setPolicy(leader, mirrored))
+		c.fill(n, "q", 1)
+		defer n.disk.fail(unix.EIO)()
+		send(t, n.channel(), 1)
+		c.logs("the metadata cannot be written")
+		leader.Kill()
+		c.logs("starting an election. node=" + n.Name())
+		time.Sleep(time.Minute)
+		began := time.Now()
+		if _ = n.Stop(); time.Since(began) > 30*time.Second {
+			t.Errorf("the stop took %v", time.Since(began))
+		}
+	})
+}
+
 // changeMetadata returns when a change has reached all nodes. The answer to it waits for those that cannot write, and so does wait.
 func (n *Node) changeMetadata() (wait func()) {
 	var asking sync.WaitGroup

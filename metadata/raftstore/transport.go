@@ -229,8 +229,13 @@ func (t *transport) close() error {
 }
 
 // timeoutNow makes this node's Raft start an election as if the leader had asked it to (hashicorp/raft's leadership
-// transfer), so that the others vote although they have heard of a leader not long ago.
+// transfer), so that the others vote although they have heard of a leader not long ago. It gives up if Raft takes no message,
+// as while the disk fails: the node's stop waits for the caller, and a late election would only depose the next leader.
 func (t *transport) timeoutNow(h raft.RPCHeader) {
 	resp := make(chan raft.RPCResponse, 1)
-	t.put(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: h}, RespChan: resp})
+	select {
+	case t.out <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: h}, RespChan: resp}:
+	case <-t.stop:
+	case <-time.After(raftTimeout):
+	}
 }

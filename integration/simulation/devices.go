@@ -27,6 +27,7 @@ type connection struct {
 	*mqtttest.Client
 	ctx     context.Context
 	present bool
+	got     map[string]bool // the bodies of its messages with QoS 0
 }
 
 func deviceLogin(id string, clean bool) mqtt.Login {
@@ -60,7 +61,7 @@ func (f *fleet) visit(ctx context.Context, rng *rand.Rand, login mqtt.Login, use
 		for sleep(life, 5*time.Second) == nil && c.Send(&mqtt.Packet{Type: mqtt.PingReq}) == nil {
 		}
 	})
-	use(connection{c, life, granted.SessionPresent})
+	use(connection{c, life, granted.SessionPresent, map[string]bool{}})
 }
 
 // answer is the next packet that is no PUBLISH and no PINGRESP; nil when the connection has ended.
@@ -139,6 +140,9 @@ func (f *fleet) take(c connection, qos byte, holds map[uint16]bool) (reply *mqtt
 		delete(holds, p.ID)
 		return &mqtt.Packet{Type: mqtt.PubComp, ID: p.ID}
 	case p.Type != mqtt.Publish:
+		return &mqtt.Packet{}
+	case qos == 0:
+		f.arrivedClean(string(p.Payload), c.got)
 		return &mqtt.Packet{}
 	case p.QoS < 2:
 		f.arrived(qos, string(p.Payload))

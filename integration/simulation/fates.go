@@ -42,6 +42,17 @@ func (l *fates) arrived(subscriber byte, body string) {
 	l.messages[body].arrivals[subscriber]++ // a body that nobody has sent ends the history with a panic
 }
 
+// arrivedClean is arrived for the subscriber whose session ends with its connection, which has got those messages so far. A released message
+// that waits for another queue is routed anew, and may so reach the next session, too.
+func (l *fates) arrivedClean(body string, got map[string]bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if m := l.messages[body]; m.qos != 2 || m.arrivals[0] == 0 || got[body] {
+		m.arrivals[0]++
+	}
+	got[body] = true
+}
+
 func (l *fates) retaining(number int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -110,6 +110,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.tasks.Go(inc.devices.Run)
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
+		inc.tasks.Go(func() { inc.sessions.ReplaceOwnQueues(inc.ctx) })
 	}
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)

@@ -6,6 +6,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/admin"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -37,4 +38,30 @@ func TestStagedOwnQueueWaitsForItsCompleteCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The only copy of a delayed exchange's queue goes with its node. No later message is confirmed and dropped.
+func TestStagedDelayedExchangeGetsANewQueue(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, gone, _ := c.roles()
+		must(t, setPolicy(leader, `{"ha-mode":"exactly","ha-params":1}`))
+		must(t, gone.channel().ExchangeDeclare("x", state.DelayedExchange, true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		c.fill(leader, "q", 0)
+		must(t, leader.channel().QueueBind("q", "", "x", false, nil))
+		confirms := func(body string) bool {
+			m := rabbit.Publishing{Headers: rabbit.Table{"x-delay": 100}, Body: []byte(body)}
+			d, err := leader.channel().PublishWithDeferredConfirm("x", "", false, false, m)
+			return err == nil && d.Wait()
+		}
+		must(t, gone.Stop())
+		must(t, order(leader, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":1}`}))
+		insist(leader, admin.ForgetNode, admin.Removal{Force: true, Name: gone.Name()})
+		if confirms("early") {
+			t.Error("a message is confirmed while there is no room for the queue")
+		}
+		must(t, order(leader, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-queues":2}`}))
+		c.Eventually(recovery, "a message is confirmed", func() bool { return confirms("late") })
+		time.Sleep(time.Second)
+		leader.delivers("late")
+	})
 }

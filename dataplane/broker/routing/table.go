@@ -26,6 +26,7 @@ type Table struct {
 	vhosts map[string]*vhost
 
 	listeners atomic.Pointer[listeners]
+	ownGone   chan struct{}
 }
 
 type vhost struct {
@@ -42,7 +43,19 @@ type Exchange struct {
 }
 
 // New makes an empty table.
-func New(log *slog.Logger) *Table { return &Table{log: log, vhosts: map[string]*vhost{}} }
+func New(log *slog.Logger) *Table {
+	return &Table{log: log, vhosts: map[string]*vhost{}, ownGone: make(chan struct{}, 1)}
+}
+
+// OwnQueueGone tells one reader that an exchange may be without its own queue.
+func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownGone }
+
+func (t *Table) tellOwnQueueGone() {
+	select {
+	case t.ownGone <- struct{}{}:
+	default:
+	}
+}
 
 // Reload replaces everything by what the metadata hold.
 func (t *Table) Reload(s *state.State) {
@@ -62,6 +75,7 @@ func (t *Table) Reload(s *state.State) {
 		}
 	}
 	t.findListeners()
+	t.tellOwnQueueGone()
 }
 
 // Apply takes one change of the metadata.
@@ -76,6 +90,9 @@ func (t *Table) Apply(c state.Change) {
 		queues := t.vhost(c.OldQueue.Vhost).queues
 		if now := queues[c.OldQueue.Name]; now != nil && now.ID == c.OldQueue.ID {
 			delete(queues, c.OldQueue.Name)
+		}
+		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
+			t.tellOwnQueueGone()
 		}
 	case state.ExchangeCreated, state.ExchangeChanged:
 		t.declare(c.Exchange)
@@ -185,7 +202,8 @@ func (t *Table) Exchange(vhost, name string) (Exchange, bool) {
 }
 
 // Route calls each for every queue that a message published in a virtual host goes to, once per queue. The table does not change
-// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *amqp.Error for a message whose headers cannot be read.
+// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *amqp.Error for a message whose headers cannot be read,
+// or that cannot be delayed.
 func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -233,6 +251,11 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 	if unreadable != nil {
 		return unreadable
 	}
+	for _, exchange := range s.Held() {
+		if v.queues[state.HoldingQueue(exchange)] == nil {
+			return amqp.Errorf(amqp.NotFound, "exchange '%s' has lost its queue for delayed messages; publish again when it has a new one", exchange)
+		}
+	}
 	for _, name := range names {
 		if q := v.queues[name]; q != nil && !state.IsHoldingQueue(name) { // only its exchange puts messages there
 			each(q)
@@ -244,9 +267,7 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 		}
 	}
 	for _, exchange := range s.Held() {
-		if q := v.queues[state.HoldingQueue(exchange)]; q != nil {
-			each(q)
-		}
+		each(v.queues[state.HoldingQueue(exchange)])
 	}
 	return nil
 }

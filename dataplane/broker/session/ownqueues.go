@@ -1,0 +1,70 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"warren/dataplane/broker/declare"
+	"warren/metadata/state"
+)
+
+// ownQueuePause is how long a node waits after it could not declare an exchange's queue, as at a limit of queues.
+const ownQueuePause = 10 * time.Second
+
+// ReplaceOwnQueues declares the queues of delayed and history exchanges anew that have gone with their last copy, until ctx ends.
+// No client can declare them.
+func (s *Service) ReplaceOwnQueues(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		for _, x := range s.withoutOwnQueue() {
+			if err := s.replaceOwnQueue(ctx, x); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn("exchange has lost its queue, and cannot get a new one; trying again", "exchange", x.Name, "vhost", x.Vhost, "error", err)
+				again = time.After(ownQueuePause)
+			}
+		}
+		select {
+		case <-s.cfg.Routes.OwnQueueGone():
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Service) withoutOwnQueue() (all []*state.Exchange) {
+	s.cfg.Node.View(func(st *state.State) {
+		for _, v := range st.Vhosts() {
+			for _, x := range st.Exchanges(v.Name) {
+				name := state.OwnQueue(x.Name, x.Type)
+				if name == "" {
+					continue
+				}
+				if _, exists := st.Queue(v.Name, name); !exists {
+					all = append(all, x)
+				}
+			}
+		}
+	})
+	return all
+}
+
+func (s *Service) replaceOwnQueue(ctx context.Context, x *state.Exchange) error {
+	of := &state.DeclareExchange{Vhost: x.Vhost, Name: x.Name, Type: x.Type, Arguments: x.Arguments}
+	cmd, err := declare.HoldingQueue(of, s.cfg.Declare, rand.Uint64())
+	if err != nil {
+		return err
+	}
+	declared, err := s.cfg.Node.Propose(ctx, cmd)
+	if err != nil || !declared.Created {
+		return err
+	}
+	s.cfg.Log.Warn("exchange has lost its queue with the last copy, and has got an empty one", "exchange", x.Name, "vhost", x.Vhost)
+	// The exchange may have been deleted meanwhile. The metadata refuse this if it is still there.
+	_, err = s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: x.Vhost, Name: cmd.Name, ID: declared.Queue})
+	if errors.Is(err, state.ErrInUse) || errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
+}

@@ -262,10 +262,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 			return report, err
 		}
 		if !hasVHost(settings, r.vhost) {
-			if err = s.withdraw(ctx, []withdrawal{{vhost: r.vhost, kind: admin.SectionVHosts}}, false, &report); err == nil && report.Changed == 0 {
-				err = errors.New("it was deleted in the old cluster, and has messages in Warren: delete it, or switch with --force")
-			}
-			return report, err
+			return s.withdrawVHost(ctx, r, settings)
 		}
 	}
 	if err := s.old(r).oneCluster(ctx); err != nil {

@@ -236,26 +236,13 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 		return report, err
 	}
 	if q.VHost == "" {
-		p.withdrawn = append(p.withdrawn, s.deletedVHosts(settings, q.URIs)...)
+		_, deleted := s.standingBeside(settings, q.URIs)
+		if err := s.planDeleted(ctx, &p, settings, deleted, imported); err != nil {
+			return report, err
+		}
 	}
 	report.Import, _, err = s.apply(ctx, p, q.DryRun, check.Options{MapNodes: a.MapNodes, Skip: a.Skip}, all)
 	return report, err
-}
-
-// deletedVHosts are those that stand beside the old cluster at one of these addresses, and that it does not have any more.
-func (s *Service) deletedVHosts(settings []entry, uris []string) (all []withdrawal) {
-	var vhosts []*state.Vhost
-	s.View(func(st *state.State) { vhosts = st.Vhosts() })
-	for _, v := range vhosts {
-		r, err := s.record(v.Name)
-		sameCluster := slices.ContainsFunc(r.URIs, func(ours string) bool {
-			return slices.ContainsFunc(uris, func(given string) bool { return parameter.Redact(given) == parameter.Redact(ours) })
-		})
-		if err == nil && sameCluster && !r.Here && r.Phase == parameter.Settled && !hasVHost(settings, v.Name) {
-			all = append(all, withdrawal{vhost: v.Name, kind: admin.SectionVHosts})
-		}
-	}
-	return all
 }
 
 // look adds a virtual host to the report, and returns its record with the addresses and options of a.

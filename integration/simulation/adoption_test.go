@@ -12,9 +12,11 @@ import (
 )
 
 // adopt begins the adoption of the far cluster's virtual host.
-func (c *Cluster) adopt() {
+func (c *Cluster) adopt() { c.adoptVHost("/") }
+
+func (c *Cluster) adoptVHost(name string) {
 	c.t.Helper()
-	start := admin.AdoptionStart{VHost: "/"}
+	start := admin.AdoptionStart{VHost: name}
 	for _, n := range c.far.Nodes {
 		start.URIs = append(start.URIs, "amqp://guest:guest@"+n.Machine.Name)
 	}
@@ -140,4 +142,56 @@ func TestStagedDeletedUserIsNotPassedThroughAnyMore(t *testing.T) {
 		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
 		c.Eventually(time.Second, "the connection is closed", passed.IsClosed)
 	})
+}
+
+// The old cluster deletes a virtual host. Its administrators lose their rights there before Warren learns of that, or afterwards.
+func TestStagedUsersOfADeletedVHostAreStillFollowed(t *testing.T) {
+	for _, by := range []string{"start", "switch"} {
+		t.Run(by, func(t *testing.T) {
+			stageOn(t, 1, func(t *testing.T, c *Cluster) {
+				n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+				must(t, old.Connect().Close())
+				must(t, order(old, admin.PutVHost, info.VHost{Name: "v"}))
+				for _, user := range []string{"guest", "deleted", "demoted", "later"} {
+					if user != "guest" {
+						must(t, order(old, admin.AddUser, admin.Credentials{Name: user, Password: "secret"}))
+					}
+					must(t, order(old, admin.SetUserTags, info.User{Name: user, Tags: []string{"administrator"}}))
+					must(t, order(old, admin.SetPermissions, info.Permission{User: user, VHost: "v", Configure: ".*", Write: ".*", Read: ".*"}))
+				}
+				c.adoptVHost("v")
+				c.adopt()
+				must(t, order(old, admin.DeleteVHost, admin.Named{Name: "v"}))
+				must(t, order(old, admin.DeleteUser, admin.Named{Name: "deleted"}))
+				must(t, order(old, admin.SetUserTags, info.User{Name: "demoted"}))
+				if by == "start" {
+					c.adoptVHost("")
+				} else {
+					must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+						_, err := admin.MoveAdoption.Ask(ctx, a, admin.AdoptionChange{VHost: "v"})
+						return err
+					}))
+				}
+				n.hasUsers("demoted[] guest[administrator] later[administrator]")
+				must(t, order(old, admin.DeleteUser, admin.Named{Name: "later"}))
+				c.adopt()
+				n.hasUsers("demoted[] guest[administrator]")
+			})
+		})
+	}
+}
+
+func (n *Node) hasUsers(want string) {
+	n.c.t.Helper()
+	var got []string
+	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
+		users, err := admin.ListUsers.All(ctx, a, admin.None{})
+		for _, u := range users {
+			got = append(got, fmt.Sprint(u.Name, u.Tags))
+		}
+		return err
+	}))
+	if strings.Join(got, " ") != want {
+		n.c.t.Errorf("the users are %v, want %s", got, want)
+	}
 }

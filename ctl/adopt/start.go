@@ -269,6 +269,9 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		return r, fmt.Errorf("it is in use in Warren (clients: %d, messages: %d), or the address is Warren's own. Choose others with --vhost",
 			ours.Clients, ours.Messages)
 	}
+	if unknown := names(ours.queues, queue.mayHold); fresh && len(unknown) > 0 {
+		return r, fmt.Errorf("it may be in use in Warren: the queues %s are down or do not answer. Start their nodes, or delete them", some(unknown))
+	}
 	theirs, err := takeStock(ctx, s.old(r))
 	if err != nil {
 		return r, err

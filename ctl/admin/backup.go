@@ -57,6 +57,8 @@ type BackupClusterInfo struct {
 	// Addresses are the inter-node addresses, by node.
 	Addresses map[string]string `msgpack:"addresses"`
 	VHosts    []string          `msgpack:"vhosts"`
+	// Away are the virtual hosts whose messages an adoption has in the old cluster, or is moving.
+	Away []string `msgpack:"away,omitempty"`
 	// Restores says whether the feature flag that restores need is enabled.
 	Restores bool `msgpack:"restores"`
 	// Unfinished are the backups whose restores into this cluster have begun and not ended.

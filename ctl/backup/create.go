@@ -103,6 +103,11 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		c.notes = append(c.notes, fmt.Sprintf("the restore of backup %q into this cluster is not finished, so this backup "+
 			"has only what has come back so far; keep that one", id))
 	}
+	for _, vhost := range cluster.info.Away {
+		if b.Covers(vhost) {
+			c.notes = append(c.notes, fmt.Sprintf("vhost %q is being adopted, and this backup lacks the messages that are in the old cluster", vhost))
+		}
+	}
 	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
 	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
 		if err := c.record(ctx, b); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/snapshot"
@@ -34,6 +35,9 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	}
 	r.noteMissing(sh)
 	r.selectQueues(sh)
+	if err := r.checkHome(); err != nil {
+		return err
+	}
 	r.checkTypes()
 	r.checkDefaultType()
 	if err := r.checkEmpty(ctx); err != nil {
@@ -70,6 +74,17 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	r.tellOfHolds()
 	r.noteOtherRestores()
 	r.foreseeOffsets()
+	return nil
+}
+
+// checkHome refuses messages that an adoption would carry on to the old cluster, whose queues and limits the restore cannot see.
+func (r *restoration) checkHome() error {
+	for _, q := range r.queues {
+		if slices.Contains(r.cluster.info.Away, q.VHost) {
+			return admin.Errorf(admin.CodeRefused, "nothing was restored: vhost %q is served by the old cluster, or is moving (warren adopt status). "+
+				"Restore after the switch, or choose other virtual hosts with --vhost", q.VHost)
+		}
+	}
 	return nil
 }
 

@@ -44,6 +44,16 @@ func (a *adapter) adoptionHandlers() []admin.Handler {
 	}
 }
 
+// isAway says whether the messages of a virtual host are in the old cluster of its adoption, or are moving.
+func isAway(s *state.State, vhost string) bool {
+	p := s.Adoption(vhost)
+	if p == nil {
+		return false
+	}
+	a, err := parameter.ParseAdoption(p.Value)
+	return err != nil || !a.Here || a.Split()
+}
+
 func refusedIn(vhost string, err error) error {
 	if err != nil {
 		return admin.Errorf(admin.CodeRefused, "vhost '%s': %v", vhost, err)

@@ -91,6 +91,9 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 		}
 		for _, v := range s.Vhosts() {
 			c.VHosts = append(c.VHosts, v.Name)
+			if isAway(s, v.Name) {
+				c.Away = append(c.Away, v.Name)
+			}
 		}
 		for _, g := range s.Globals() {
 			if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {

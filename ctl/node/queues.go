@@ -53,6 +53,12 @@ func (a *adapter) purgeQueue(ctx context.Context, t admin.Named) (uint64, error)
 		return 0, refusal(err)
 	}
 	n, err := sessions.PurgeQueue(ctx, q)
+	away := false
+	a.n.View(func(s *state.State) { away = isAway(s, t.VHost) })
+	if err == nil && away {
+		return n, admin.Errorf(admin.CodeRefused, "purged %d messages in Warren, but the messages of vhost '%s' are in the old cluster, "+
+			"or are moving (warren adopt status): purge the queue there, too", n, t.VHost)
+	}
 	return n, refusal(err)
 }
 

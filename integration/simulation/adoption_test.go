@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup"
 	"warren/dataplane/info"
 )
 
@@ -194,4 +195,39 @@ func (n *Node) hasUsers(want string) {
 	if strings.Join(got, " ") != want {
 		n.c.t.Errorf("the users are %v, want %s", got, want)
 	}
+}
+
+func TestStagedMessagesOfTheOldClusterAreNotRestoredOverOrCalledPurged(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		old := n.c.addFar(1).Nodes[0]
+		old.c.fill(old, "q", 2)
+		must(t, n.Stop()) // its clients would keep the adoption from starting
+		n.Start()
+		n.c.adopt()
+		_, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+		says(t, []string{fmt.Sprint(err)}, "is served by the old cluster")
+		err = n.Ask(func(ctx context.Context, a admin.Node) error {
+			_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
+			return err
+		})
+		says(t, []string{fmt.Sprint(err)}, "purge the queue there")
+		says(t, b.create().Notes, "lacks the messages that are in the old cluster")
+		old.holdsNumbers("q", 0, 2)
+	})
+}
+
+func TestStagedAdoptionDoesNotTakeAQueueThatIsDownForEmpty(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, away, _ := c.roles()
+		old := c.addFar(1).Nodes[0]
+		must(t, old.Connect().Close())
+		c.fill(away, "alone", 1)
+		must(t, away.Stop())
+		err := leader.Ask(func(ctx context.Context, a admin.Node) error {
+			_, err := admin.StartAdoption.Ask(ctx, a, admin.AdoptionStart{URIs: []string{"amqp://guest:guest@" + old.Machine.Name}})
+			return err
+		})
+		says(t, []string{fmt.Sprint(err)}, "the queues alone are down")
+	})
 }

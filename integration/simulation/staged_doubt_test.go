@@ -126,3 +126,29 @@ func TestStagedAcknowledgementOutlastsAFailedHandover(t *testing.T) {
 		leader.delivers()
 	})
 }
+
+// A policy takes the middle of a ring away. The master has not heard of that when it delivers a message, and dies.
+func TestStagedMasterDiesAsItsSuccessorLosesItsPlace(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		last, master, middle := c.roles()
+		must(t, setPolicy(last, placed(master)))
+		c.fill(master, "q", 1)
+		must(t, setPolicy(last, placed(master, middle)))
+		last.seesInSync(1)
+		must(t, setPolicy(last, placed(master, middle, last)))
+		last.seesInSync(2)
+		ch := master.channel()
+		time.Sleep(10 * time.Second)
+
+		defer master.disk.hang()()
+		var setting sync.WaitGroup
+		defer setting.Wait()
+		setting.Go(func() { _ = setPolicy(last, placed(master, last)) })
+		time.Sleep(100 * time.Millisecond)
+		_, _, err := ch.Get("q", false)
+		must(t, err)
+		time.Sleep(10 * time.Millisecond)
+		master.Kill()
+		last.takes("0", true)
+	})
+}

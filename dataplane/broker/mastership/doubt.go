@@ -18,7 +18,7 @@ type Doubt struct {
 	// Departed are the members about which a new master still has to ask the others.
 	Departed Departures
 
-	brokenUntil, repeatsUntil time.Duration
+	brokenUntil, shrunkUntil, repeatsUntil time.Duration
 }
 
 // repeatsTake is how long after a failover nodes may still be repeating the publishes and dead letters of the old master.
@@ -40,16 +40,23 @@ func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(stat
 
 // followsStray says whether a record replaces a master whose last deliveries nobody may know. A master whose end is not proved may have
 // continued until its leases expired. And a mirror whose end is not proved may have been cut off and have forwarded nothing, which
-// matters if the master left before the ring had recovered.
+// matters if the master left before the ring had recovered. A mirror that loses its place stops forwarding, too, but a planned move waits
+// for the ring, so that matters only if the master's node goes down.
 func (d *Doubt) followsStray(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) bool {
 	for _, m := range was.Members {
 		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && (unproved(m) || TakenOut(now, m)) {
 			d.brokenUntil = at + d.Lease
 		}
+		if _, placed := now.Member(m.Node); m.State == state.MemberUp && m.Node != was.Master && !placed {
+			d.shrunkUntil = at + d.Lease
+		}
 	}
 	before, ok := was.Member(was.Master)
 	if !ok || now.Master == was.Master || was.Master == d.Self {
 		return false
+	}
+	if _, placed := now.Member(was.Master); placed && !InView(now, before) && at < d.shrunkUntil {
+		return true
 	}
 	return unproved(before) || !InView(now, before) && at < d.brokenUntil
 }

@@ -95,7 +95,7 @@ func (f Fate) Harmed() bool {
 // ha-promote-on-failure asks. The cluster would have done the same unasked, had that copy been up at the failure.
 func (f Fate) FailsOver() bool {
 	return f.masterFailed && !runs(f.Before) && runs(f.After) && !f.Before.DeclaredType().ByMajority() &&
-		f.Before.Effective.HA().PromoteOnFailure == "always"
+		f.Before.Effective.HA().PromoteOnFailure == "always" && !f.Before.LossUnchosen()
 }
 
 // Where selects fates.

@@ -171,16 +171,19 @@ func (q *Queue) always(reason Reason) bool {
 	return ha.PromoteOnFailure == "always"
 }
 
-// awaitsFailedMaster says whether a queue that Warren has declared for itself waits for a complete copy in spite of the default of
-// ha-promote-on-failure: nobody has chosen a loss for it. Unlike under when-synced, it needs no operator once no such copy is left.
-func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
+// LossUnchosen says whether Warren has declared the queue for itself, and only the default of ha-promote-on-failure accepts a loss for it.
+func (q *Queue) LossUnchosen() bool {
 	_, holding := q.HoldsFor()
-	own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0
-	if !own || !q.Durable || reason == ReasonShutdown || !s.FeatureEnabled(FeatureRelease3) {
+	if own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0; !own || !q.Durable {
 		return false
 	}
 	_, chosen := q.Effective.Raw("ha-promote-on-failure")
 	return !chosen && q.Effective.HA().SyncMode == "automatic"
+}
+
+// awaitsFailedMaster says whether such a queue waits for a complete copy. Unlike under when-synced, it needs no operator once none is left.
+func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
+	return reason != ReasonShutdown && q.LossUnchosen() && s.FeatureEnabled(FeatureRelease3)
 }
 
 // promote names a member that is in the view master under a new epoch.

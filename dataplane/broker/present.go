@@ -73,7 +73,9 @@ func (p present) salvage() (salvage.Incarnation, bool) {
 	if inc == nil {
 		return salvage.Incarnation{}, false
 	}
-	return salvage.Incarnation{Context: inc.ctx, Routes: inc.routes, Proxies: inc.proxies}, true
+	up := salvage.Incarnation{Context: inc.ctx, Routes: inc.routes, Proxies: inc.proxies}
+	p.meta.View(func(s *state.State) { up.NotesTargets = s.FeatureEnabled(state.FeatureRelease3) })
+	return up, true
 }
 
 // queue is salvage's Config.Queue.

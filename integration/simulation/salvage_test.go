@@ -83,6 +83,8 @@ func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
 				leader.delivers(left...)
 				stale.Start()
 				time.Sleep(time.Minute)
+				c.fill(leader, "inspection", 0)
+				stale.salvageAllAs(admin.Salvage{Queue: "inspection", Keep: true})
 				stale.salvageAll()
 				leader.delivers(salvaged...)
 			})
@@ -91,13 +93,16 @@ func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
 }
 
 // salvageAll publishes all that the node has set aside to the queues that it came from.
-func (n *Node) salvageAll() {
+func (n *Node) salvageAll() { n.salvageAllAs(admin.Salvage{}) }
+
+func (n *Node) salvageAllAs(request admin.Salvage) {
 	n.c.t.Helper()
 	must(n.c.t, n.Connect().Close())
 	must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
 		sets, err := admin.ListSalvage.All(ctx, a, admin.None{})
 		for _, set := range sets {
-			done, err := admin.PublishSalvage.Ask(ctx, a, admin.Salvage{Set: set.Name})
+			request.Set = set.Name
+			done, err := admin.PublishSalvage.Ask(ctx, a, request)
 			if err != nil || done.Damage != "" || done.Published != set.Messages {
 				return fmt.Errorf("salvage %+v: %+v, error %v", set, done, err)
 			}

@@ -47,6 +47,7 @@ type asideProgress struct {
 	Version  int    `json:"version"`
 	Last     uint64 `json:"last"`
 	Messages int    `json:"messages"`
+	Target   string `json:"target,omitempty"`
 }
 
 // AsideSet is what was set aside of one queue at one time.
@@ -60,6 +61,7 @@ type AsideSet struct {
 	Messages  int
 	Bytes     int64  // of bodies
 	Published int    // how many of Messages have been published again
+	Target    string // where the last of them went, as Aside.Mark found it; "": unknown
 	last      uint64 // position of the last of them
 }
 
@@ -120,7 +122,7 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	if _, err = s.readJSON(set.Path+"/"+progressFile, &p, &p.Version); err != nil {
 		return set, false, err
 	}
-	set.Published, set.last = p.Messages, p.Last
+	set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	if set.Noted {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why}, n.Messages, n.Bytes
 		return set, true, nil

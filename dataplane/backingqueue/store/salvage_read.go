@@ -132,7 +132,7 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 // Mark says that n more messages, up to position last, have been published again; it returns when that is durable.
 func (a *Aside) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
-	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published})
+	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published, a.Set.Target})
 	if err != nil {
 		return fmt.Errorf("record the salvage progress: %w", err)
 	}

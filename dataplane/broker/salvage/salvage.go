@@ -49,6 +49,8 @@ type Incarnation struct {
 	Context context.Context
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
+	// NotesTargets: the feature flag is enabled with which a set remembers where it was published.
+	NotesTargets bool
 }
 
 // Store has the sets; see store.Store.
@@ -109,10 +111,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 		return out, err
 	}
 	defer func() { err = errors.Join(err, aside.Close()) }()
-	if r.Restart {
-		aside.Restart()
-	}
-	out.Before, out.Kept = aside.Set.Published, true
+	out.Kept = true
 	for _, d := range aside.Damage {
 		out.Damage += d + "\n"
 	}
@@ -120,7 +119,8 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if out.Target, err = r.complete(&aside.Set, up.Routes); err != nil {
 		return out, err
 	}
-	out.VHost = r.VHost
+	r.begin(aside, out.Target, up.NotesTargets)
+	out.VHost, out.Before = r.VHost, aside.Set.Published
 	p := newPublisher(&s.cfg, up, aside, r, out.Target)
 	defer p.close()
 	err = p.run(ctx)
@@ -137,6 +137,21 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	}
 	out.Kept = false
 	return out, aside.Remove()
+}
+
+// begin chooses the first message. A set that has gone elsewhere as a whole, as for a look at it, is published anew: it would otherwise
+// be removed although this target has got nothing.
+func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
+	set := &aside.Set
+	if r.RoutingKey != "" {
+		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
+	}
+	if r.Restart || set.Published >= set.Messages && set.Target != "" && set.Target != target {
+		aside.Restart()
+	}
+	if notesTargets {
+		set.Target = target
+	}
 }
 
 // complete fills in what the request does not say, and describes the target.

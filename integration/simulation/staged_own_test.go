@@ -29,6 +29,9 @@ func TestStagedOwnQueueWaitsForItsCompleteCopy(t *testing.T) {
 				master.Kill()
 				leader.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
 				time.Sleep(time.Minute)
+				if err := order(leader, admin.ForgetNode, admin.Removal{Name: master.Name()}); err == nil {
+					t.Fatal("the last complete copy is forgotten without force")
+				}
 				if name == "empty" {
 					master.empty()
 				}
@@ -63,5 +66,48 @@ func TestStagedDelayedExchangeGetsANewQueue(t *testing.T) {
 		c.Eventually(recovery, "a message is confirmed", func() bool { return confirms("late") })
 		time.Sleep(time.Second)
 		leader.delivers("late")
+	})
+}
+
+// A crash deletes the last queue of an auto-delete exchange, which has a queue of its own. The exchange works when it is declared again.
+func TestStagedOwnQueueGoesWithItsExchangeInACrash(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, gone, _ := c.roles()
+		subscribe := func(ch *rabbit.Channel) {
+			_, err := ch.QueueDeclare("q", false, false, true, false, nil)
+			must(t, err)
+			must(t, ch.ExchangeDeclare("x", state.DelayedExchange, true, true, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+			must(t, ch.QueueBind("q", "", "x", false, nil))
+		}
+		subscribe(gone.channel())
+		gone.Kill()
+		c.Eventually(recovery, "both queues are gone", func() bool {
+			_, queues, err := leader.view()
+			return err == nil && len(queues) == 0
+		})
+		ch := leader.channel()
+		subscribe(ch)
+		must(t, ch.Publish("x", "", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": 100}}))
+		time.Sleep(time.Second)
+		if _, ok, err := ch.Get("q", true); !ok {
+			t.Errorf("the delayed message has not arrived: %v", err)
+		}
+	})
+}
+
+func TestStagedDelayedMessagesOutlastAForgottenQueue(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, gone, _ := c.roles()
+		c.fill(gone, "q", 0)
+		ch := leader.channel()
+		must(t, ch.ExchangeDeclare("x", state.DelayedExchange, true, true, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		must(t, ch.QueueBind("q", "", "x", false, nil))
+		must(t, ch.Publish("x", "", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-delay": 30_000}, Body: []byte("kept")}))
+		must(t, gone.Stop())
+		insist(leader, admin.ForgetNode, admin.Removal{Name: gone.Name()})
+		c.fill(leader, "q", 0)
+		must(t, ch.QueueBind("q", "", "x", false, nil))
+		time.Sleep(30 * time.Second)
+		leader.delivers("kept")
 	})
 }

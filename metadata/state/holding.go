@@ -80,3 +80,16 @@ func (s *State) holds(q *Queue) bool {
 	}
 	return ok
 }
+
+// spareHoldingSources unbinds a queue that is lost from the exchanges that hold messages, so that those stay although they are
+// auto-delete: the operator will restore the queue, and their messages have copies.
+func (s *State) spareHoldingSources(lost *Queue) {
+	if !s.FeatureEnabled(FeatureRelease3) {
+		return
+	}
+	for _, b := range under(&s.bindingsTo, key(lost.Vhost, string(KindQueue), lost.Name)) {
+		if x, ok := s.Exchange(b.Vhost, b.Source); ok && OwnQueue(x.Name, x.Type) != "" {
+			s.dropBindingAlone(b)
+		}
+	}
+}

@@ -141,7 +141,9 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
 	for _, was := range s.queues.all() {
-		s.forgetInQueue(index, was, c.Node)
+		if !s.wentAlong(was) {
+			s.forgetInQueue(index, was, c.Node)
+		}
 	}
 	return Result{}
 }
@@ -158,6 +160,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.inherit(index, q) {
 		heir, ok := q.heir()
 		if !ok {
+			s.spareHoldingSources(was)
 			s.dropQueue(was) // nobody has a copy
 			return
 		}

@@ -82,7 +82,9 @@ func (s *State) closeNodes(index uint64, down []DownNode) {
 	}
 	s.expectChanges(s.queues.len())
 	for _, q := range s.queues.all() {
-		s.closeInQueue(index, q, down)
+		if !s.wentAlong(q) {
+			s.closeInQueue(index, q, down)
+		}
 	}
 	s.reassignRunners(index)
 }

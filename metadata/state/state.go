@@ -52,6 +52,9 @@ func (s *State) putQueue(now *Queue) {
 	}
 	if i, ok := s.touched[now.ID]; ok {
 		s.changes[i].Queue = now
+		if s.changes[i].Kind == QueueDeleted { // see wentAlong
+			s.changes[i].Kind = QueueChanged
+		}
 		return
 	}
 	kind := QueueChanged
@@ -61,8 +64,21 @@ func (s *State) putQueue(now *Queue) {
 	s.touch(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
 }
 
+// wentAlong says whether a queue has gone while a command walks through all: the deletion of another can take an auto-delete exchange and
+// its own queue along. Earlier versions put such a queue back or count it off twice, and their logs must give the same state.
+func (s *State) wentAlong(q *Queue) bool {
+	if !IsHoldingQueue(q.Name) {
+		return false
+	}
+	_, exists := s.queues.get(q.ID)
+	return !exists && s.FeatureEnabled(FeatureRelease3)
+}
+
 // dropQueue deletes a queue and the bindings to it.
 func (s *State) dropQueue(q *Queue) {
+	if s.wentAlong(q) {
+		return
+	}
 	s.count(q, -1)
 	s.queues.del(q.ID)
 	s.queueNames.del(key(q.Vhost, q.Name))
@@ -162,15 +178,19 @@ func (s *State) dropBinding(b *Binding) {
 	if _, ok := s.bindings.get(bindingKey(b)); !ok {
 		return // gone already by the deletion of its source
 	}
+	s.dropBindingAlone(b)
+	x, ok := s.exchanges.get(key(b.Vhost, b.Source))
+	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchange(x) == nil {
+		s.dropExchange(x)
+	}
+}
+
+func (s *State) dropBindingAlone(b *Binding) {
 	s.noteSource(b)
 	s.bindings.del(bindingKey(b))
 	s.replays.del(bindingKey(b))
 	s.bindingsTo.del(bindingToKey(b))
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
-	x, ok := s.exchanges.get(key(b.Vhost, b.Source))
-	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchange(x) == nil {
-		s.dropExchange(x)
-	}
 }
 
 // clone is a copy whose Members and LastSynchronised may be changed; the other slices stay shared and untouched.

@@ -3,6 +3,7 @@ package adopt
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"warren/ctl/admin"
@@ -22,14 +23,18 @@ func followsDuringMove(key string) bool {
 // followSettings imports users, permissions, policies and limits before a cut. Copying can take hours, and a right that was taken
 // away meanwhile must not come back. The caller writes the record.
 func (j *job) followSettings(ctx context.Context, r *record) error {
-	if r.Here {
+	settings, err := j.old(*r).settings(ctx)
+	if err != nil && r.Here { // the way back may be urgent, and does not depend on them
+		j.ledger.note("the old cluster's users and permissions could not be read; run warren adopt start before you change them")
 		return nil
 	}
-	settings, err := j.old(*r).settings(ctx)
 	if err != nil {
 		return err
 	}
-	r.settingsOnly = true
+	if r.settingsOnly = true; r.Here {
+		j.resumeFollowing(r, settings)
+		return nil
+	}
 	p, err := j.plan(ctx, settings, []*record{r}, false)
 	if err != nil {
 		return err
@@ -48,7 +53,30 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 			j.ledger.note(line.Subject + ": " + line.Reason)
 		}
 	}
+	for _, note := range j.appendSurplus(nil, *r, settings) {
+		j.ledger.note(note)
+	}
 	return nil
+}
+
+// outdated is the digest of a user whom the next import takes, however the old cluster has the user then.
+const outdated = "outdated"
+
+// resumeFollowing lists, on the way back, what the old cluster has got since the switch. A careful operator has done the same in Warren,
+// and from now on takes rights away in the old cluster.
+func (s *Service) resumeFollowing(r *record, settings []entry) {
+	if r.Imported == nil { // an earlier release has written it
+		return
+	}
+	now := map[string]string{}
+	s.choose(*r, settings, false, make([]bool, len(settings)), now)
+	r.Imported = maps.Clone(r.Imported)
+	for key, digest := range now {
+		if digest != r.Imported[key] {
+			digest = outdated
+		}
+		r.Imported[key] = digest
+	}
 }
 
 // shareUsers notes what a plan does to users in the records of the other virtual hosts that have them, and returns all records to write. Otherwise

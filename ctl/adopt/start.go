@@ -175,12 +175,12 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 		return trial.Report, nil, err
 	}
 	if dryRun {
-		err = s.withdraw(ctx, p.withdrawn, true, &trial.Report)
+		err = s.withdraw(ctx, p, true, &trial.Report)
 		return trial.Report, trial.Differing, err
 	}
 
 	var deletions admin.ImportReport
-	if err = s.withdraw(ctx, p.withdrawn, false, &deletions); err == nil && len(trial.Differing) > 0 {
+	if err = s.withdraw(ctx, p, false, &deletions); err == nil && len(trial.Differing) > 0 {
 		trial, err = s.Import(ctx, p.definitions, true, o)
 	}
 	var updates []state.Command
@@ -291,10 +291,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': %s", vhost, f))
 	}
 	if !r.Here {
-		s.View(func(st *state.State) {
-			report.Notes = append(report.Notes, surplus(r, settings, st.Permissions(vhost), st.Policies(vhost, false), st.Policies(vhost, true))...)
-			report.Notes = append(report.Notes, surplusUsers(settings, st.Users(), report.Notes)...)
-		})
+		report.Notes = s.appendSurplus(report.Notes, r, settings)
 	}
 	return r, err
 }

@@ -69,15 +69,15 @@ func (w withdrawal) String() string {
 	return fmt.Sprintf("%s '%s' in vhost '%s'", w.kind, w.name, w.vhost)
 }
 
-// withdraw deletes definitions in Warren, or with dryRun only says so, and adds a line for each to the report.
-func (s *Service) withdraw(ctx context.Context, all []withdrawal, dryRun bool, report *admin.ImportReport) error {
-	for _, w := range all {
+// withdraw deletes the definitions of a plan in Warren, or with dryRun only says so, and adds a line for each to the report.
+func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *admin.ImportReport) error {
+	for _, w := range p.withdrawn {
 		cause, effect := "it was deleted in the old cluster", "so is here"
 		if w.differs {
 			cause, effect = "it has other properties in the old cluster", "is declared anew here with those"
 		}
 		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: cause + ", and " + effect}
-		if why := s.stays(ctx, w); why != "" {
+		if why := s.stays(ctx, p, w); why != "" {
 			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, cause+", but "+why, "delete it in Warren if it should go"
 			report.Ignored++
 		} else {
@@ -101,12 +101,12 @@ func (s *Service) withdraw(ctx context.Context, all []withdrawal, dryRun bool, r
 }
 
 // stays says why Warren keeps what the old cluster has deleted; "" if it does not.
-func (s *Service) stays(ctx context.Context, w withdrawal) (why string) {
+func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string) {
 	switch {
 	case w.kind == admin.SectionUsers:
 		s.View(func(st *state.State) {
 			for _, p := range st.AllPermissions() {
-				if p.User == w.name && servedHere(st, p.Vhost) {
+				if _, adopted := of.imported[p.Vhost]; p.User == w.name && !adopted && servedHere(st, p.Vhost) {
 					why = fmt.Sprintf("it has permissions in vhost '%s', which Warren serves", p.Vhost)
 				}
 			}
@@ -182,6 +182,14 @@ func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 		}
 	}
 	return all
+}
+
+func (s *Service) appendSurplus(notes []string, r record, settings []entry) []string {
+	s.View(func(st *state.State) {
+		notes = append(notes, surplus(r, settings, st.Permissions(r.vhost), st.Policies(r.vhost, false), st.Policies(r.vhost, true))...)
+		notes = append(notes, surplusUsers(settings, st.Users(), notes)...)
+	})
+	return notes
 }
 
 // surplus notes the permissions and policies that only Warren has, and that were not imported. They may be meant for Warren: the operator

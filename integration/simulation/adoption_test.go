@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/dataplane/info"
@@ -229,5 +231,27 @@ func TestStagedAdoptionDoesNotTakeAQueueThatIsDownForEmpty(t *testing.T) {
 			return err
 		})
 		says(t, []string{fmt.Sprint(err)}, "the queues alone are down")
+	})
+}
+
+// Rights that were given in both clusters after the switch are taken away in the old one after the way back.
+func TestStagedRightsFollowTheOldClusterAfterTheWayBack(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		n := c.Nodes[0]
+		for _, at := range []*Node{n, old} {
+			must(t, order(at, admin.AddUser, admin.Credentials{Name: "new", Password: "secret"}))
+			must(t, order(at, admin.SetPermissions, info.Permission{User: "new", VHost: "/", Write: ".*"}))
+			must(t, order(at, admin.SetUserTags, info.User{Name: "guest", Tags: []string{"administrator", "impersonator"}}))
+		}
+		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
+		c.awaitHome()
+		must(t, order(old, admin.DeleteUser, admin.Named{Name: "new"}))
+		must(t, order(old, admin.SetUserTags, info.User{Name: "guest", Tags: []string{"administrator"}}))
+		must(t, order(n, admin.AddUser, admin.Credentials{Name: "own", Password: "secret"}))
+		must(t, order(n, admin.SetPermissions, info.Permission{User: "own", VHost: "/", Write: ".*"}))
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.awaitHome()
+		n.hasUsers("guest[administrator] own[]")
+		n.accountNotes("only Warren has permissions of user 'own'")
 	})
 }

@@ -44,14 +44,15 @@ func (a *adapter) adoptionHandlers() []admin.Handler {
 	}
 }
 
-// isAway says whether the messages of a virtual host are in the old cluster of its adoption, or are moving.
-func isAway(s *state.State, vhost string) bool {
+// whereabouts says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
+func whereabouts(s *state.State, vhost string) (away, moving bool) {
 	p := s.Adoption(vhost)
 	if p == nil {
-		return false
+		return false, false
 	}
 	a, err := parameter.ParseAdoption(p.Value)
-	return err != nil || !a.Here || a.Split()
+	moving = err != nil || a.Split()
+	return moving || !a.Here, moving
 }
 
 func refusedIn(vhost string, err error) error {

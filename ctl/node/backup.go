@@ -91,7 +91,7 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 		}
 		for _, v := range s.Vhosts() {
 			c.VHosts = append(c.VHosts, v.Name)
-			if isAway(s, v.Name) {
+			if away, _ := whereabouts(s, v.Name); away {
 				c.Away = append(c.Away, v.Name)
 			}
 		}

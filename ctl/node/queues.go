@@ -31,6 +31,12 @@ func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint6
 	if err != nil {
 		return 0, refusal(err)
 	}
+	moving := false
+	a.n.View(func(s *state.State) { _, moving = whereabouts(s, d.VHost) })
+	if moving && (d.IfEmpty || d.IfUnused) {
+		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
+			"delete it when the move has ended", d.VHost)
+	}
 	n, counted, err := sessions.DeleteCounting(ctx, q, d.IfUnused, d.IfEmpty)
 	switch {
 	case err == nil && !counted && d.TellUncounted:
@@ -54,7 +60,7 @@ func (a *adapter) purgeQueue(ctx context.Context, t admin.Named) (uint64, error)
 	}
 	n, err := sessions.PurgeQueue(ctx, q)
 	away := false
-	a.n.View(func(s *state.State) { away = isAway(s, t.VHost) })
+	a.n.View(func(s *state.State) { away, _ = whereabouts(s, t.VHost) })
 	if err == nil && away {
 		return n, admin.Errorf(admin.CodeRefused, "purged %d messages in Warren, but the messages of vhost '%s' are in the old cluster, "+
 			"or are moving (warren adopt status): purge the queue there, too", n, t.VHost)

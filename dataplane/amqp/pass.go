@@ -23,6 +23,9 @@ const (
 	forGet     = "\x00g"
 )
 
+// absentQueues are names that no client can declare, by the request to a withheld queue that their passive declaration stands in for.
+var absentQueues = map[uint32]string{idQueueDelete: "amq.warren.no-delete", idQueuePurge: "amq.warren.no-purge"}
+
 // packet is a frame with its payload, which is good until the next one is read.
 type packet struct {
 	frame
@@ -153,7 +156,8 @@ func (p *passage) fromFar() {
 }
 
 // withhold turns a request for messages of a withheld queue into the cancellation of a consumer that does not exist. The other broker answers
-// that in its turn among the channel's other frames, which an answer from here could cut in two.
+// that in its turn among the channel's other frames, which an answer from here could cut in two. A purge or deletion becomes a request that
+// closes the channel there.
 func (p *passage) withhold(next packet) (packet, error) {
 	withheld := func(queue string) bool {
 		if queue == "" {
@@ -165,6 +169,10 @@ func (p *passage) withhold(next packet) (packet, error) {
 	case idQueueDeclare:
 		if m := (queueDeclare{}); next.is(&m) {
 			p.declared[next.channel] = m.Queue
+		}
+	case idQueueDelete, idQueuePurge:
+		if d, purge := (queueDelete{}), (queuePurge{}); next.is(&d) && withheld(d.Queue) || next.is(&purge) && withheld(purge.Queue) {
+			return packetOf(next.channel, &queueDeclare{Queue: absentQueues[next.method()], Passive: true}), nil
 		}
 	case idBasicGet:
 		if m := (basicGet{}); next.is(&m) && withheld(m.Queue) {
@@ -183,6 +191,9 @@ func (p *passage) withhold(next packet) (packet, error) {
 
 // answerWithheld turns the answer to what withhold sent into the one that the client waits for.
 func answerWithheld(next packet) packet {
+	if next.method() == idChannelClose {
+		return refuseWithheld(next)
+	}
 	if next.method() != idBasicCancelOk {
 		return next
 	}
@@ -192,6 +203,20 @@ func answerWithheld(next packet) packet {
 	}
 	if tag, ok := strings.CutPrefix(m.ConsumerTag, forConsume); ok {
 		return packetOf(next.channel, &basicConsumeOk{ConsumerTag: consumerTag(tag)})
+	}
+	return next
+}
+
+// refuseWithheld gives a channel.close that withhold has provoked its true reason.
+func refuseWithheld(next packet) packet {
+	var m channelClose
+	for request, name := range absentQueues {
+		if next.is(&m) && strings.Contains(m.ReplyText, name) {
+			why := closeMethod(door.QueueIsMoving())
+			return packetOf(next.channel, &channelClose{
+				ReplyCode: why.ReplyCode, ReplyText: why.ReplyText, ClassId: uint16(request >> 16), MethodId: uint16(request),
+			})
+		}
 	}
 	return next
 }

@@ -34,6 +34,14 @@ func TestTickets(t *testing.T) {
 		}
 		expect[*basicGetEmpty](r)
 		expect[*basicCancelOk](r)
+		for _, request := range []method{&queuePurge{Queue: "q"}, &queueDelete{Queue: "q", IfEmpty: true}} {
+			r.openChannel(2)
+			r.send(2, request)
+			if m := expect[*channelClose](r); m.ReplyCode != PreconditionFailed || m.MethodId != uint16(request.id()) || !strings.Contains(m.ReplyText, "is moving") {
+				t.Errorf("passed %v: %T closes the channel with %+v", passed, request, m)
+			}
+			r.send(2, &channelCloseOk{})
+		}
 		revoke()
 		if m := expect[*connectionClose](r); m.ReplyCode != ConnectionForced {
 			t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)

@@ -147,12 +147,18 @@ func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo,
 // QueueDelete is ChannelBackend.QueueDelete.
 func (ch *Channel) QueueDelete(ctx context.Context, d QueueDelete) (uint32, error) {
 	d.Name = CleanName(d.Name)
+	if ch.client.Ticket.Withholds(d.Name) {
+		return 0, QueueIsMoving()
+	}
 	return ch.backend.QueueDelete(ctx, d)
 }
 
 // QueuePurge is ChannelBackend.QueuePurge.
 func (ch *Channel) QueuePurge(ctx context.Context, queue string) (uint32, error) {
-	return ch.backend.QueuePurge(ctx, CleanName(queue))
+	if queue = CleanName(queue); ch.client.Ticket.Withholds(queue) {
+		return 0, QueueIsMoving()
+	}
+	return ch.backend.QueuePurge(ctx, queue)
 }
 
 // Consume attaches a consumer beside the others that the channel has, and gives it its window. One of a queue that the

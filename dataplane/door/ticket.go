@@ -49,6 +49,11 @@ func (t *Ticket) Withholds(queue string) bool {
 	return found
 }
 
+// QueueIsMoving refuses to purge or delete a withheld queue. It may look empty and unused, and has messages in the other cluster.
+func QueueIsMoving() *Error {
+	return Errorf(PreconditionFailed, "the queue is moving to another cluster; purge or delete it when the move has ended")
+}
+
 // takeTicket asks Config.Admit, and has the connection closed when the ticket is revoked.
 func (c *Client) takeTicket() (err error) {
 	if c.door.cfg.Admit == nil || c.Info.Mover() {

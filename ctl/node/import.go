@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/proposer"
 	"warren/metadata/state"
 )
 
@@ -34,10 +36,34 @@ func (a *adapter) applyDefinitions(ctx context.Context, f admin.DefinitionsFile)
 	if err != nil {
 		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
 	}
-	r, err := a.apply(ctx, all, f.DryRun, check.Options{
+	r, err := a.applyEverywhere(ctx, all, f.DryRun, check.Options{
 		MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
 	})
 	return r.Report, accessRefusal(err)
+}
+
+// applyEverywhere is apply for an operator. What the file has in common with the metadata makes no command, but may stem from an earlier
+// attempt that has not reached every node, or be outdated here.
+func (a *adapter) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
+	if dryRun {
+		return a.apply(ctx, all, true, o)
+	}
+	if err := a.n.CatchUp(ctx); err != nil {
+		return check.Result{}, fmt.Errorf("nothing was imported: %w", err)
+	}
+	r, err := a.apply(ctx, all, false, o)
+	if err != nil || !r.Report.Imported {
+		return r, err
+	}
+	if slices.ContainsFunc(all, setsRights) {
+		return r, a.n.AwaitRevocations(ctx)
+	}
+	a.n.AwaitRoutes(ctx)
+	return r, nil
+}
+
+func setsRights(d admin.Definition) bool {
+	return d.Section == admin.SectionUsers || d.Section == admin.SectionPermissions || d.Section == admin.SectionTopicPermissions
 }
 
 // apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
@@ -70,6 +96,8 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodeFeature && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // somebody has changed what it was checked against
+		case errors.As(err, new(*proposer.LaggingError)):
+			return r, err
 		case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
 			return r, fmt.Errorf("the import may still be carried out, as a whole; repeating it does no harm: %w", err)
 		}
@@ -95,7 +123,7 @@ func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
 
 // importDefinitions makes what single objects say, as when each was declared on its own: the first that is refused is an error.
 func (a *adapter) importDefinitions(ctx context.Context, all []admin.Definition) error {
-	r, err := a.apply(ctx, all, false, check.Options{Single: true})
+	r, err := a.applyEverywhere(ctx, all, false, check.Options{Single: true})
 	if err == nil {
 		err = r.Fault
 	}

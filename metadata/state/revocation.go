@@ -79,6 +79,19 @@ func (s *State) MayRevoke(cmd Command) bool {
 	return false
 }
 
+// MayRepeatRevocation says whether a command sets rights that are set already. It may take nothing away only because an earlier attempt has.
+func (s *State) MayRepeatRevocation(cmd Command) (set bool) {
+	switch c := cmd.(type) {
+	case *PutUser:
+		_, set = s.User(c.User.Name)
+	case *SetUserTags:
+		_, set = s.User(c.Name)
+	case *SetPermission:
+		_, set = s.Permission(c.Permission.User, c.Permission.Vhost)
+	}
+	return set
+}
+
 func lacksOne(now, was []string) bool {
 	return slices.ContainsFunc(was, func(tag string) bool { return !slices.Contains(now, tag) })
 }

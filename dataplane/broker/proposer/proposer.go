@@ -3,8 +3,10 @@
 package proposer
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -131,13 +133,17 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	if r, answered, err := p.answerRedundant(ctx, cmd); answered || err != nil {
 		return r, err
 	}
-	var revokes bool
-	p.View(func(s *state.State) { revokes = s.MayRevoke(cmd) })
+	var revokes, repeats bool
+	p.View(func(s *state.State) { revokes, repeats = s.MayRevoke(cmd), s.MayRepeatRevocation(cmd) })
 	r, err := p.propose(ctx, cmd)
 	switch {
+	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt
+		err = cmp.Or(p.AwaitRevocations(ctx), err)
 	case err != nil:
 	case revokes:
 		p.warnOfOlderNodes()
+		err = p.awaitRevocation(ctx, r.Index)
+	case repeats:
 		err = p.awaitRevocation(ctx, r.Index)
 	case declares(cmd):
 		p.awaitServing(ctx, r.Index)

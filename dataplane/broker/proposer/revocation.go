@@ -28,6 +28,11 @@ func (e *LaggingError) Error() string {
 		"'warren doctor' says what is wrong", strings.Join(e.Nodes, " and "))
 }
 
+// AwaitRevocations returns when no node grants a right any more that this one knows to be taken away. Error: a *LaggingError.
+func (p *Proposer) AwaitRevocations(ctx context.Context) error {
+	return p.awaitRevocation(ctx, p.cfg.Metadata.Applied())
+}
+
 // awaitRevocation returns when every node has acted on an entry, or has been declared down and has paused. A node
 // that stalls for a moment would otherwise go on delivering to a user whom the operator believes to be gone.
 func (p *Proposer) awaitRevocation(ctx context.Context, index uint64) error {

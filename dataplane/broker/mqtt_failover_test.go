@@ -440,3 +440,24 @@ func TestMQTTGoesOnBesideAFullDisk(t *testing.T) {
 		n[0].disk.Limit(0)
 	})
 }
+
+// A retained will waits for its table, which is down. The device is back and says that it is online as soon as it can.
+func TestMQTTWillDoesNotReplaceWhatItsDeviceRetainsLater(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].do(&state.SetDraining{Node: n[1].cfg.Node, On: true}, &state.SetDraining{Node: n[2].cfg.Node, On: true})
+		n[0].device(hello{}).put(retained("other", "makes the table, with one copy", 1))
+		stopAll(n[0])
+		n[1].do(&state.SetDraining{Node: n[1].cfg.Node}, &state.SetDraining{Node: n[2].cfg.Node})
+		n[1].comeBack(hello{id: "d", will: retained("state", "offline", 1)}).Close()
+		time.Sleep(10*time.Second + 700*time.Millisecond) // the node returns between two attempts of the will
+		d := n[1].device(hello{id: "d"})
+		if status := n[1].queue(state.RetainedTable).Status; status != state.QueueDown {
+			t.Fatalf("the table is %v", status)
+		}
+		n[0].launch()
+		until(t, "the table runs", func() bool { return n[1].queue(state.RetainedTable).Status == state.QueueRunning })
+		d.put(retained("state", "online", 1))
+		time.Sleep(10 * time.Second)
+		n[2].device(hello{}).on("state", 1).gets("online")
+	})
+}

@@ -23,6 +23,8 @@ type Device struct {
 	hub    *hub
 	keys   []string  // of Listen
 	waited time.Time // last, for a subscriber
+	// overtakes: the will of an earlier connection may not be retained yet.
+	overtakes bool
 
 	mu         sync.Mutex
 	listensAs  string // the queue whose rights stand for those of Listen

@@ -30,6 +30,8 @@ const (
 	queueMargin = 24 * time.Hour
 	// leavingWait is how long a connection waits for the will of the one before it to arrive, which its own messages must follow.
 	leavingWait = time.Second
+	// retriedWait outlasts the longest pause between two attempts of a released message.
+	retriedWait = 3 * time.Second
 )
 
 // Recall implements door.Device.
@@ -66,7 +68,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 	d.mu.Unlock()
 	sent, err := d.endWills(ctx, wills, clean, seize)
 	if err == nil && (leaving || sent) {
-		err = d.awaitLeaving(ctx)
+		d.overtakes, err = d.awaitLeaving(ctx, leavingWait)
 	}
 	return m, err
 }
@@ -80,18 +82,33 @@ func flag(set bool) []byte {
 	return []byte{'0'}
 }
 
-func (d *Device) awaitLeaving(ctx context.Context) error {
+// awaitLeaving waits for the client's released messages, and reports whether some are still under way.
+func (d *Device) awaitLeaving(ctx context.Context, patience time.Duration) (leaving bool, err error) {
 	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
-	for end := time.Now().Add(leavingWait); time.Now().Before(end); {
+	for end := time.Now().Add(patience); time.Now().Before(end); {
 		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
 		if err != nil || !page.Leaving {
-			return err
+			return false, err
 		}
 		if err := pause(ctx); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return true, nil
+}
+
+// followWill keeps a retained message behind the will of an earlier connection, which would otherwise replace it. That will may wait for
+// the table of retained messages. If it is still under way when the table has served for a while, it waits for a subscriber.
+func (d *Device) followWill(ctx context.Context) error {
+	if !d.overtakes {
+		return nil
+	}
+	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
+	if err == nil {
+		_, err = d.awaitLeaving(ctx, retriedWait)
+	}
+	d.overtakes = err != nil
+	return err
 }
 
 // Describe implements door.Device.

@@ -111,8 +111,10 @@ func retainedRequest(pattern string) queuehost.LookupRequest {
 
 // ProvideRetained implements door.Device.
 func (d *Device) ProvideRetained(ctx context.Context) error {
-	_, err := d.service.provide(ctx, d.id.VHost, state.RetainedTable)
-	return err
+	if _, err := d.service.provide(ctx, d.id.VHost, state.RetainedTable); err != nil {
+		return err
+	}
+	return d.followWill(ctx)
 }
 
 // Retained implements door.Device.

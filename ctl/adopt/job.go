@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,7 @@ type job struct {
 	ledger   *Ledger
 	version  uint64    // of the record in the last step
 	since    time.Time // when the first step with that version began
+	refused  time.Time // since when the import before the cut has been failing; zero if it has not
 }
 
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
@@ -85,7 +87,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
 		takesOver := j.version == 0 && r.term > r.version && r.Phase != parameter.Preparing
-		j.version, j.since = r.version, time.Now()
+		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
 		if takesOver {
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that", j.Self))
@@ -111,7 +113,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	})
 	next, err := j.work(current, r)
 	switch {
-	case err != nil && r.Return && (errors.Is(context.Cause(current), errStandstill) || j.ledger.idleFor() > returnPatience):
+	case err != nil && r.Return && (errors.Is(context.Cause(current), errStandstill) || j.standsStill()):
 		j.Log.Warn("move dropped; its messages return out of order", "vhost", j.vhost, "error", err)
 		next = r.SettledAt(r.Here)
 	case err != nil && current.Err() != nil:
@@ -127,6 +129,11 @@ func (j *job) step(ctx context.Context, r record) error {
 		return nil
 	}
 	return err
+}
+
+// standsStill says whether a move comes no nearer to its end. One that cannot import goes on copying.
+func (j *job) standsStill() bool {
+	return j.ledger.idleFor() > returnPatience || !j.refused.IsZero() && time.Since(j.refused) > returnPatience
 }
 
 // overdue says whether clients have waited long enough for a cut that fails.
@@ -216,8 +223,10 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		}
 	}
 	if err := j.followSettings(ctx, &r); err != nil {
+		j.refused = cmp.Or(j.refused, time.Now())
 		return next, err
 	}
+	j.refused = time.Time{}
 	return prepare(ctx, c, from, queues, r.Adoption)
 }
 

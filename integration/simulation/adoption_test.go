@@ -255,3 +255,20 @@ func TestStagedRightsFollowTheOldClusterAfterTheWayBack(t *testing.T) {
 		n.accountNotes("only Warren has permissions of user 'own'")
 	})
 }
+
+// The old cluster's user may not export the definitions any more when the long queue is copied.
+func TestStagedSwitchThatCannotImportIsCalledOff(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "q", 1500)
+		c.adopt()
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		must(t, order(old, admin.SetUserTags, info.User{Name: "guest", Tags: []string{"monitoring", "policymaker"}}))
+		time.Sleep(10 * time.Second)
+		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
+		c.logs("move dropped")
+		time.Sleep(10 * time.Second)
+		old.holdsNumbers("q", 0, 1500)
+	})
+}

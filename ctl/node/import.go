@@ -55,11 +55,11 @@ func (a *adapter) applyEverywhere(ctx context.Context, all []admin.Definition, d
 	if err != nil || !r.Report.Imported {
 		return r, err
 	}
-	if slices.ContainsFunc(all, setsRights) {
-		return r, a.n.AwaitRevocations(ctx)
-	}
 	a.n.AwaitRoutes(ctx)
-	return r, nil
+	if slices.ContainsFunc(all, setsRights) {
+		err = a.n.AwaitRevocations(ctx)
+	}
+	return r, err
 }
 
 func setsRights(d admin.Definition) bool {

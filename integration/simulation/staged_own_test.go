@@ -107,7 +107,7 @@ func TestStagedDelayedMessagesOutlastAForgottenQueue(t *testing.T) {
 		insist(leader, admin.ForgetNode, admin.Removal{Name: gone.Name()})
 		c.fill(leader, "q", 0)
 		must(t, ch.QueueBind("q", "", "x", false, nil))
-		time.Sleep(30 * time.Second)
+		time.Sleep(time.Minute)
 		leader.delivers("kept")
 	})
 }

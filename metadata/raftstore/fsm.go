@@ -30,6 +30,7 @@ type fsm struct {
 	st *state.State
 
 	routed   atomic.Uint64 // see Store.Routed
+	rights   atomic.Uint64 // see Store.RightsChanged
 	changed  atomic.Int64  // changes since the last snapshot
 	progress progress      // a command counts only once the subscribers, the failure detector among them, know of it
 }
@@ -46,7 +47,7 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		r, changes = f.st.Apply(l.Index, l.Data)
-		f.noteRoutes(l.Index, changes)
+		f.noteIndexes(l.Index, changes)
 		return r, changes
 	}
 	next := f.st.Clone()
@@ -54,19 +55,25 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.st = next
-	f.noteRoutes(l.Index, changes)
+	f.noteIndexes(l.Index, changes)
 	return r, changes
 }
 
-// noteRoutes is called with mu held, so that whoever sees a route also sees its index.
-func (f *fsm) noteRoutes(index uint64, changes []state.Change) {
+// noteIndexes is called with mu held, so that whoever sees a route or a right also sees its index.
+func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	if slices.ContainsFunc(changes, state.Change.AddsRoute) {
 		f.routed.Store(index)
+	}
+	if slices.ContainsFunc(changes, func(c state.Change) bool { return c.Kind == state.UsersChanged || c.Kind == state.VhostDeleted }) {
+		f.rights.Store(index)
 	}
 }
 
 // Routed is the newest command applied here that may have added a way for messages.
 func (s *Store) Routed() uint64 { return s.fsm.routed.Load() }
+
+// RightsChanged is the newest command applied here that may have taken a right away.
+func (s *Store) RightsChanged() uint64 { return s.fsm.rights.Load() }
 
 // Apply implements raft.FSM; the value is a state.Result.
 func (f *fsm) Apply(l *raft.Log) any {
@@ -107,6 +114,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	f.st = st
 	f.routed.Store(st.Index())
+	f.rights.Store(st.Index())
 	f.mu.Unlock()
 	for _, fn := range f.subs {
 		fn(st.Index(), time.Time{}, []state.Change{{Kind: state.Reset}})

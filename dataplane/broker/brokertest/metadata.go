@@ -70,6 +70,9 @@ func (m *Metadata) CatchUp(context.Context) error { return nil }
 // Routed is the newest command, whatever it has added.
 func (m *Metadata) Routed() uint64 { return m.Applied() }
 
+// RightsChanged takes every command for a revocation.
+func (m *Metadata) RightsChanged() uint64 { return m.Applied() }
+
 // Refresh returns at once, as CatchUp does.
 func (m *Metadata) Refresh(context.Context) error { return nil }
 

@@ -39,6 +39,7 @@ type Metadata interface {
 	Applied() uint64
 	// Routed is the newest command applied here that may have added a way for messages.
 	Routed() uint64
+	RightsChanged() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
@@ -135,6 +136,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	}
 	var revokes, repeats bool
 	p.View(func(s *state.State) { revokes, repeats = s.MayRevoke(cmd), s.MayRepeatRevocation(cmd) })
+	repeats = repeats && p.servesWithout(p.cfg.Metadata.RightsChanged())
 	r, err := p.propose(ctx, cmd)
 	switch {
 	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt

@@ -30,7 +30,10 @@ func (e *LaggingError) Error() string {
 
 // AwaitRevocations returns when no node grants a right any more that this one knows to be taken away. Error: a *LaggingError.
 func (p *Proposer) AwaitRevocations(ctx context.Context) error {
-	return p.awaitRevocation(ctx, p.cfg.Metadata.Applied())
+	if index := p.cfg.Metadata.RightsChanged(); p.servesWithout(index) {
+		return p.awaitRevocation(ctx, index)
+	}
+	return nil
 }
 
 // awaitRevocation returns when every node has acted on an entry, or has been declared down and has paused. A node

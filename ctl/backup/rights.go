@@ -24,6 +24,9 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	if whole && !r.rehearsal {
 		r.out.Notes = append(r.out.Notes, catalog.Strangers(r.wanted, present)...)
 	}
+	if !r.rehearsal {
+		r.out.Notes = append(r.out.Notes, catalog.WiderRights(all, r.wanted, present)...)
+	}
 	surplus, known := catalog.SurplusPermission(all, r.wanted, present, whole)
 	surplus = surplus && r.Queue == ""
 	r.revokes = surplus && known && b.Cluster != own.ID

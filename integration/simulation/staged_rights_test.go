@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup"
 	"warren/dataplane/info"
 )
 
@@ -42,4 +43,24 @@ func TestStagedRepeatedRevocationWaitsForACutOffNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestoreNamesRightsThatTheBackupLacks(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const buffer = "shovel: s -> there"
+		n, b := purgedAfterBackup(t)
+		fresh := serving(t, 2, 1).Nodes[0]
+		for _, at := range []*Node{n, fresh} {
+			must(t, order(at, admin.AddUser, admin.Credentials{Name: "boot", Password: "secret"}))
+			declareQueue(t, at.channel(), buffer, nil)
+		}
+		must(t, order(fresh, admin.SetPermissions, info.Permission{User: "boot", VHost: "/", Read: ".*"}))
+		must(t, n.channel().QueueBind(buffer, "", "amq.fanout", false, nil))
+		must(t, n.channel().QueueUnbind(buffer, "", "amq.fanout", nil))
+		b.create()
+		b.node = fresh
+		notes := b.restore(backup.RestoreOptions{}).Notes
+		says(t, notes, `user "boot" has permissions in vhost "/" here`)
+		says(t, notes, `may get messages of exchange "amq.fanout"`)
+	})
 }

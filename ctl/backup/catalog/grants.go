@@ -94,3 +94,46 @@ func Strangers(wanted, present []Object) (sentences []string) {
 	}
 	return sentences
 }
+
+// WiderRights has a sentence for each way in which a user of the backup, all, may do more with the wanted objects in this cluster. It leaves
+// out what SurplusPermission finds.
+func WiderRights(all, wanted, present []Object) (sentences []string) {
+	users, vhosts, guards := map[string]bool{}, map[string]bool{}, map[[2]string][]string{}
+	for _, o := range all {
+		if o.Kind == User {
+			users[o.Name] = true
+		}
+	}
+	for _, o := range wanted {
+		vhosts[o.VHost] = vhosts[o.VHost] || o.Kind == VHost
+		if sources := guardsOf(o); len(sources) > 0 {
+			guards[[2]string{o.VHost, o.Name}] = sources
+		}
+	}
+	for _, o := range Without(slices.Clone(present), all) {
+		if o.Kind == Permission && users[o.Name] && vhosts[o.VHost] && !(o.VHost == "/" && o.Name == defaultUser && isDefault(o)) {
+			sentences = append(sentences, fmt.Sprintf("user %q has permissions in vhost %q here, and none in the backup; "+
+				"they stay until rabbitmqctl clear_permissions removes them", o.Name, o.VHost))
+		}
+	}
+	for _, o := range present {
+		for _, source := range guards[[2]string{o.VHost, o.Name}] {
+			if o.Kind == Queue && !slices.Contains(guardsOf(o), source) {
+				sentences = append(sentences, fmt.Sprintf("queue %q in vhost %q may get messages of exchange %q, to which it was never bound here; "+
+					"its readers need no permission on that exchange until it is", o.Name, o.VHost, source))
+			}
+		}
+	}
+	return sentences
+}
+
+// guardsOf are the exchanges that the readers of a shovel's or link's queue must be allowed to read.
+func guardsOf(o Object) []string {
+	if o.Kind != Queue || !state.IsBuffer(o.Name) {
+		return nil
+	}
+	if declaration, ok := command[*state.DeclareQueue](o); ok {
+		return declaration.Sources
+	}
+	return nil
+}

@@ -50,6 +50,25 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	return want, nil
 }
 
+// alignDuringMove is align that also replaces Warren's empty queues which have other properties. A switch begins without any, so a client
+// has declared them anew since, and the old limits could drop its messages.
+func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
+	t, err := align(ctx, home, other)
+	warren, isHere := other.(here)
+	if err != nil || !isHere {
+		return t, err
+	}
+	unlike := t.unlike()
+	deleted, err := warren.deleteDiffering(ctx, except(t.Queues, func(q queue) bool {
+		_, found := slices.BinarySearch(unlike, q.Name)
+		return !found
+	}))
+	if err != nil || !deleted {
+		return t, err
+	}
+	return align(ctx, home, other)
+}
+
 // compared is the part of the home that the other side's exchange types allow, with what only the other side has.
 func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.within(types)

@@ -175,3 +175,30 @@ func (h here) unbind(ctx context.Context, all []binding) error {
 func (h here) deleteExchange(ctx context.Context, name string) error {
 	return h.remove(ctx, withdrawal{vhost: h.vhost, kind: kindExchange, name: name})
 }
+
+// deleteDiffering deletes the queues that are empty and unprotected here, and that an import of the wanted ones finds to differ.
+func (h here) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool, err error) {
+	if len(wanted) == 0 {
+		return false, nil
+	}
+	all, err := topology{Queues: wanted}.entries()
+	if err != nil {
+		return false, err
+	}
+	trial, err := h.Import(ctx, all, true, check.Options{Adopted: true})
+	if err != nil {
+		return false, err
+	}
+	for _, q := range wanted {
+		w := withdrawal{vhost: h.vhost, kind: kindQueue, name: q.Name}
+		if !slices.Contains(trial.Differing, w.String()) || h.mayHold(ctx, q.Name) {
+			continue
+		}
+		_, err := h.Propose(ctx, &state.DeleteQueue{Vhost: h.vhost, Name: q.Name})
+		if err != nil && !errors.As(err, new(*state.Error)) {
+			return false, fmt.Errorf("replace %s, which has other properties in the old cluster: %w", w, err)
+		}
+		deleted = deleted || err == nil
+	}
+	return deleted, nil
+}

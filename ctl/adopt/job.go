@@ -170,7 +170,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 	if err := j.relieve(ctx, r); err != nil {
 		return next, err
 	}
-	t, err := align(ctx, from, to)
+	t, err := alignDuringMove(ctx, from, to)
 	if err != nil {
 		return next, err
 	}

@@ -265,3 +265,21 @@ func TestStagedWayBackAwaitsTheCopyWithALostMessage(t *testing.T) {
 		old.delivers("first message", "last message", "rotten message")
 	})
 }
+
+func TestStagedQueueIsDeclaredAnewDuringTheSwitch(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "long", 1500)
+		ch := old.channel()
+		declareQueue(t, ch, "q", rabbit.Table{"x-message-ttl": 5000})
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 100 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		declareWithPriorities(t, ch)
+		old.store("kept")
+		c.awaitHome()
+		time.Sleep(10 * time.Second)
+		n.delivers("kept")
+	})
+}

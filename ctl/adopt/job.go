@@ -351,7 +351,7 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 	})
 	a.Phase = parameter.Cutting
 	if more := long(all); len(more) > 0 {
-		a.Phase, a.Withheld = parameter.Copying, slices.Sorted(slices.Values(slices.Concat(a.Withheld, more)))
+		a.Phase, a.Withheld = parameter.Copying, c.shards.withSiblings(slices.Concat(a.Withheld, more), queues)
 	}
 	return a, err
 }

@@ -72,6 +72,20 @@ func (s shards) hashesOf(queue string) (byOrigin map[string]string, unclear []st
 	return byOrigin, unclear
 }
 
+// withSiblings adds to some queues those candidates that can get their messages in the other cluster, and sorts them.
+func (s shards) withSiblings(queues, candidates []string) []string {
+	used := map[string]bool{}
+	for _, name := range queues {
+		for _, x := range s.feeders[object{kindQueue, name}] {
+			used[x] = s.hashes[x]
+		}
+	}
+	siblings := except(candidates, func(name string) bool {
+		return !slices.ContainsFunc(s.feeders[object{kindQueue, name}], func(x string) bool { return used[x] })
+	})
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(queues, siblings))))
+}
+
 // disordered are the hash exchanges, sorted, whose waiting messages stay in the queues that they are in.
 func (s shards) disordered(queues []queue) []string {
 	all := map[string]bool{}

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -281,5 +282,24 @@ func TestStagedQueueIsDeclaredAnewDuringTheSwitch(t *testing.T) {
 		c.awaitHome()
 		time.Sleep(10 * time.Second)
 		n.delivers("kept")
+	})
+}
+
+// An empty queue gets messages of a long one in the other cluster, since the two clusters hash differently.
+func TestStagedSiblingOfALongQueueIsNotDeletedDuringTheSwitch(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		ch := old.channel()
+		must(t, ch.ExchangeDeclare("h", "x-consistent-hash", true, false, false, false, nil))
+		for name, length := range map[string]int{"long": 1500, "sibling": 0} {
+			old.c.fill(old, name, length)
+			must(t, ch.QueueBind(name, "1", "h", false, nil))
+		}
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 100 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		_, err := n.channel().QueueDelete("sibling", false, true, false)
+		says(t, []string{fmt.Sprint(err)}, "the queue is moving")
 	})
 }

@@ -30,17 +30,18 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	surplus, known := catalog.SurplusPermission(all, r.wanted, present, whole)
 	surplus = surplus && r.Queue == ""
 	r.revokes = surplus && known && b.Cluster != own.ID
+	if r.revokes && !r.rehearsal {
+		r.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
+	}
 	switch {
 	case r.rehearsal:
-	case r.revokes:
-		r.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
 	case whole && catalog.KeepsDefaultUser(r.wanted, present):
 		r.note("this cluster has the user guest with its default password, and the backup has no such user; " +
 			"rabbitmqctl delete_user guest removes it")
 	case !whole && r.Queue == "" && catalog.KeepsDefaultUser(r.wanted, present) && !catalog.KeepsDefaultUser(nil, all):
 		r.note("this cluster has the user guest with its default password, unlike the backup; it stays as it is, since " +
 			"the restored virtual hosts give it no permission; rabbitmqctl change_password or delete_user ends that")
-	case surplus:
+	case surplus && !r.revokes:
 		r.note("guest has all permissions in vhost '/' here, and none in the backup; " +
 			"rabbitmqctl clear_permissions guest removes them")
 	}

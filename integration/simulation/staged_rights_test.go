@@ -64,3 +64,14 @@ func TestRestoreNamesRightsThatTheBackupLacks(t *testing.T) {
 		says(t, notes, `may get messages of exchange "amq.fanout"`)
 	})
 }
+
+func TestRestoreOfOneVHostNamesGuestAlthoughItLosesItsPermission(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		must(t, order(n, admin.ChangePassword, admin.Credentials{Name: "guest", Password: "secret"}))
+		must(t, order(n, admin.ClearPermissions, info.Permission{User: "guest", VHost: "/"}))
+		b.create()
+		b.node = serving(t, 2, 1).Nodes[0]
+		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{"/"}}}).Notes, "guest with its default password")
+	})
+}

@@ -132,7 +132,7 @@ func (n *Node) Dialer() bridge.Dialer {
 		}
 		return nil, ErrNotUp
 	}
-	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial, Budget: n.transfers}
+	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial, Budget: n.transfers, CatchUp: n.CatchUp}
 }
 
 // dialerAfter connects to this node once all nodes know the metadata up to index. A master that has not heard of the death of a job's last

@@ -30,6 +30,8 @@ type Dialer struct {
 	CallTimeout time.Duration
 	// Budget, if not nil, is the memory that the messages under way on all connections may take.
 	Budget *amqp.Budget
+	// CatchUp, if not nil, returns when this node knows of every change of the metadata before the call.
+	CatchUp func(context.Context) error
 	// Opened, if not nil, may wrap each connection to another broker before the handshake.
 	Opened func(net.Conn) net.Conn
 }
@@ -87,6 +89,7 @@ type Connection struct {
 	VHost string
 
 	budget *amqp.Budget
+	guard  func() error // see Dialer.Guard; may be nil
 
 	mu    sync.Mutex
 	stop  func() bool // of the wait for the end of the context

@@ -94,6 +94,9 @@ func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]
 
 // DeleteQueue deletes a queue with its messages.
 func (c *Connection) DeleteQueue(name string) error {
+	if err := c.MayRemove(); err != nil {
+		return fmt.Errorf("delete queue '%s': %w", name, err)
+	}
 	if err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueDelete(amqp.QueueDelete{Name: name}) }); err != nil {
 		return fmt.Errorf("delete queue '%s': %w", name, err)
 	}

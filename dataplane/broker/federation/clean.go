@@ -62,6 +62,8 @@ func (l *cleaner) clean(ctx context.Context, emptying bool) (err error) {
 		return err
 	}
 	defer l.up.Close()
+	edited := func() bool { return !reflect.DeepEqual(l.outlook(), now) }
+	l.Dialer.Guard(ctx, l.up, edited)
 	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
 	queues, err := l.existing(append([]string{legacy}, names...))
 	if err != nil || len(queues) == 0 {
@@ -73,6 +75,9 @@ func (l *cleaner) clean(ctx context.Context, emptying bool) (err error) {
 	if !now.wanted {
 		return l.delete(queues)
 	}
+	if err := l.up.MayRemove(); err != nil {
+		return err
+	}
 	err = l.up.Do(func(ch *amqp.OutboundChannel) error { return l.unbind(queues, ch) })
 	if err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
 		return err
@@ -80,7 +85,6 @@ func (l *cleaner) clean(ctx context.Context, emptying bool) (err error) {
 	if !emptying {
 		return fmt.Errorf("queue '%s' at %s: %w", queues[0], l.up.URI.Redacted(), bridge.ErrEmptying)
 	}
-	edited := func() bool { return !reflect.DeepEqual(l.outlook(), now) }
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
 }
 

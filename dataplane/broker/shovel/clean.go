@@ -43,6 +43,7 @@ func (s *cleaner) clean(ctx context.Context, emptying bool) error {
 		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
 	}
 	defer c.Close()
+	s.Dialer.Guard(ctx, c, s.edited)
 	names := []string{s.bufferName(s.site.Name())}
 	if c.URI.Local || s.hasLocalBuffer(c) {
 		names = append(names, s.bufferName(localSite))
@@ -69,6 +70,9 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	was := bindingOf(s.Source, name)
 	if unreachable != nil || used && reflect.DeepEqual(was, bindingOf(*now, name)) {
 		return unreachable
+	}
+	if err := c.MayRemove(); err != nil {
+		return err
 	}
 	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
 		_ = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueBind(bindingOf(*now, name), false) })
@@ -113,5 +117,8 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 
 func (s *cleaner) edited() bool {
 	p := s.Find(s.key.VHost, s.key.Name)
-	return p == nil || p.Value != s.present.Value
+	if p == nil || s.present == nil {
+		return p != s.present
+	}
+	return p.Value != s.present.Value
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"warren/dataplane/amqp"
 	"warren/metadata/policy"
@@ -214,6 +215,29 @@ func (c *carrier) checkArrival(p passage) {
 			t.dropped += dropped
 			t.threats = strings.Join(threats, ", ")
 		})
+	}
+}
+
+// noteShortfall names the queues that hold less at the destination than was copied ahead. A node there may have lost them; but they
+// may also have expired, as they would have at the source.
+func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
+	var mu sync.Mutex
+	var short []string
+	_ = eachQueue(ctx, c.to, withheld, func(l *looker, name string) error { // the next phase finds what does not answer
+		moved := c.ledger.tally(name).moved
+		if hashes, _ := c.shards.hashesOf(name); moved == 0 || len(hashes) > 0 {
+			return nil
+		}
+		q, err := l.look(name)
+		if err == nil && q.Consumers == 0 && uint64(q.Messages) < moved {
+			mu.Lock()
+			defer mu.Unlock()
+			short = append(short, fmt.Sprintf("%s (%d)", name, moved-uint64(q.Messages)))
+		}
+		return err
+	})
+	if slices.Sort(short); len(short) > 0 {
+		c.ledger.note("messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: " + some(short))
 	}
 }
 

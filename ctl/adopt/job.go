@@ -221,6 +221,7 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		if err := copyAhead(ctx, c, queues, r.Withheld); err != nil {
 			return next, err
 		}
+		c.noteShortfall(ctx, r.Withheld)
 	}
 	if err := j.followSettings(ctx, &r); err != nil {
 		j.refused = cmp.Or(j.refused, time.Now())

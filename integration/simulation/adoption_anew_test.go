@@ -303,3 +303,23 @@ func TestStagedSiblingOfALongQueueIsNotDeletedDuringTheSwitch(t *testing.T) {
 		says(t, []string{fmt.Sprint(err)}, "the queue is moving")
 	})
 }
+
+func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "q", 3000)
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		c.Eventually(recovery, "an operator purges some of the copied messages", func() bool {
+			err := n.Ask(func(ctx context.Context, a admin.Node) error {
+				_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
+				return err
+			})
+			return !strings.Contains(fmt.Sprint(err), "purged 0 ")
+		})
+		c.awaitHome()
+		n.accountNotes("are missing at the destination")
+	})
+}

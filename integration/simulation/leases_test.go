@@ -36,9 +36,10 @@ func leases(t *testing.T, joining bool, lease time.Duration) {
 	ch := old.channel()
 	// The old master hears of everything long after the leader has decided it.
 	c.net.set(next.Machine.Name, old.Machine.Name, func(p *Path) { p.Latency = 100 * time.Millisecond })
-	c.all.Go(func() {
-		_ = setPolicy(next, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`, old.Name(), next.Name()))
-	})
+	must(t, setPolicy(next, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`, old.Name(), next.Name())))
+	if joining {
+		defer old.disk.hang()() // it has the policy, and takes no further entry
+	}
 	next.awaitMirror()
 	if !joining {
 		time.Sleep(2 * time.Second)

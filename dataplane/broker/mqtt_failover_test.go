@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
 )
@@ -459,5 +461,22 @@ func TestMQTTWillDoesNotReplaceWhatItsDeviceRetainsLater(t *testing.T) {
 		d.put(retained("state", "online", 1))
 		time.Sleep(10 * time.Second)
 		n[2].device(hello{}).on("state", 1).gets("online")
+	})
+}
+
+// An application publishes other messages with the headers of one that had QoS 2.
+func TestMQTTCopiedIdentityIsNoDuplicate(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		worker := n[0].client().declare("in", nil)
+		check(t, worker.QueueBind("in", "a", "amq.topic", false, nil))
+		reader := n[0].device(lasting("reader")).on("a", 2)
+		n[0].device(hello{}).put(note("a", "first", 2))
+		first := reader.peek("first")
+		reader.must(&packet.Packet{Type: packet.PubRec, ID: first.ID}, packet.PubRel)
+		reader.Close()
+		time.Sleep(time.Second)
+		copied := rabbit.Publishing{Headers: worker.take("in").Headers, DeliveryMode: rabbit.Persistent, Body: []byte("second")}
+		check(t, worker.Publish("amq.topic", "a", false, false, copied))
+		n[0].comeBack(lasting("reader")).peek("second")
 	})
 }

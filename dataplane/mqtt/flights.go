@@ -94,10 +94,10 @@ func (o *outbox) releaseFlight(f *flight) {
 	o.note(f, func() { o.push(&packet.Packet{Type: packet.PubRel, ID: f.ID}) })
 }
 
-// takeLeftOver returns the exchange that an earlier connection has begun for a message, if any.
-func (o *outbox) takeLeftOver(identity string) *flight {
+// takeLeftOver returns the exchange that an earlier connection has begun for a message, if any. A stored row may have only the identity.
+func (o *outbox) takeLeftOver(fingerprint, identity string) *flight {
 	all := &o.flights
-	at := slices.IndexFunc(all.leftOver, func(f *flight) bool { return f.Message == identity })
+	at := slices.IndexFunc(all.leftOver, func(f *flight) bool { return f.Message == fingerprint || f.Message == identity })
 	if at < 0 {
 		return nil
 	}

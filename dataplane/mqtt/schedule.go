@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"encoding/binary"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -138,7 +140,7 @@ func (o *outbox) prepareArrival(a arrival) {
 	}
 	out.retain = out.retainAsPublished && out.extras.retain
 	if len(o.flights.leftOver) > 0 && out.extras.identity != "" && a.delivery != 0 && a.from.own {
-		out.flight = o.takeLeftOver(out.extras.identity)
+		out.flight = o.takeLeftOver(out.fingerprint(), out.extras.identity)
 	}
 	switch {
 	case out.flight != nil && out.flight.Received:
@@ -156,10 +158,20 @@ func (o *outbox) prepareArrival(a arrival) {
 		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
 			o.giveUpLeftOver()
 		}
-		out.flight = o.newFlight(out.qos, out.extras.identity)
+		out.flight = o.newFlight(out.qos, out.fingerprint())
 		o.launch(out.flight, a.delivery)
 	}
 	o.ready.Push(out)
+}
+
+// fingerprint tells a message with QoS 2 from all others. Its identity alone does not: a shovel or an application passes that on with
+// the headers, under another topic or with another body.
+func (out *outgoing) fingerprint() string {
+	if out.extras.identity == "" {
+		return ""
+	}
+	sum := crc32.Update(crc32.ChecksumIEEE([]byte(out.message.RoutingKey+"\x00")), crc32.IEEETable, out.message.Body)
+	return string(binary.BigEndian.AppendUint32([]byte(out.extras.identity), sum))
 }
 
 // isTopic is false for a key for which a client would close its connection, and then again at each redelivery.

@@ -174,3 +174,17 @@ func TestShovelOfAQueuesLengthWaitsForTheCopyThatHasALostMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestQueueThatAwaitsALostMessageIsNotEmpty(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("ha", nil), "ha", 3)
+		loseUntilLastReturns(n, 1)
+		n[0].client().empties("ha", traceable(0), traceable(2))
+		_, err := n[0].client().QueueDelete("ha", false, true, false)
+		fails(t, err, "may get lost messages back")
+		startAll(n[2])
+		n[0].client().empties("ha", traceable(1))
+		_, err = n[0].client().QueueDelete("ha", false, true, false)
+		check(t, err)
+	})
+}

@@ -144,6 +144,13 @@ func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, 
 func (s *Service) deleteQueue(
 	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
 ) (messages uint64, counted bool, err error) {
+	if ifEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
+		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 { // this waits for a master, which knows what is lost
+			if err := s.whole(ctx, q); err != nil {
+				return 0, false, err
+			}
+		}
+	}
 	prepared := false
 	if q.Status != state.QueueDown {
 		messages, err = c.PrepareDelete(ctx, s.proxy(q), ifUnused, ifEmpty)

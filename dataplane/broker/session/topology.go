@@ -254,7 +254,11 @@ func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d amqp.QueueD
 	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
 		return nil
 	}
-	awaits, err := c.service.cfg.AwaitsCopy(ctx, q)
+	return c.service.whole(ctx, q)
+}
+
+func (s *Service) whole(ctx context.Context, q *state.Queue) error {
+	awaits, err := s.cfg.AwaitsCopy(ctx, q)
 	if err != nil || !awaits {
 		return refusal(err)
 	}

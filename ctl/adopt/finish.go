@@ -87,7 +87,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
 	// A passive declaration does not count what a client holds. And it calls a quorum queue empty whose leader is slow or away.
 	held := func(q queue) bool {
-		return q.moves() && (q.Type == quorum && q.Messages > 0 || ignoreClients && q.Unacknowledged > 0)
+		return q.moves() && (q.Type == quorum && q.Messages > 0 || q.letters || ignoreClients && q.Unacknowledged > 0)
 	}
 	if left := names(all, held); len(left) > 0 {
 		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", some(left))

@@ -46,6 +46,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
 		}
 		if figures {
+			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself
 			one.uncounted = q.State == "down" || q.State == "unknown"
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
 		}

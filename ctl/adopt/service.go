@@ -257,7 +257,11 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 // begin starts a move unless clients are left, or it has a risk that is not accepted.
 func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	var settings []entry
-	if !c.Back {
+	if c.Back {
+		if err := s.noRestore(); err != nil {
+			return report, err
+		}
+	} else {
 		if settings, err = s.old(r).settings(ctx); err != nil {
 			return report, err
 		}
@@ -320,4 +324,17 @@ func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, 
 			theirs.Clients, strings.Join(theirs.Named, ", "))
 	}
 	return theirs, err
+}
+
+// noRestore refuses to make the old cluster a home while a restore is unfinished. The mover would carry its messages on to queues whose
+// limits it does not see. A restore's record does not say which virtual hosts it fills.
+func (s *Service) noRestore() (err error) {
+	s.View(func(st *state.State) {
+		for _, g := range st.Globals() {
+			if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+				err = fmt.Errorf("the restore of backup %q is not finished: finish it or give it up first (warren doctor says how)", r.Backup)
+			}
+		}
+	})
+	return err
 }

@@ -272,6 +272,9 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	if unknown := names(ours.queues, queue.mayHold); fresh && len(unknown) > 0 {
 		return r, fmt.Errorf("it may be in use in Warren: the queues %s are down or do not answer. Start their nodes, or delete them", some(unknown))
 	}
+	if err := s.noRestore(); fresh && err != nil {
+		return r, err
+	}
 	theirs, err := takeStock(ctx, s.old(r))
 	if err != nil {
 		return r, err

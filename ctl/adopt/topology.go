@@ -28,6 +28,7 @@ type queue struct {
 	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
+	letters        bool // dead letters wait in it
 	absent         bool // of a queue as the other cluster will have it: it is not there yet
 }
 

@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup"
 )
 
 // Exchanges and queues that applications declare anew, with other properties, between a switch and the way back.
@@ -321,5 +322,41 @@ func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
 		})
 		c.awaitHome()
 		n.accountNotes("are missing at the destination")
+	})
+}
+
+func TestStagedWayBackWaitsForARestore(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		must(t, n.c.addFar(1).Nodes[0].Connect().Close())
+		must(t, n.Stop()) // its clients would keep the adoption from starting
+		n.Start()
+		n.c.adopt()
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		n.c.awaitHome()
+		b.interrupt(1, backup.RestoreOptions{})
+		says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{Back: true}))}, "is not finished")
+		b.restore(backup.RestoreOptions{})
+		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
+	})
+}
+
+// A classic queue does not count its waiting dead letters among its messages.
+func TestStagedFinishCountsTheDeadLettersOfAClassicQueue(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, away, _ := c.roles()
+		must(t, c.addFar(1).Nodes[0].Connect().Close())
+		c.adopt()
+		must(t, leader.askToMove(admin.AdoptionChange{}))
+		c.awaitHome()
+		declareQueue(t, away.channel(), "alone", nil)
+		declareQueue(t, leader.channel(), "q", rabbit.Table{"x-message-ttl": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+		must(t, away.Stop())
+		leader.store("waits")
+		time.Sleep(time.Second)
+		must(t, leader.askToMove(admin.AdoptionChange{Back: true, Force: true}))
+		time.Sleep(10 * time.Second)
+		err := order(leader, admin.FinishAdoption, admin.AdoptionChange{VHost: "/"})
+		says(t, []string{fmt.Sprint(err)}, "messages are left in the cluster being retired, in the queues q")
 	})
 }

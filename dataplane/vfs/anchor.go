@@ -146,6 +146,9 @@ func (a *Anchored) change(name string, do func(string) error) error {
 	return do(name)
 }
 
+// Boot implements Booted.
+func (a *Anchored) Boot() string { return BootOf(a.FS) }
+
 // Create implements FS.
 func (a *Anchored) Create(name string) (File, error) { return anchored(a, name, a.FS.Create) }
 

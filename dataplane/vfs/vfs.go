@@ -63,6 +63,14 @@ type Booted interface {
 	Boot() string
 }
 
+// BootOf is the Boot of a file system, and empty if it is no Booted. A wrapper has to pass it on.
+func BootOf(fsys FS) string {
+	if booted, ok := fsys.(Booted); ok {
+		return booted.Boot()
+	}
+	return ""
+}
+
 // ReadFile reads a whole file.
 func ReadFile(fsys FS, path string) ([]byte, error) { return ReadFileInto(fsys, path, nil) }
 

@@ -20,6 +20,9 @@ type Watched struct {
 // Watch watches every call to fsys that may wait for its disk.
 func Watch(fsys FS) *Watched { return &Watched{FS: fsys, calls: map[uint64]time.Time{}} }
 
+// Boot implements Booted.
+func (w *Watched) Boot() string { return BootOf(w.FS) }
+
 // Stalled is how long the file system has not answered the oldest call, apart from the time that its bytes need; 0: nobody waits for it.
 func (w *Watched) Stalled() (d time.Duration) {
 	w.mu.Lock()

@@ -199,3 +199,32 @@ func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
 		leader.delivers("one")
 	})
 }
+
+// Only the processes have died, so a bad end of the journal is damage, although no digest says yet that it was written.
+func TestStagedLastWriteIsDamaged(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.seesInSync(1)
+		master.store("early")
+		time.Sleep(time.Second) // the digests are written
+		mem, digests := master.disk.mem, map[string][]byte{}
+		for _, path := range below(mem, dataDir+"/queues/digests") {
+			digests[path], _ = vfs.ReadFile(mem, path)
+		}
+		master.store("in the last write")
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		for path, digest := range digests {
+			must(t, vfs.ReplaceFile(mem, path, digest))
+		}
+		master.spoil("in the last write")
+		for _, n := range c.Nodes {
+			n.Start()
+		}
+		leader.seesInSync(1)
+		leader.delivers("early", "in the last write")
+	})
+}

@@ -79,16 +79,9 @@ func (s *Store) start() error {
 // bootFile says during which boot of the machine the store was last opened.
 const bootFile = "BOOT"
 
-func (s *Store) boot() string {
-	if fs, ok := s.fs.(vfs.Booted); ok {
-		return fs.Boot()
-	}
-	return ""
-}
-
 // kept says whether the machine has not failed since the store was last opened.
 func (s *Store) kept() bool {
-	boot := s.boot()
+	boot := vfs.BootOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
 	return err == nil && boot != "" && string(was) == boot
 }
@@ -98,7 +91,7 @@ func (s *Store) noteBoot() {
 	if s.kept() {
 		return
 	}
-	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(s.boot())); err != nil {
+	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(vfs.BootOf(s.fs))); err != nil {
 		s.log.Warn("could not record the boot ID", "error", err)
 	}
 }

@@ -40,6 +40,16 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 	case <-s.ctx.Done():
 		return state.Result{}, ErrClosed
 	}
+	for {
+		r, err := s.request(ctx, cmd)
+		if err != nil || r.Err == nil || r.Err.Code != state.CodeRefusedBefore {
+			return r, err
+		}
+	}
+}
+
+// request proposes a command under a new number.
+func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, error) {
 	req := s.begin()
 	defer s.end(req.Seq)
 	data, err := state.Encode(cmd, req)

@@ -171,10 +171,17 @@ func (s *State) repeated(req Request) (r Result, ok bool) {
 	return Result{}, false
 }
 
-// remember keeps the result of a command that changed something; one that was refused may as well be tried again.
+// remember keeps what further copies of a request are answered with. A copy can be committed after its proposer was told of a
+// refusal, and must not succeed then. A stale command is the exception: the leader prepares it again under the same request.
 func (s *State) remember(req Request, r Result) {
-	if req.Session == 0 || r.Err != nil {
+	if req.Session == 0 {
 		return
+	}
+	if r.Err != nil {
+		if r.Err.Code == CodeStale || !s.FeatureEnabled(FeatureRelease3) {
+			return
+		}
+		r = Result{Index: r.Index, Err: &Error{Code: CodeRefusedBefore}} // the wording must not become part of the state
 	}
 	se, ok := s.sessions.get(req.Session)
 	if !ok {

@@ -41,6 +41,8 @@ const (
 	CodeLimit
 	// CodeFeature: the feature flag Name is not enabled, or not supported; Detail says where.
 	CodeFeature
+	// CodeRefusedBefore: an earlier copy of the request was refused. A proposer that has missed the reason makes a new request.
+	CodeRefusedBefore
 )
 
 // Error is a refusal. Compare with errors.Is against the Err… values (only the Code counts), read its fields with

@@ -1,0 +1,43 @@
+package raftstore
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"warren/metadata/state"
+)
+
+// The first answer is lost, and a copy of the request reaches the leader when the reason for the refusal is gone.
+func TestRefusedRequestStaysRefused(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	var loseNext atomic.Bool
+	var lateCopy []byte
+	c.tune = func(cfg *Config) {
+		forward := cfg.Forward
+		cfg.Forward = func(ctx context.Context, to string, data []byte) ([]byte, error) {
+			answer, err := forward(ctx, to, data)
+			if ctx.Value(c) != nil && loseNext.Swap(false) {
+				lateCopy = data
+				return nil, errCut
+			}
+			return answer, err
+		}
+	}
+	c.start("a", "b", "c")
+	leader := c.leader()
+	c.propose(leader, &state.EnableFeature{Names: []string{state.FeatureRelease3}})
+	loseNext.Store(true)
+	r, err := c.at(c.follower()).Propose(context.WithValue(t.Context(), c, true), &state.DeleteVhost{Name: "v"})
+	if err != nil || !errors.Is(r.Refusal(), state.ErrNotFound) {
+		t.Fatalf("the deletion of a missing virtual host ends with %v, %v", r.Refusal(), err)
+	}
+	c.propose(leader, &state.AddVhost{Name: "v"})
+	if _, err := c.at(leader).HandleForward(t.Context(), lateCopy); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := c.at(leader).Propose(t.Context(), &state.DeleteVhost{Name: "v"}); err != nil || r.Err != nil {
+		t.Errorf("the late copy has deleted the virtual host: %v, %v", r.Refusal(), err)
+	}
+}

@@ -16,6 +16,8 @@ const (
 	finishTimeout = 5 * time.Second
 	// ackDelay is how long the last acknowledgements of a count wait for the rest of its messages.
 	ackDelay = 100 * time.Millisecond
+	// owedTimeout is how long a run that is to end waits for deliveries that it has asked for.
+	owedTimeout = time.Second
 	// maxKinds bounds how many combinations of exchange and user a run remembers.
 	maxKinds = 256
 )
@@ -124,6 +126,7 @@ func (f *Flow) Run(ctx context.Context) error {
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		return err
 	}
+	r.awaitOwed()
 	if err := r.unsubscribe(); err != nil {
 		return err
 	}
@@ -197,6 +200,24 @@ func (r *run) subscribe() error {
 	err = r.unsubscribe()
 	r.consumer = tag
 	return err
+}
+
+// awaitOwed lets the source fill the window of a counted run, so that nothing is on its way when the consumer is cancelled. A quorum queue of
+// RabbitMQ would put such messages behind all others.
+func (r *run) awaitOwed() {
+	timeout := time.After(owedTimeout)
+	for r.consumer != "" && !r.fromStream() {
+		deliveries, cancelled := r.Source.Deliveries()
+		r.take(deliveries, true)
+		if r.transfer.Left() <= 0 || r.transfer.UnderWay() >= r.prefetch || cancelled || r.Source.Err() != nil {
+			return
+		}
+		select {
+		case <-r.Source.News():
+		case <-timeout:
+			return
+		}
+	}
 }
 
 func (r *run) unsubscribe() error {

@@ -454,3 +454,17 @@ func TestADestinationThatConfirmsNothingIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Count = 10
+		m.start("a")
+		m.stop()
+		bt.Pass(owedTimeout / 2)
+		m.from.Publish("", "q", "bcdef")
+		if err := m.end(); !errors.Is(err, context.Canceled) {
+			t.Errorf("the run ends with %v", err)
+		}
+		m.hold("f", "abcde")
+	})
+}

@@ -67,6 +67,9 @@ func (a *addresser) close() {
 func (a *addresser) address(d *amqp.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := amqp.EditProperties(d.Properties)
+	if !a.queue.isStream() && p.Text(amqp.PropExpiration) != "" {
+		a.ledger.update(a.queue.Name, func(t *tally) { t.expiring = true })
+	}
 	// A quorum queue adds this header to each delivery. Its destination counts anew.
 	if count, counted := p.Header("x-delivery-count"); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader("x-delivery-count")

@@ -218,8 +218,8 @@ func (c *carrier) checkArrival(p passage) {
 	}
 }
 
-// noteShortfall names the queues that hold less at the destination than was copied ahead. A node there may have lost them; but they
-// may also have expired, as they would have at the source.
+// noteShortfall names the queues that hold less at the destination than was copied ahead. That fails the move, unless the messages
+// may have expired or met a limit, as they would have at the source.
 func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
 	var mu sync.Mutex
 	var short []string
@@ -229,12 +229,22 @@ func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
 			return nil
 		}
 		q, err := l.look(name)
-		if err == nil && q.Consumers == 0 && uint64(q.Messages) < moved {
+		if err != nil || q.Consumers > 0 {
+			return err
+		}
+		missing := moved - min(moved, uint64(q.Messages))
+		c.ledger.update(name, func(t *tally) {
+			uncounted := t.Type == quorum && q.Messages == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
+			if !t.expiring && !t.has("message-ttl") && !t.dropsHead() && !uncounted {
+				t.missing = missing
+			}
+		})
+		if missing > 0 {
 			mu.Lock()
 			defer mu.Unlock()
-			short = append(short, fmt.Sprintf("%s (%d)", name, moved-uint64(q.Messages)))
+			short = append(short, fmt.Sprintf("%s (%d)", name, missing))
 		}
-		return err
+		return nil
 	})
 	if slices.Sort(short); len(short) > 0 {
 		c.ledger.note("messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: " + some(short))
@@ -248,6 +258,8 @@ func (t *tally) loss() string {
 		return "it has expired or was deleted at its source, with the messages that waited there"
 	case t.dropped > 0:
 		return fmt.Sprintf("the other cluster has dropped %d of the %d that it had confirmed: it has %s", t.dropped, t.moved, t.threats)
+	case t.missing > 0:
+		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed: they were removed there, or lost with a node", t.missing, t.moved)
 	case t.threats != "":
 		return "the other cluster may have dropped some, or can do so: it has " + t.threats
 	}

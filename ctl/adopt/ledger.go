@@ -45,6 +45,8 @@ type tally struct {
 	found, moved, left uint64
 	hidden             uint64      // left where no round finds them; see audit
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
+	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
+	expiring           bool        // one of its messages had an expiration
 	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	awaitsCopy         bool        // as of the last audit
@@ -257,7 +259,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 		return row, risk
 	}
 	left := t.left + t.hidden
-	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.dropped, Left: left}
+	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - max(t.dropped, t.missing), Left: left}
 	switch {
 	case t.problem != nil:
 		row.Problem = t.problem.Error()

@@ -322,6 +322,11 @@ func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
 		})
 		c.awaitHome()
 		n.accountNotes("are missing at the destination")
+		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+			account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
+			says(t, []string{fmt.Sprint(account.Queues)}, "of the 3000 that it had confirmed")
+			return err
+		}))
 	})
 }
 

@@ -272,3 +272,21 @@ func TestStagedSwitchThatCannotImportIsCalledOff(t *testing.T) {
 		old.holdsNumbers("q", 0, 1500)
 	})
 }
+
+// A virtual host whose adoption was given up and begins again was never served by Warren, so its permissions keep no user alive.
+func TestStagedUserOfAGivenUpAdoptionIsStillDeleted(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		must(t, old.Connect().Close())
+		must(t, old.importDefinitions(`{"vhosts":[{"name":"a"}]}`))
+		must(t, order(old, admin.AddUser, admin.Credentials{Name: "leaver", Password: "secret"}))
+		for _, user := range []string{"guest", "leaver"} {
+			must(t, order(old, admin.SetPermissions, info.Permission{User: user, VHost: "a", Configure: ".*", Write: ".*", Read: ".*"}))
+		}
+		c.adoptVHost("")
+		must(t, order(n, admin.FinishAdoption, admin.AdoptionChange{VHost: "a"}))
+		must(t, order(old, admin.DeleteUser, admin.Named{Name: "leaver"}))
+		c.adoptVHost("")
+		n.hasUsers("guest[administrator]")
+	})
+}

@@ -103,6 +103,8 @@ type metadataDisk struct {
 	*raft.InmemSnapshotStore
 }
 
+func (metadataDisk) Applied(uint64) error { return nil }
+
 func (metadataDisk) Close() error { return nil }
 
 // format gives the computer an empty disk.

@@ -244,5 +244,8 @@ func (m *metadataDisk) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser
 	return meta, r, err
 }
 
+// Applied implements raftstore.Disk. This log cannot lose its end.
+func (*metadataDisk) Applied(uint64) error { return nil }
+
 // Close implements raftstore.Disk.
 func (m *metadataDisk) Close() error { return nil }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -20,12 +21,15 @@ type Disk interface {
 	raft.StableStore
 	raft.SnapshotStore
 	io.Closer
+	// Applied notes, without a sync, that the log must reach this entry when it is opened again.
+	Applied(index uint64) error
 }
 
 // files is the Disk of a real node.
 type files struct {
 	*raftboltdb.BoltStore
 	*snapshots
+	applied *watermark
 }
 
 // OpenFiles opens the files in dir, which is made if it is not there. Errors: a *DamageError, or what could not be opened.
@@ -39,6 +43,8 @@ func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("open metadata log %s: %w", path, err)
 	}
+	_, err := os.Stat(path)
+	created := errors.Is(err, fs.ErrNotExist)
 	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second,
 		NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
 	if err != nil {
@@ -48,7 +54,10 @@ func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata snapshots in %s: %w", dir, err), bolt.Close())
 	}
-	f := files{bolt, &snapshots{snaps, filepath.Join(dir, "snapshots")}}
+	f := files{bolt, &snapshots{snaps, filepath.Join(dir, "snapshots")}, readWatermark(dir)}
+	if err := f.checkEnd(created); err != nil {
+		return nil, errors.Join(err, bolt.Close())
+	}
 	// bbolt and hashicorp/raft sync the content of their files, but not the names of dir, raft.db and snapshots.
 	if err := errors.Join(f.removeSurplus(), syncDir(dir), syncDir(filepath.Dir(dir))); err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata in %s: %w", dir, err), bolt.Close())

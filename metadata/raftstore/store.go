@@ -199,6 +199,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	if s.raft, err = raft.NewRaft(rc, s.fsm, s.logs, s.disk, s.disk, s.trans); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), s.trans.close())
 	}
+	s.Subscribe(s.raiseWatermark())
 	s.Subscribe(s.learnCluster)
 	s.trans.start(s.raft)
 	s.wg.Go(func() { s.watchLeadership(notify) })

@@ -1,0 +1,111 @@
+package raftstore
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// No checksum shows that a log has lost its end: after damage to a header, bbolt silently opens the transaction before. So with
+// state.FeatureRelease3 a file beside the log names the newest entry that has changed the state. That entry is committed and on disk, so
+// the log or a snapshot must reach it. The file is not synced: an older or unreadable one only proves less.
+//
+//	watermarkVersion, the index in 8 bytes, a CRC-32C of both
+
+const (
+	watermarkName    = "applied"
+	watermarkVersion = 1
+	watermarkSize    = 1 + 8 + sumSize
+)
+
+// watermark is that file. One goroutine uses it at a time.
+type watermark struct {
+	path  string
+	file  *os.File // nil until the first write
+	index uint64
+}
+
+func readWatermark(dir string) *watermark {
+	w := &watermark{path: filepath.Join(dir, watermarkName)}
+	f, err := os.Open(w.path)
+	if err != nil {
+		return w
+	}
+	defer f.Close()
+	content := make([]byte, watermarkSize)
+	if _, err := io.ReadFull(f, content); err != nil {
+		return w
+	}
+	if value, good := splitCopy(content); good && value[0] == watermarkVersion {
+		w.index = binary.BigEndian.Uint64(value[1:])
+	}
+	return w
+}
+
+// Applied implements Disk.
+func (f files) Applied(index uint64) (err error) {
+	w := f.applied
+	if index <= w.index { // the log is being replayed
+		return nil
+	}
+	if w.file == nil {
+		if w.file, err = os.OpenFile(w.path, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
+			return err
+		}
+	}
+	w.index = index
+	value := binary.BigEndian.AppendUint64([]byte{watermarkVersion}, index)
+	_, err = w.file.WriteAt(append(value, checksum(value)...), 0)
+	return err
+}
+
+// Close implements io.Closer.
+func (f files) Close() (err error) {
+	if w := f.applied; w.file != nil {
+		err, w.file = w.file.Close(), nil
+	}
+	return errors.Join(err, f.BoltStore.Close())
+}
+
+// checkEnd compares the end of the log with the watermark. created: there was no log file.
+func (f files) checkEnd(created bool) error {
+	w := f.applied
+	last, err := f.LastIndex()
+	if err != nil || last >= w.index {
+		return err
+	}
+	snapshots, err := f.List()
+	if len(snapshots) > 0 {
+		last = max(last, snapshots[0].Index)
+	}
+	switch {
+	case err != nil || last >= w.index:
+		return err
+	case created && last == 0: // the node begins empty, and the watermark is that of another log
+		w.index = 0
+		return os.Remove(w.path)
+	}
+	return &DamageError{Where: filepath.Dir(w.path), What: "the end of the log",
+		Err: fmt.Errorf("the entries %d to %d were applied, and are missing", last+1, w.index)}
+}
+
+// raiseWatermark returns a Subscriber, which is done before the proposer has its answer.
+func (s *Store) raiseWatermark() Subscriber {
+	var enabled, failed bool
+	return func(index uint64, _ time.Time, _ []state.Change) {
+		if s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) }); !enabled {
+			return
+		}
+		err := s.disk.writes.run(func() error { return s.disk.Applied(index) })
+		if err != nil && !failed {
+			s.log.Warn("could not record how far the metadata reach", "error", err)
+		}
+		failed = err != nil
+	}
+}

@@ -200,7 +200,7 @@ func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
 	})
 }
 
-// Only the processes have died, so a bad end of the journal is damage, although no digest says yet that it was written.
+// Only the processes have died, so a bad end of the journal is damage, although no digest says that it was written.
 func TestStagedLastWriteIsDamaged(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
 		leader, master, mirror := c.roles()
@@ -208,23 +208,54 @@ func TestStagedLastWriteIsDamaged(t *testing.T) {
 		c.fill(master, "q", 0)
 		master.seesInSync(1)
 		master.store("early")
-		time.Sleep(time.Second) // the digests are written
-		mem, digests := master.disk.mem, map[string][]byte{}
-		for _, path := range below(mem, dataDir+"/queues/digests") {
-			digests[path], _ = vfs.ReadFile(mem, path)
-		}
+		setBack := master.snapshotOf("digests")
 		master.store("in the last write")
-		for _, n := range c.Nodes {
-			n.Kill()
-		}
-		for path, digest := range digests {
-			must(t, vfs.ReplaceFile(mem, path, digest))
-		}
-		master.spoil("in the last write")
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		c.crashAll(func() {
+			setBack()
+			master.spoil("in the last write")
+		})
 		leader.seesInSync(1)
 		leader.delivers("early", "in the last write")
 	})
+}
+
+// The disk has forgotten the last write, so the journal looks as if the process had died before it.
+func TestStagedLastWriteIsForgotten(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.seesInSync(1)
+		master.store("early")
+		time.Sleep(time.Second)
+		setBack := master.snapshotOf("journal")
+		master.store("in the last write")
+		c.crashAll(setBack)
+		leader.seesInSync(1)
+		leader.delivers("early", "in the last write")
+	})
+}
+
+// snapshotOf remembers the files in a directory of the store.
+func (n *Node) snapshotOf(dir string) (setBack func()) {
+	files := map[string][]byte{}
+	for _, path := range below(n.disk.mem, dataDir+"/queues/"+dir) {
+		files[path], _ = vfs.ReadFile(n.disk.mem, path)
+	}
+	return func() {
+		for path, content := range files {
+			must(n.c.t, vfs.ReplaceFile(n.disk.mem, path, content))
+		}
+	}
+}
+
+// crashAll kills all processes, and starts them again.
+func (c *Cluster) crashAll(meanwhile func()) {
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	meanwhile()
+	for _, n := range c.Nodes {
+		n.Start()
+	}
 }

@@ -60,10 +60,10 @@ func (j *Journal) commits() {
 
 // announce tells the streams that a batch is durable.
 func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news []news) {
+	j.tell(news) // first, or the loss of a confirmed batch could look like a write that a crash has cut off
 	for _, s := range streams {
 		s.reach(s.commit)
 	}
-	j.tell(news)
 	j.mu.Lock()
 	if len(news) > 0 {
 		j.spareNews = news[0].items

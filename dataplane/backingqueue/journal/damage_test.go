@@ -69,7 +69,6 @@ func written(t *testing.T, fsys vfs.FS, version int) (j *Journal, older []byte) 
 			}
 		}
 	}
-	j.FlushDigest()
 	return j, older
 }
 

@@ -4,27 +4,21 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
 )
 
 // Each journal file has a digest in another directory: what its records say, without the messages (package record). It is written
-// without a sync, a moment after the records are on disk, so it costs publishers nothing, and a power failure can take its last seconds.
+// without a sync, when the records are on disk and before they are confirmed. Only a power failure can take its last seconds.
 // What it says is true all the same: it names what is missing where a journal file is damaged, cut short or gone. There are two copies
 // of it, so that a file and its digest may be damaged both.
 
 // digestSuffixes are those of the copies.
 var digestSuffixes = [...]string{".digest", ".digest2"}
 
-const (
-	// digestBit tells the header of a digest from that of its journal file, whose number and key it has.
-	digestBit = 1 << 62
-	// tellWithin is how late a digest may be, unless tellAt bytes have gathered.
-	tellWithin = 20 * time.Millisecond
-	tellAt     = 64 << 10
-)
+// digestBit tells the header of a digest from that of its journal file, whose number and key it has.
+const digestBit = 1 << 62
 
 // digest is the one that is being written.
 type digest struct {
@@ -32,13 +26,9 @@ type digest struct {
 	of     uint32     // 0: none
 	copies []vfs.File // that are still written
 	frames record.Frames
-	off    int64  // where the next record goes
-	end    int64  // of what items tell of
-	told   int64  // end of what was written last
-	items  []byte // not written yet
+	off    int64 // where the next record goes
+	told   int64 // end of what was written last
 	buf    []byte
-	timer  *time.Timer
-	armed  bool
 }
 
 // news is what one batch says about one file, up to end.
@@ -84,21 +74,13 @@ func (j *Journal) tell(all []news) {
 			if j.file(n.file.ID) == nil {
 				continue // dropped already: a digest without its file would mean that the file was lost
 			}
-			j.noteDigest(errors.Join(d.write(), d.close()))
+			j.noteDigest(d.close())
 			j.noteDigest(d.begin(j.o.FS, j.digestPaths(n.file.ID), n.file))
 		}
-		if len(d.copies) > 0 {
-			d.items, d.end = append(d.items, n.items...), n.end
+		if n.end > d.told { // the same end twice closes a digest
+			j.noteDigest(d.write(n.end, n.items))
 		}
 	}
-	if len(d.items) >= tellAt {
-		j.noteDigest(d.write())
-	}
-	if d.end == 0 || d.armed {
-		return
-	}
-	d.armed = true
-	d.timer = startTimer(d.timer, tellWithin, j.FlushDigest)
 }
 
 // tellWhole writes the digest of a complete file that has none.
@@ -108,19 +90,9 @@ func (j *Journal) tellWhole(file *File, end int64, items []byte) {
 	}
 	var d digest
 	err := d.begin(j.o.FS, j.digestPaths(file.ID), file)
-	d.items, d.end = items, end
-	if err := errors.Join(err, d.write(), d.close()); err != nil {
+	if err := errors.Join(err, d.write(end, items), d.close()); err != nil {
 		j.o.Log.Warn("could not write the journal's digest", "file", j.path(file.ID), "error", err)
 	}
-}
-
-// FlushDigest writes the digest out at once; it does so by itself a moment after each commit.
-func (j *Journal) FlushDigest() {
-	d := &j.digest
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.armed = false
-	j.noteDigest(d.write())
 }
 
 func (j *Journal) noteDigest(err error) {
@@ -130,7 +102,7 @@ func (j *Journal) noteDigest(err error) {
 }
 
 func (d *digest) begin(fsys vfs.FS, paths []string, of *File) (err error) {
-	d.of, d.off, d.told, d.end, d.items = of.ID, 0, 0, 0, d.items[:0]
+	d.of, d.off, d.told = of.ID, 0, 0
 	for _, path := range paths {
 		f, createErr := fsys.Create(path)
 		if createErr != nil {
@@ -144,13 +116,13 @@ func (d *digest) begin(fsys vfs.FS, paths []string, of *File) (err error) {
 	return err
 }
 
-// write writes what has gathered. A copy for which that fails ends there.
-func (d *digest) write() (err error) {
-	if len(d.copies) == 0 || d.end == 0 {
+// write adds what the journal file holds up to end. A copy for which that fails ends there.
+func (d *digest) write(end int64, items []byte) (err error) {
+	if len(d.copies) == 0 || end == 0 {
 		return nil
 	}
 	at := d.off + int64(len(d.buf)) // the header may be in it
-	d.buf = d.frames.Append(d.buf, at, record.DigestHead(d.end), d.items)
+	d.buf = d.frames.Append(d.buf, at, record.DigestHead(end), items)
 	d.copies = slices.DeleteFunc(d.copies, func(f vfs.File) bool {
 		_, failed := f.WriteAt(d.buf, d.off)
 		if failed != nil {
@@ -159,7 +131,7 @@ func (d *digest) write() (err error) {
 		return failed != nil
 	})
 	d.off += int64(len(d.buf))
-	d.buf, d.items, d.told, d.end = d.buf[:0], d.items[:0], d.end, 0
+	d.buf, d.told = d.buf[:0], end
 	return err
 }
 
@@ -171,18 +143,14 @@ func (d *digest) close() (err error) {
 	return err
 }
 
-// endDigest writes the last one out, and closes it with a second record of the same end: nothing follows.
+// endDigest closes the last one with a second record of the same end: nothing follows.
 func (j *Journal) endDigest() {
 	d := &j.digest
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.timer != nil {
-		d.timer.Stop()
-	}
-	err := d.write()
+	var err error
 	if j.Err() == nil {
-		d.end = d.told
-		err = errors.Join(err, d.write())
+		err = d.write(d.told, nil)
 	}
 	j.noteDigest(errors.Join(err, d.close()))
 }

@@ -103,7 +103,6 @@ func TestDroppedFilesGetNoDigest(t *testing.T) {
 		t.Fatal(err)
 	}
 	j.tell([]news{{file: file, end: 100, items: []byte("x")}})
-	j.FlushDigest()
 	if names, err := fsys.ReadDir("d"); err != nil || len(names) != 0 {
 		t.Errorf("left: %v, %v", names, err)
 	}

@@ -270,8 +270,8 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	}
 	if t != nil && end < t.end {
 		holes = append(holes, record.Hole{From: end, To: endless})
-	} else if n := len(holes); n > 0 && holes[n-1].To == end && zeroes(content[holes[n-1].From:end]) == int(end-holes[n-1].From) {
-		holes[n-1].To = endless // the file ends here, but for what was allocated ahead
+	} else if n := len(holes); n > 0 && holes[n-1].To == end && size-int64(zeroes(content)) != end {
+		holes[n-1].To = endless // zeroes or garbage cross the known end, and may have replaced more
 	}
 	d, w := Damage{File: file.ID}, telling{frames: file.frames, content: content, whole: j.whole}
 	d.ask(t, holes)

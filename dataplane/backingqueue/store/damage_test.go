@@ -193,6 +193,11 @@ func TestTornTail(t *testing.T) {
 func TestDamageOfTheNewest(t *testing.T) {
 	for name, harm := range map[string]func(r *rig) error{
 		"flipped bit": func(r *rig) error { r.flip(firstJournal, 1, 1, 20); return nil },
+		"zeroes from the middle of a record on": func(r *rig) error {
+			f, err := r.fs.Open(firstJournal)
+			_, writeErr := f.WriteAt(make([]byte, 4096), r.offset(firstJournal, 1, seqIs(1, 20))+20)
+			return errors.Join(err, writeErr, f.Close())
+		},
 		"cut short": func(r *rig) error {
 			f, err := r.fs.Open(firstJournal)
 			return errors.Join(err, f.Truncate(r.offset(firstJournal, 1, seqIs(1, 20))), f.Close())
@@ -213,7 +218,7 @@ func TestDamageOfTheNewest(t *testing.T) {
 			}
 			r.start()
 			q, rec := r.open(1)
-			if !rec.Damaged || rec.Lost != 1 || rec.More != (name == "cut short") || q.Stats().NextSeq != 21 {
+			if !rec.Damaged || rec.Lost != 1 || rec.More != (name != "flipped bit") || q.Stats().NextSeq != 21 {
 				t.Fatalf("%+v, %+v", rec, q.Stats())
 			}
 			r.check(q, 1, 20, 20)

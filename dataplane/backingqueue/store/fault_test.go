@@ -105,7 +105,6 @@ func (r *rig) flush() {
 	if err := r.s.j.Flush(); err != nil {
 		r.t.Fatal(err)
 	}
-	r.s.j.FlushDigest()
 }
 
 // check reads every message from first to last but the lost ones, and nothing else, and compares what the queue says is lost.

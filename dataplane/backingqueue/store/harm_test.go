@@ -126,7 +126,6 @@ func (h *harmed) remember() {
 func (h *harmed) kill() {
 	h.t.Helper()
 	h.s.work.Lock() // the janitor does not change names meanwhile
-	h.s.j.FlushDigest()
 	left := vfs.NewMem()
 	var save func(dir string)
 	save = func(dir string) {

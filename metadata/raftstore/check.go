@@ -59,8 +59,22 @@ func checkFile(path string) (err error) {
 		if tx.Size() > file.Size() {
 			return fmt.Errorf("%w: it is cut short to %d of %d bytes", errDamaged, file.Size(), tx.Size())
 		}
+		if err := checkPages(path, tx); err != nil {
+			return err
+		}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error { return checkBucket(name, b) })
 	})
+}
+
+func checkPages(path string, tx *bbolt.Tx) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	size := uint64(tx.DB().Info().PageSize)
+	tree := pageTree{file: file, pageSize: size, seen: make([]bool, uint64(tx.Size())/size)}
+	return tree.check(uint64(tx.Cursor().Bucket().Root()), nil, nil)
 }
 
 // The buckets of raft-boltdb.

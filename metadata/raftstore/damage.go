@@ -63,7 +63,7 @@ func (s *checked) verify() error {
 	for i := last; i > 0 && i >= min(first, behind+1) && last-i < mostEntries; i-- {
 		switch err := s.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound) && i > behind:
-			if now, ferr := s.FirstIndex(); ferr == nil && now > i {
+			if now, lerr := s.List(); lerr == nil && len(now) > 0 && now[0].Index >= i {
 				return nil // a snapshot was made meanwhile
 			}
 			return &DamageError{Where: s.dir, What: fmt.Sprintf("entry %d", i), Err: errors.New("it is missing")}

@@ -1,0 +1,118 @@
+package raftstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// bbolt checks its tree of pages when it opens a file for writing, and panics in a goroutine of its own if that is damaged. It follows a
+// cycle for ever. So the tree is checked here first.
+
+// The layout of bbolt's file format 2, in the machine's byte order.
+const (
+	pageHeader   = 16 // id (8 bytes), flags (2), elements (2), further pages (4)
+	elementSize  = 16 // branch: key's offset (4), key's size (4), page (8); leaf: flags (4), key's offset (4), key's size (4), value's size (4)
+	branchPage   = 1
+	leafPage     = 2
+	bucketEntry  = 1  // flag of a leaf's element
+	bucketHeader = 16 // root page (8), sequence (8); if the root is 0, the bucket's only page follows
+)
+
+type pageTree struct {
+	file     io.ReaderAt
+	pageSize uint64
+	seen     []bool // by page
+}
+
+// read returns a page with its further pages, none of which may have been read before.
+func (t *pageTree) read(id uint64) ([]byte, error) {
+	var content []byte
+	for at, last := id, id; at <= last; at++ {
+		if id < 2 || last >= uint64(len(t.seen)) || t.seen[at] {
+			return nil, fmt.Errorf("%w: page %d is out of bounds or used twice", errDamaged, at)
+		}
+		t.seen[at] = true
+		page := make([]byte, t.pageSize)
+		if _, err := t.file.ReadAt(page, int64(at*t.pageSize)); err != nil {
+			return nil, fmt.Errorf("%w: page %d: %w", errDamaged, at, err)
+		}
+		content = append(content, page...)
+		last = id + uint64(binary.NativeEndian.Uint32(content[12:]))
+	}
+	return content, nil
+}
+
+// check checks a page and all below it. Their keys ascend from low on, and are below high unless that is nil.
+func (t *pageTree) check(id uint64, low, high []byte) error {
+	page, err := t.read(id)
+	if err != nil {
+		return err
+	}
+	return t.checkContent(page, id, low, high)
+}
+
+// checkContent is check for a page that has been read. One that stands inside a bucket's value has the id 0.
+func (t *pageTree) checkContent(page []byte, id uint64, low, high []byte) (err error) {
+	elements, ok := readElements(page)
+	if !ok || binary.NativeEndian.Uint64(page) != id {
+		return fmt.Errorf("%w: page %d has a wrong layout", errDamaged, id)
+	}
+	for _, e := range slices.Backward(elements) {
+		switch {
+		case bytes.Compare(e.key, low) < 0 || high != nil && bytes.Compare(e.key, high) >= 0:
+			err = fmt.Errorf("%w: the keys of page %d are not in order", errDamaged, id)
+		case e.branch:
+			err = t.check(e.child, e.key, high)
+		case e.child != 0:
+			err = t.check(e.child, nil, nil)
+		case e.inline != nil:
+			err = t.checkContent(e.inline, 0, nil, nil)
+		}
+		if err != nil {
+			return err
+		}
+		high = e.key
+	}
+	return nil
+}
+
+type element struct {
+	key    []byte
+	branch bool
+	child  uint64 // the page below a branch, or a bucket's root
+	inline []byte // the page of a bucket without a root
+}
+
+// readElements relies on keys and values following the elements without a gap, which shows an altered count or size.
+func readElements(page []byte) (all []element, ok bool) {
+	if len(page) < pageHeader {
+		return nil, false
+	}
+	kind, count := binary.NativeEndian.Uint16(page[8:]), uint64(binary.NativeEndian.Uint16(page[10:]))
+	next := pageHeader + count*elementSize
+	if kind != leafPage && (kind != branchPage || count == 0) || next > uint64(len(page)) {
+		return nil, false
+	}
+	for i := range count {
+		at := pageHeader + i*elementSize
+		field := func(n uint64) uint64 { return uint64(binary.NativeEndian.Uint32(page[at+4*n:])) }
+		e := element{branch: kind == branchPage}
+		isBucket, offset, keySize, valueSize := field(0)&bucketEntry != 0, field(1), field(2), field(3)
+		if e.branch {
+			isBucket, offset, keySize, valueSize, e.child = false, field(0), field(1), 0, binary.NativeEndian.Uint64(page[at+8:])
+		}
+		value, end := next+keySize, next+keySize+valueSize
+		if at+offset != next || end > uint64(len(page)) || isBucket && valueSize < bucketHeader {
+			return nil, false
+		}
+		if isBucket {
+			e.child, e.inline = binary.NativeEndian.Uint64(page[value:]), page[value+bucketHeader:end]
+		}
+		e.key, next = page[next:value], end
+		all = append(all, e)
+	}
+	return all, binary.NativeEndian.Uint64(page) != 0 || next == uint64(len(page))
+}

@@ -55,18 +55,22 @@ func (f Frames) ScanAll(content []byte, end int64, visit func(off int64, size in
 	return holes, err
 }
 
-// page is where a write may end if its process is killed: the kernel copies page after page.
-const page = 4 << 10
+// sector is the least that a write leaves out if it fails, or if its process is killed.
+const sector = 512
 
-// Unfinished says whether what stands at off can be the beginning of a record whose process was killed while it wrote. If not, and there was
-// no power failure, the bad record there had been written.
+// Unfinished says whether what stands at off can be a record of such a write: the file ends within it, or its part in some sector still has the zeroes
+// that were allocated ahead. If not, and there was no power failure, the bad record there had been written.
 func (f Frames) Unfinished(content []byte, off int64) bool {
-	written := int64(len(bytes.TrimRight(content, "\x00")))
-	end := off + int64(f.FrameSize())
-	if b := content[off:]; end <= written && (f.version < Version2 || f.check(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {
+	size, end := int64(len(content)), off+int64(f.FrameSize())
+	if b := content[off:]; end <= size && (f.version < Version2 || f.check(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {
 		end += int64(binary.LittleEndian.Uint32(b))
 	}
-	return end > (written+page-1)/page*page
+	for at := off; at < end; at += sector - at%sector {
+		if end > size || len(bytes.TrimLeft(content[at:min(at+sector-at%sector, size)], "\x00")) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // whole says whether a whole record stands at off.

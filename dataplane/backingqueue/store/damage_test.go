@@ -137,6 +137,11 @@ func TestTornTail(t *testing.T) {
 	}{
 		"power failure": {"2", func(r *rig, at int64) error { return r.fs.FlipBit(firstJournal, at+20, 0) }, true},
 		"killed":        {"1", func(r *rig, at int64) error { return r.fs.FlipBit(firstJournal, at+20, 0) }, false},
+		"a failed write left out a sector": {"1", func(r *rig, at int64) error {
+			f, err := r.fs.Open(firstJournal)
+			_, writeErr := f.WriteAt(make([]byte, 512), (at+511)/512*512)
+			return errors.Join(err, writeErr, f.Close())
+		}, true},
 		"killed while it wrote": {"1", func(r *rig, at int64) error {
 			f, err := r.fs.Open(firstJournal)
 			end := (at + 4095) / 4096 * 4096

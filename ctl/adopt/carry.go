@@ -36,6 +36,8 @@ type carrier struct {
 	sweeping bool
 	moved    func(int)
 	refused  func(error)
+	// stalls says whether a queue of the destination is known to confirm nothing now. It may be nil.
+	stalls func(queue string) bool
 }
 
 func (c *carrier) close() {
@@ -66,7 +68,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			},
 		}
 		flow.Window, flow.Count = 1, 1 // after a failure, one message is all that may have to go back; and it shows their size
-		if t.attempts == 0 && t.size > 0 {
+		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven {
 			flow.Window = min(max(c.from.Share(lanes, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
@@ -80,6 +82,23 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			return err
 		}
 		count, got = count-moved, nil
+	}
+	return nil
+}
+
+// awaitConfirms holds the mover back from a queue that counts its deliveries while the destination would not confirm them. A restart of the
+// mover would give them back, and its successor knows nothing of earlier attempts.
+func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
+	if c.stalls == nil || !t.has("delivery-limit") || !c.stalls(t.Name) {
+		return nil
+	}
+	err := fmt.Errorf("queue '%s' lacks the copies that a confirm needs: start their nodes", t.Name)
+	c.refused(err)
+	defer c.refused(nil)
+	for c.stalls(t.Name) {
+		if !pause(ctx, glance) {
+			return fmt.Errorf("%w: %w", err, ctx.Err())
+		}
 	}
 	return nil
 }

@@ -56,6 +56,15 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 	return all, err
 }
 
+// stalls says whether a queue lets its publishers wait for a majority.
+func (h here) stalls(name string) (stalls bool) {
+	h.View(func(st *state.State) {
+		q, exists := st.Queue(h.vhost, name)
+		stalls = exists && q.Status == state.QueueRunning && q.Type.ByMajority() && q.SynchronisedCopies() < q.MinCopies()
+	})
+	return stalls
+}
+
 // tablesWith names the tables of which count is not 0, or that cannot be counted.
 func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {

@@ -247,6 +247,9 @@ func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error
 			return nil, err
 		}
 	}
+	if warren, isHere := to.(here); isHere {
+		c.stalls = warren.stalls
+	}
 	if c.from, err = from.dial(ctx); err != nil {
 		return nil, err
 	}

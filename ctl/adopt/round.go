@@ -137,6 +137,9 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	}
 	defer c.ledger.update(name, func(t *tally) { t.carried = time.Now() })
 	defer l.close() // the source takes back what has not been moved
+	if err := c.awaitConfirms(ctx, t); err != nil {
+		return 0, err
+	}
 	if err = c.carry(ctx, l.ch, name, max(found, 1), got); err == nil && found == int(q.Messages) {
 		c.ledger.settled(name)
 	}

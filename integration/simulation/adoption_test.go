@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -288,5 +289,36 @@ func TestStagedUserOfAGivenUpAdoptionIsStillDeleted(t *testing.T) {
 		must(t, order(old, admin.DeleteUser, admin.Named{Name: "leaver"}))
 		c.adoptVHost("")
 		n.hasUsers("guest[administrator]")
+	})
+}
+
+func TestStagedRestartsOfAMoverUseUpNoDeliveryLimit(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		old := c.addFar(1).Nodes[0]
+		ch := old.channel()
+		declareQueue(t, ch, "q", rabbit.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 3, "x-delivery-limit": 5})
+		old.store("one", "two")
+		c.adopt()
+		c.Nodes[0].seesInSync(2)
+		members := c.Nodes[0].running(1)[0].Replicas[1:]
+		var rest []*Node
+		for _, n := range c.Nodes {
+			if slices.Contains(members, n.Name()) {
+				n.Kill()
+			} else {
+				rest = append(rest, n)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		must(t, rest[0].askToMove(admin.AdoptionChange{Force: true}))
+		for range 8 {
+			time.Sleep(2 * time.Second)
+			for _, n := range rest {
+				must(t, n.Stop())
+				n.Start()
+				must(t, n.Connect().Close())
+			}
+		}
+		old.delivers("one", "two")
 	})
 }

@@ -131,9 +131,20 @@ func (l *link) bindings() map[binding]bool {
 	l.View(func(s *state.State) { all = s.BindingsFrom(l.VHost, l.Name) })
 	wanted := map[binding]bool{}
 	for _, b := range all {
-		wanted[binding{b.RoutingKey, string(b.Arguments)}] = true
+		if !isMark(b) {
+			wanted[binding{b.RoutingKey, string(b.Arguments)}] = true
+		}
 	}
 	return wanted
+}
+
+// isMark says whether a binding is only a note of an MQTT session. The upstream's topic permissions might refuse its key.
+func isMark(b *state.Binding) bool {
+	if b.RoutingKey != state.MarkKey { // decoding all others would cost time
+		return false
+	}
+	arguments, err := declare.Arguments(b.Arguments)
+	return err == nil && b.IsMark(arguments)
 }
 
 // bind gives a buffer the wanted bindings. What an earlier link bound and nobody here wants any more brings messages that the exchange drops.

@@ -294,3 +294,20 @@ func TestExchangeThatWasDeclaredAnewIsBoundAgain(t *testing.T) {
 		here.Holds("q", "a")
 	})
 }
+
+func TestNotesOfSessionsAreNotBoundAtTheUpstream(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		session := state.SessionPrefix + "device"
+		here.Declare(session, nil)
+		here.Bind("q", "x", "wanted")
+		here.Do(func(ch *amqp.Channel) error {
+			return ch.QueueBind(session, state.MarkKey, "x", false, amqp.Table{state.ArgMarkShared: "group"})
+		})
+		here.federate("x", "")
+		up.Meta.View(func(s *state.State) {
+			if all := s.BindingsFrom("/", "x"); len(all) != 1 || all[0].RoutingKey != "wanted" {
+				t.Errorf("the upstream has %d bindings, want only that of q", len(all))
+			}
+		})
+	})
+}

@@ -46,7 +46,7 @@ func (a *addresser) open() (*amqp.OutboundChannel, error) {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
 	if amqp.Refused(err, amqp.NotFound) {
-		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there: %w", err)
+		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there, or start its node: %w", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("find it in the other cluster: %w", err)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/adopt"
@@ -53,6 +54,16 @@ func whereabouts(s *state.State, vhost string) (away, moving bool) {
 	a, err := parameter.ParseAdoption(p.Value)
 	moving = err != nil || a.Split()
 	return moving || !a.Here, moving
+}
+
+// copiedAhead says whether a move takes a queue's messages to the other cluster before the cut.
+func copiedAhead(s *state.State, q *state.Queue) bool {
+	p := s.Adoption(q.Vhost)
+	if p == nil {
+		return false
+	}
+	a, err := parameter.ParseAdoption(p.Value)
+	return err == nil && slices.Contains(a.Withheld, q.Name)
 }
 
 func refusedIn(vhost string, err error) error {

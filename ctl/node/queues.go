@@ -31,9 +31,9 @@ func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint6
 	if err != nil {
 		return 0, refusal(err)
 	}
-	moving := false
-	a.n.View(func(s *state.State) { _, moving = whereabouts(s, d.VHost) })
-	if moving && (d.IfEmpty || d.IfUnused) {
+	var moving, split bool
+	a.n.View(func(s *state.State) { _, moving = whereabouts(s, d.VHost); split = copiedAhead(s, q) })
+	if moving && (d.IfEmpty || d.IfUnused || split && q.Status != state.QueueDown) {
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
 	}

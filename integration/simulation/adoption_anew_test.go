@@ -302,6 +302,11 @@ func TestStagedSiblingOfALongQueueIsNotDeletedDuringTheSwitch(t *testing.T) {
 		c.logs("phase=copying")
 		_, err := n.channel().QueueDelete("sibling", false, true, false)
 		says(t, []string{fmt.Sprint(err)}, "the queue is moving")
+		err = n.Ask(func(ctx context.Context, a admin.Node) error {
+			_, err := admin.DeleteQueue.Ask(ctx, a, admin.QueueDeletion{VHost: "/", Name: "long"})
+			return err
+		})
+		says(t, []string{fmt.Sprint(err)}, "delete it when the move has ended")
 	})
 }
 

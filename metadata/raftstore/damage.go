@@ -42,7 +42,10 @@ const mostEntries = 100_000
 
 // verify reads everything and compares it with its checksums. It may run while Raft uses the files. The error is a *DamageError, or
 // the file cannot be read.
-func (s *checked) verify() error {
+func (s *checked) verify() error { return s.verifyEntries(true) }
+
+// verifyEntries is verify, which may leave out the trailing entries: those that the newest snapshot holds.
+func (s *checked) verifyEntries(trailing bool) error {
 	all, err := s.List()
 	if err != nil {
 		return fmt.Errorf("list the metadata snapshots: %w", err)
@@ -60,7 +63,7 @@ func (s *checked) verify() error {
 		return fmt.Errorf("read the metadata log: %w", err)
 	}
 	var entry raft.Log
-	for i := last; i > 0 && i >= min(first, behind+1) && last-i < mostEntries; i-- {
+	for i := last; i > 0 && (i > behind || trailing && i >= first) && last-i < mostEntries; i-- {
 		switch err := s.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound) && i > behind:
 			if now, lerr := s.List(); lerr == nil && len(now) > 0 && now[0].Index >= i {

@@ -3,6 +3,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -54,5 +55,23 @@ func TestLogThatHasLostItsBeginning(t *testing.T) {
 	}
 	if _, err := read(t, dir); !errors.As(err, new(*DamageError)) {
 		t.Errorf("the log is opened with %v", err)
+	}
+}
+
+// The newest snapshot holds the virtual hosts up to the 90th.
+func TestToolsRefuseADamagedEntryThatTheyNeed(t *testing.T) {
+	dir := wornDir(t)
+	path := filepath.Join(dir, "raft.db")
+	for _, number := range []int{85, 100} {
+		content, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, bytes.ReplaceAll(content, []byte(vhost(number).Name), []byte("wrong")), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := StoredMembers(dir, "a", "a:1"); errors.As(err, new(*DamageError)) != (number > 90) {
+			t.Errorf("with the entry of virtual host %d damaged: %v", number, err)
+		}
 	}
 }

@@ -26,10 +26,14 @@ func openStored(dir, self, addr string) (*stored, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("%w (is the node still running?)", err)
 	}
+	log := &checked{Disk: disk, dir: dir}
+	if err := log.verifyEntries(false); err != nil { // hashicorp/raft panics at an entry that it cannot read
+		return nil, errors.Join(err, disk.Close())
+	}
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = raft.ServerID(self), hclog.NewNullLogger()
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(addr))
-	return &stored{&checked{Disk: disk, dir: dir}, conf, trans}, nil
+	return &stored{log, conf, trans}, nil
 }
 
 // Verify reads the files of a node that does not run as Open would, from Config.Dir, Cluster and Identified. It may

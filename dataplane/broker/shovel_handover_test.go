@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -283,6 +284,7 @@ func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
 		setShovel(n, sourceHere+`,"src-queue":"events"`)
 		c.publish("events", numbered(4)...)
 		awaitBlockedShovel(n)
+		synctest.Wait() // the second message blocks it, and the others may still be on their way
 		_, err := c.QueueDelete("events", false, false, false)
 		check(t, err)
 		c.empties("ha.to", numbered(4)...)

@@ -290,7 +290,7 @@ func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
 	}
 }
 
-// Attempts that keep failing stop after three, and only the first takes more than one message.
+// Attempts that keep failing stop after three, and take only one message of a queue that counts them.
 func TestFailingAttemptsStop(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		c.declare("q", bt.Limited(3))
@@ -306,7 +306,7 @@ func TestFailingAttemptsStop(t *testing.T) {
 			bt.Pass(time.Minute)
 		}
 		c.old.Holds("q", "abc")
-		for _, want := range []string{"3", "1", "1"} {
+		for _, want := range []string{"3", "<nil>", "<nil>"} {
 			bt.Says(t, c.old.Get("q").Headers["x-delivery-count"], want)
 		}
 	})

@@ -15,16 +15,21 @@ import (
 
 // openStore opens the metadata. Damaged ones are set aside if the data directory knows other members, which send them again.
 func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raftstore.Store, error) {
-	store, err := raftstore.Open(cfg)
-	var damage *raftstore.DamageError
-	if !errors.As(err, &damage) {
-		return store, err
-	}
 	members, merr := data.Members()
 	if merr != nil {
 		log.Warn("cannot read the list of cluster members", "error", merr)
 	}
 	others := slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == cfg.Self })
+	for _, m := range others { // a member that has lost its metadata asks them, also if no configuration names them
+		if cfg.Cluster != "" && !slices.ContainsFunc(cfg.Peers, func(p raftstore.Peer) bool { return p.Name == m.Node }) {
+			cfg.Peers = append(cfg.Peers, raftstore.Peer{Name: m.Node, Addr: m.Address})
+		}
+	}
+	store, err := raftstore.Open(cfg)
+	var damage *raftstore.DamageError
+	if !errors.As(err, &damage) {
+		return store, err
+	}
 	if !data.Identity().Unused() && (cfg.Cluster == "" || len(others) == 0) {
 		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty", err)
 	}
@@ -34,11 +39,6 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 	}
 	log.Error("the metadata on this node's disk are damaged; they are set aside, and the other members send them again",
 		"error", damage, "path", to)
-	for _, m := range others {
-		if !slices.ContainsFunc(cfg.Peers, func(p raftstore.Peer) bool { return p.Name == m.Node }) {
-			cfg.Peers = append(cfg.Peers, raftstore.Peer{Name: m.Node, Addr: m.Address})
-		}
-	}
 	return raftstore.Open(cfg)
 }
 

@@ -26,3 +26,16 @@ func TestMetadataThatHaveLostTheirEnd(t *testing.T) {
 	check(t, os.Remove(filepath.Join(cfg.DataDir, "raft", "applied")))
 	run()
 }
+
+// No configuration names the peers of a node that came by join_cluster.
+func TestMemberWithoutPeersGetsItsLostMetadata(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[2].client().declare("alone", nil).publish("alone", "kept")
+		stopAll(n[2])
+		disk := n[2].disk
+		n[2].format()
+		n[2].disk, n[2].config.Peers = disk, nil
+		startAll(n[2])
+		n[2].client().empties("alone", "kept")
+	})
+}

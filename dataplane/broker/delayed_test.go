@@ -118,3 +118,27 @@ func TestBindFailsWhileItsQueueCannotTakeTheHistory(t *testing.T) {
 		c.empties("strict", numbered(3)...)
 	})
 }
+
+func TestHistoryIsNoTargetForAKeptLetter(t *testing.T) {
+	for _, hadFullTarget := range []bool{false, true} {
+		inCluster(t, 1, "", func(t *testing.T, n []*member) {
+			c := n[0].client().declare("late", nil).declare("full", roomForOne).declare("q", quorumArgs(rabbit.Table{
+				"x-message-ttl": 1, "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "x",
+			}))
+			check(t, c.ExchangeDeclare("x", "fanout", true, false, false, false, nil))
+			check(t, c.ExchangeDeclare("h", "x-recent-history", true, false, false, false, nil))
+			check(t, c.ExchangeBind("h", "", "x", false, nil))
+			c.publish("full", "in the way")
+			if hadFullTarget {
+				check(t, c.QueueBind("full", "", "x", false, nil))
+			}
+			c.publish("q", "letter")
+			time.Sleep(10 * time.Second)
+			_, err := c.QueueDelete("full", false, false, false)
+			check(t, err)
+			time.Sleep(time.Minute)
+			check(t, c.QueueBind("late", "", "x", false, nil))
+			c.empties("late", "letter")
+		})
+	}
+}

@@ -18,6 +18,8 @@ type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
 	misses  []miss
+	// histories are those targets of a kept letter that only remember it for a while, which is no arrival.
+	histories []backingqueue.ID
 }
 
 func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
@@ -70,7 +72,13 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 			return
 		}
 		a.targets = append(a.targets, backingqueue.ID(t.ID))
+		if to.Keep && state.IsHistoryQueue(t.Name) {
+			a.histories = append(a.histories, backingqueue.ID(t.ID))
+		}
 	})
+	if len(a.targets) == len(a.histories) {
+		a.targets = nil
+	}
 	if len(a.targets)+len(a.misses) == 0 {
 		return undeliverable(o.losses.unrouted("dead letter", to.Exchange, m.RoutingKey, err))
 	}

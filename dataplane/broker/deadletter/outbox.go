@@ -66,6 +66,8 @@ type letter struct {
 	arrived  bool // at some target
 	parked   bool
 	refusals int
+	// histories are as in addressed.
+	histories []backingqueue.ID
 }
 
 // NewOutbox makes the outbox of a queue.
@@ -88,7 +90,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	}
 	sent := &letter{at: l.Position, died: now, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
 	o.underway[l.ID(o.queue)] = sent
-	o.dispatch(sent, a.targets, a.message, l.Again)
+	o.dispatch(sent, a, l.Again)
 	return true
 }
 
@@ -98,16 +100,19 @@ func (o *Outbox) nextOrder() uint64 {
 }
 
 // dispatch gives a letter to those of the targets that it was not given to before.
-func (o *Outbox) dispatch(l *letter, targets []backingqueue.ID, m message.Message, again bool) {
-	for _, t := range targets {
+func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
+	for _, t := range a.targets {
 		if slices.Contains(l.targets, t) {
 			continue
 		}
 		l.targets, l.missing[t] = append(l.targets, t), true
+		if slices.Contains(a.histories, t) && !slices.Contains(l.histories, t) {
+			l.histories = append(l.histories, t)
+		}
 		if o.lines[t] != nil {
 			o.wait(l, t)
 		} else {
-			o.publish(l, t, m, again)
+			o.publish(l, t, a.message, again)
 		}
 	}
 	o.keepIfLost(l)
@@ -187,7 +192,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		return Retry, at
 	}
 	delete(l.missing, target)
-	l.arrived = l.arrived || code == 0
+	l.arrived = l.arrived || code == 0 && !slices.Contains(l.histories, target)
 	switch {
 	case unretained:
 		o.lose(l.died, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))

@@ -211,7 +211,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	}
 	delete(l.missing, target)
 	l.targets = slices.DeleteFunc(l.targets, func(t backingqueue.ID) bool { return t == target })
-	o.dispatch(l, a.targets, a.message, true)
+	o.dispatch(l, a, true)
 	if len(l.missing) > 0 {
 		return
 	}

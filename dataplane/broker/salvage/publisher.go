@@ -114,7 +114,7 @@ func (p *publisher) route(m *message.Message) (targets []*queueproxy.Proxy, err 
 	if errors.As(err, &unknown) {
 		return nil, amqp.Errorf(amqp.NotFound, "no %s", p.target)
 	}
-	if err == nil && len(targets) == 0 {
+	if err == nil && (len(targets) == 0 || m.Exchange != "" && len(targets) == len(p.scratch.Remembered())) { // a history is not a destination
 		err = amqp.Errorf(amqp.NoRoute, "no queue is bound for routing key '%s' from %s", m.RoutingKey, p.target)
 	}
 	return targets, err

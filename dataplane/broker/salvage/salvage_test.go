@@ -160,6 +160,8 @@ func TestTargets(t *testing.T) {
 		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "other"})
 		unknown := r.setAside(99, store.Label{}, 1)
 		r.meta.Must(&state.Bind{Binding: state.Binding{Vhost: "/", Source: "amq.topic", Kind: state.KindQueue, Destination: "orders", RoutingKey: "new"}})
+		r.meta.Must(&state.DeclareExchange{Vhost: "/", Name: "h", Type: "x-recent-history"})
+		r.declare(state.HistoryQueue("h"))
 		for _, tc := range []struct {
 			name string
 			r    Request
@@ -171,6 +173,7 @@ func TestTargets(t *testing.T) {
 			{"no such queue", Request{Set: named, Queue: "x"}, amqp.NotFound, "no queue 'x' in vhost '/'"},
 			{"no such exchange", Request{Set: named, Exchange: "x"}, amqp.NotFound, "no exchange 'x' in vhost '/'"},
 			{"no binding for its old key", Request{Set: named, Exchange: "amq.topic"}, amqp.NoRoute, "no queue is bound for routing key 'old'"},
+			{"only a history", Request{Set: named, Exchange: "h"}, amqp.NoRoute, "no queue is bound"},
 		} {
 			out, err := r.Publish(t.Context(), tc.r)
 			var refused *amqp.Error

@@ -408,3 +408,20 @@ func namesOf(queues []*state.Queue) (all []string) {
 	}
 	return slices.Sorted(slices.Values(all))
 }
+
+func TestNodeThatHasLostItsMetadataIsNotRecovered(t *testing.T) {
+	b := newCluster(t, "b")
+	cfg := configOf(vfs.OS{}, t.TempDir())
+	cfg.Peers = []config.Peer{{Node: "a", Address: "a:1"}, {Node: "b", Address: b.peer.Addr}}
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(b.links.Close(), data.SetRecovered("its cluster", nil), data.SetUp(1))
+	if data.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Recover(t.Context(), cfg, []string{"b"}); err == nil || !strings.Contains(err.Error(), "has lost the metadata") {
+		t.Errorf("the recovery ends with %v", err)
+	}
+}

@@ -72,6 +72,10 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	if err != nil {
 		return r, err
 	}
+	if was := data.Identity(); empty && was.Cluster != "" && was.Up > 0 && !was.Joining {
+		return r, refuse("%s has lost the metadata of its cluster, so it would come back without its users and queues. Recover another node. "+
+			"To begin a new cluster with the default user here, and salvage the messages, remove %s first", cfg.Node, filepath.Join(cfg.DataDir, "node"))
+	}
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		return r, fmt.Errorf("generate a cluster ID: %w", err)

@@ -112,6 +112,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
 		inc.tasks.Go(func() { inc.sessions.ReplaceOwnQueues(inc.ctx) })
 	}
+	inc.node.meta.AwaitVote(ctx) // whoever sees this node ready may stop the next one
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)

@@ -39,3 +39,17 @@ func TestMemberWithoutPeersGetsItsLostMetadata(t *testing.T) {
 		n[2].client().empties("alone", "kept")
 	})
 }
+
+func TestEmptiedNodeVotesWhenItIsReady(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		for range 3 {
+			stopAll(n[2])
+			n[2].format()
+			n[2].launch()
+			until(t, "it is ready", n[2].Ready)
+			if voters := n[2].meta.Voters(); len(voters) != 3 {
+				t.Errorf("the voters are %v", voters)
+			}
+		}
+	})
+}

@@ -44,6 +44,22 @@ func (s *Store) tend(ctx context.Context) {
 	}
 }
 
+// votePatience bounds AwaitVote: the leader gives one vote in each tendPause.
+const votePatience = 10 * tendPause
+
+// AwaitVote waits a few seconds at most until this node, which is up, votes or all seats are taken.
+func (s *Store) AwaitVote(ctx context.Context) {
+	for end := time.Now().Add(votePatience); ctx.Err() == nil; time.Sleep(retryPause) {
+		if voters := s.Voters(); len(voters) >= MaxVoters || slices.Contains(voters, s.cfg.Self) {
+			return
+		}
+		if time.Now().After(end) {
+			s.log.Warn("this node has no vote yet; look at cluster_status before you stop another one")
+			return
+		}
+	}
+}
+
 // tendOnce makes at most one change of the configuration.
 func (s *Store) tendOnce(ctx context.Context) error {
 	if voters := s.Voters(); len(voters) > MaxVoters { // a node of another zone has got a vote

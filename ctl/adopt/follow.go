@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -129,4 +130,25 @@ func (s *Service) noteUsers(p plan, r *record) (changed bool) {
 		}
 	}
 	return changed
+}
+
+// routesPause is the least time between two comparisons of followRoutes. They take a third of the time at most.
+const routesPause = 250 * time.Millisecond
+
+// followRoutes aligns the destination again and again until ctx ends, if a queue that is copied ahead has a dead letter exchange. Its messages
+// can die at the destination, and need the bindings that clients have made at home since the copying began.
+func (j *job) followRoutes(ctx context.Context, r record) error {
+	if !slices.ContainsFunc(r.Withheld, func(name string) bool { return j.ledger.tally(name).has(deadLetterKey) }) {
+		<-ctx.Done()
+	}
+	from, to := j.sides(r)
+	for wait := routesPause; pause(ctx, wait); {
+		began := time.Now()
+		if _, err := align(ctx, from, to); err != nil && ctx.Err() == nil {
+			j.ledger.note("the destination could not follow the bindings for a while, so dead letters may have missed new ones")
+			j.Log.Debug("could not align the destination", "vhost", j.vhost, "error", err)
+		}
+		wait = max(routesPause, 2*time.Since(began))
+	}
+	return nil
 }

@@ -218,7 +218,8 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		}
 		return next, c.checkArrivals(ctx, from, to, t.Queues, t.there)
 	case parameter.Copying:
-		if err := copyAhead(ctx, c, queues, r.Withheld); err != nil {
+		follow := func(ctx context.Context) error { return j.followRoutes(ctx, r) }
+		if err := bridge.Beside(ctx, follow, func(ctx context.Context) error { return copyAhead(ctx, c, queues, r.Withheld) }); err != nil {
 			return next, err
 		}
 		c.noteShortfall(ctx, r.Withheld)

@@ -370,3 +370,28 @@ func TestStagedFinishCountsTheDeadLettersOfAClassicQueue(t *testing.T) {
 		says(t, []string{fmt.Sprint(err)}, "messages are left in the cluster being retired, in the queues q")
 	})
 }
+
+func TestStagedDeadLettersFindABindingThatIsMadeDuringTheSwitch(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "long", 20000)
+		must(t, old.importDefinitions(`{"policies":[{"vhost":"/","name":"p","pattern":"^(long|retry)$","definition":{"dead-letter-exchange":"amq.fanout"}}]}`))
+		old.c.fill(old, "retry", 0)
+		ch := old.channel()
+		for range 1500 {
+			must(t, ch.Publish("", "retry", false, false, rabbit.Publishing{Expiration: "15000"}))
+		}
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 800 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		time.Sleep(time.Second)
+		declareQueue(t, ch, "q", nil)
+		must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+		c.awaitHome()
+		time.Sleep(time.Minute)
+		if q, err := n.channel().QueueDeclarePassive("q", true, false, false, false, nil); err != nil || q.Messages != 1500 {
+			t.Errorf("%d of 1500 dead letters have arrived: %v", q.Messages, err)
+		}
+	})
+}

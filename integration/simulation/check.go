@@ -71,6 +71,8 @@ type judge struct {
 	acked     map[place]int    // by which session
 	held      map[place]int    // by which session
 	seen      map[place]bool
+	untold    map[place]bool // see diedWith
+	crashes   []time.Duration
 	marked    map[place]bool   // delivered as a repeat, at any time
 	unmarked  map[place]bool   // delivered as new, so far
 	safe      map[Message]bool // confirmed, at any time
@@ -92,11 +94,14 @@ func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
-		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
+		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{}, untold: map[place]bool{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
 			j.lost[e.Session] = e.At - e.Silent
+		}
+		if e.Kind == Crashed {
+			j.crashes = append(j.crashes, e.At)
 		}
 		if e.Kind == Confirmed {
 			j.safe[e.Message] = true
@@ -164,7 +169,7 @@ func (j *judge) delivered(e *Event, at place) {
 	} else {
 		j.once(e, at)
 	}
-	j.seen[at] = true
+	j.untold[at], j.seen[at] = !j.seen[at] && j.diedWith(e), true
 	j.prefetch(e)
 	j.expiry(e, published)
 	delay := j.t.route(e.Message.Publisher).Delay
@@ -193,6 +198,12 @@ func (j *judge) prefetch(e *Event) {
 	}
 }
 
+// diedWith says whether a node crashed within a millisecond of a delivery, and the consumer lost its connection. The master may not have told
+// its mirrors of it then (reliability.md).
+func (j *judge) diedWith(e *Event) bool {
+	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= time.Millisecond })
+}
+
 // once checks that a repeated delivery has a cause and its mark.
 func (j *judge) once(e *Event, at place) {
 	if first := !e.Redelivered && !j.unmarked[at]; first {
@@ -209,7 +220,7 @@ func (j *judge) once(e *Event, at place) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has it and is still connected", by))
 	}
 	j.held[at] = e.Session
-	if j.seen[at] && !e.Redelivered {
+	if j.seen[at] && !e.Redelivered && !j.untold[at] {
 		j.complain(e, "delivered again without the mark of a repeated delivery")
 	}
 }

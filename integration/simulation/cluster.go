@@ -56,6 +56,7 @@ type Cluster struct {
 	log    *journal
 	all    sync.WaitGroup // every process that was ever started
 	far    *Cluster       // another one on the same network; nil: there is none
+	onKill func()         // may be nil
 }
 
 // Node is a machine of the cluster and its present process.
@@ -203,7 +204,12 @@ func (n *Node) Stop() error {
 }
 
 // Kill kills the process, as SIGKILL does.
-func (n *Node) Kill() { n.end(func(r *run) { r.p.kill(true) }) }
+func (n *Node) Kill() {
+	if n.c.onKill != nil {
+		n.c.onKill()
+	}
+	n.end(func(r *run) { r.p.kill(true) })
+}
 
 // end takes the process out of the world before its goroutines are told to end, so that nobody notices how they do.
 func (n *Node) end(kill func(*run)) {

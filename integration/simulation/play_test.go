@@ -60,6 +60,7 @@ func emptyStage(t *testing.T, p plot) *stage {
 		clients: &clients{c: c, h: &History{began: time.Now()}},
 		rng:     rng, policies: []string{mirrored, blocking, fewer}, brittle: oneOf(rng, c.Nodes[1:]...),
 	}
+	c.onKill = func() { s.h.add(Event{Kind: Crashed}) }
 	s.faults = []Fault{oneOf(rng, Faults[:4]...)}
 	for range 2 + p.faults/4 {
 		s.faults = append(s.faults, oneOf(rng, Faults...))

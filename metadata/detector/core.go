@@ -34,7 +34,8 @@ type core struct {
 	t           Timing
 	started     time.Duration
 	lastTick    time.Duration
-	inMinority  bool // as of the last tick, at which the node has paused for it
+	led         time.Duration // when this node last knew a leader, or was not up
+	inMinority  bool          // as of the last tick, at which the node has paused for it
 	hunger      hunger
 
 	seq  uint64

@@ -1,6 +1,7 @@
 package detector
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -154,7 +155,7 @@ func (d *Detector) tick() {
 	d.noteTick(now)
 	leads := d.cfg.Raft.IsLeader()
 	voters, stored := d.cfg.Raft.Voters(), d.stored()
-	_, term := d.cfg.Raft.Leader()
+	leader, term := d.cfg.Raft.Leader()
 	d.mu.Lock()
 	if gap := d.core.wake(now); gap > 0 {
 		d.log.Warn("this process was suspended", "gap", gap)
@@ -168,7 +169,7 @@ func (d *Detector) tick() {
 	if leads {
 		down = append(d.core.superseded(), d.core.silent(now)...)
 	}
-	why, late := d.core.minority(now, voters, term), d.core.late(now)
+	why, late := cmp.Or(d.core.minority(now, voters, term), d.core.leaderless(now, voters, leader)), d.core.late(now)
 	paused, starved := d.paused != "", d.noteHunger(now, stored, term)
 	d.core.inMinority = paused && why != ""
 	d.mu.Unlock()

@@ -70,6 +70,27 @@ func (c *core) minority(now time.Duration, voters []string, term uint64) (why st
 	return ""
 }
 
+// leaderPatience is how long an election may take that needs the votes of nodes which have started anew.
+const leaderPatience = 10 * time.Second
+
+// leaderless says why this node has to pause although it reaches a majority, if it has to. A voter that has come back without its metadata, or with old ones,
+// sends heartbeats and casts no vote.
+func (c *core) leaderless(now time.Duration, voters []string, leader string) (why string) {
+	if own, known := c.nodes[c.self]; leader != "" || !known || own.Incarnation != c.incarnation {
+		c.led = now
+	}
+	settled := 0
+	for _, v := range voters {
+		if n, known := c.nodes[v]; v == c.self || known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation {
+			settled++
+		}
+	}
+	if now-c.led < leaderPatience || settled > len(voters)/2 {
+		return ""
+	}
+	return "cannot reach a majority of the voters: some are still starting, and elect no leader"
+}
+
 func (c *core) reached(now time.Duration, node string) bool {
 	return c.quiet(now, c.peer(now, node)) < c.t.Grant
 }

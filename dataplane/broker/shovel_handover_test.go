@@ -341,3 +341,14 @@ func TestShovelRepeatsWhatItsDestinationHadNotConfirmedWhenItWasDeleted(t *testi
 		c.empties("ha.to", "m")
 	})
 }
+
+func TestShovelFromATableSaysThatItGetsNothing(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].device(hello{}).put(retained("topic", "kept", 1))
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+			Value: `{"src-uri":"amqp://","src-queue":"` + state.RetainedTable + `","dest-uri":"amqp://","dest-queue":"to"}`,
+		})
+		until(t, "the shovel names the cause", func() bool { return strings.Contains(n[0].shovelStatus().Reason, "takes no consumers") })
+	})
+}

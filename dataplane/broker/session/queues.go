@@ -32,6 +32,9 @@ func (c *channel) consume(ctx context.Context, r amqp.Consume) error {
 	if err != nil {
 		return err
 	}
+	if q.IsTable() { // a local shovel needs no permission, and would run without ever getting a message
+		return amqp.Errorf(amqp.AccessRefused, "queue '%s' in vhost '%s' takes no consumers: it is the broker's own", q.Name, q.Vhost)
+	}
 	args, err := declare.ConsumerOf(q.Vhost, q.DeclaredType(), r, c.sess.info.ClientProperties)
 	if err != nil {
 		return err

@@ -166,10 +166,10 @@ func (r *Replica) act() error {
 	return nil
 }
 
-// leftBehind tells, at a promotion with loss, whether this copy was whole when it left the view and has heard nothing since. It cannot know
-// what the queue has taken meanwhile.
+// leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
+// what the queue has taken meanwhile, however well it knows its own damage. A damaged copy of a queue without mirrors was left behind by nobody.
 func (r *Replica) leftBehind() bool {
-	return r.Synchronised() && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
+	return (r.Synchronised() || r.a.Mirrored) && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
 }
 
 // newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.
@@ -210,6 +210,7 @@ func (r *Replica) settleContent() error {
 	case r.anchored:
 		unseen := []backingqueue.Range{{First: r.verified, Last: max(f.seq, 1) - 1}}
 		if n := r.count(unseen); r.meta.unreconciled && n > 0 {
+			r.unknown = true // the old master may have held any of them
 			if err := r.setAsidePart(unseen, n, "promoted before it was known which of these messages were removed in its absence"); err != nil {
 				return err
 			}

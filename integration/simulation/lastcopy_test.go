@@ -259,3 +259,26 @@ func (c *Cluster) crashAll(meanwhile func()) {
 		n.Start()
 	}
 }
+
+// A mirror that knows its damage exactly still cannot know what it has missed.
+func TestStagedDamagedMirrorThatFellBehindContinues(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.seesInSync(1)
+		master.store("early, damaged", "early, whole")
+		must(t, mirror.Stop())
+		mirror.spoil("early, damaged")
+		master.store("late")
+		master.Kill()
+		mirror.Start()
+		must(t, mirror.Connect().Close())
+		leader.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
+		must(t, leader.promote())
+		leader.delivers("early, whole")
+		if q := (&damaged{}).queue(leader, "q"); !q.LostMore {
+			t.Errorf("%d messages count as lost, and no others", q.Lost)
+		}
+	})
+}

@@ -198,10 +198,13 @@ func (j *judge) prefetch(e *Event) {
 	}
 }
 
-// diedWith says whether a node crashed within a millisecond of a delivery, and the consumer lost its connection. The master may not have told
+// lastTrip is the longest way of a packet in an undisturbed history.
+const lastTrip = 4 * time.Millisecond
+
+// diedWith says whether a node crashed within lastTrip of a delivery, and the consumer lost its connection. The master may not have told
 // its mirrors of it then (reliability.md).
 func (j *judge) diedWith(e *Event) bool {
-	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= time.Millisecond })
+	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= lastTrip })
 }
 
 // once checks that a repeated delivery has a cause and its mark.

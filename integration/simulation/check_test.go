@@ -218,7 +218,7 @@ func TestFirstDeliveryMayBeOvertakenOnADyingConnection(t *testing.T) {
 
 func TestOnlyADeliveryAtACrashMayLackItsMark(t *testing.T) {
 	m := Message{"p0.1", 1}
-	for crash, want := range map[time.Duration]int{time.Millisecond: 0, 2 * time.Millisecond: 1} {
+	for crash, want := range map[time.Duration]int{lastTrip: 0, lastTrip + 1: 1} {
 		wrong := topology.Judge([]Event{
 			{Kind: Published, Message: m}, on(Delivered, m, "single", 1), {Kind: Crashed, At: crash}, {Kind: Lost, Session: 1, At: crash},
 			at(time.Second, on(Delivered, m, "single", 2)),

@@ -53,8 +53,7 @@ func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
 
 // rejects says whether the queue refuses messages when it is full; dropsHead, whether it drops its oldest.
 func (q queue) rejects() bool {
-	overflow := cmp.Or(textOf(q.Arguments, "x-overflow"), textOf(q.Policy, "overflow"))
-	return q.has("max-length", "max-length-bytes") && strings.HasPrefix(overflow, "reject")
+	return q.has("max-length", "max-length-bytes") && strings.HasPrefix(q.setting("overflow"), "reject")
 }
 
 func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }

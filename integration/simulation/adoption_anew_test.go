@@ -395,3 +395,24 @@ func TestStagedDeadLettersFindABindingThatIsMadeDuringTheSwitch(t *testing.T) {
 		}
 	})
 }
+
+func TestStagedSwitchNamesTheLimitsOfDeadLetterTargets(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		old := c.addFar(1).Nodes[0]
+		old.c.fill(old, "long", 1500)
+		must(t, old.importDefinitions(`{"policies":[{"vhost":"/","name":"p","pattern":"^long$","definition":{"dead-letter-exchange":"amq.fanout"}}]}`))
+		ch := old.channel()
+		for name, arguments := range map[string]rabbit.Table{
+			"bounded": {"x-max-length": 200},
+			"roomy":   {"x-max-length": 100_000},
+			"relay":   {"x-message-ttl": 10, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "brief"},
+		} {
+			declareQueue(t, ch, name, arguments)
+			must(t, ch.QueueBind(name, "", "amq.fanout", false, nil))
+		}
+		declareQueue(t, ch, "brief", rabbit.Table{"x-message-ttl": 1000})
+		declareQueue(t, ch, "unrelated", rabbit.Table{"x-max-length": 1})
+		c.adopt()
+		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{}))}, "during the move: bounded, brief (--accept limits)")
+	})
+}

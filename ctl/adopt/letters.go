@@ -1,0 +1,56 @@
+package adopt
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A message that is copied ahead can expire at the destination, and no listing shows its expiration. Its dead letter then reaches queues
+// whose consumers are still in the other cluster.
+
+// briefLife is the time to live below which a dead letter may not outlast a move.
+const briefLife = 24 * time.Hour
+
+func (q queue) setting(key string) string {
+	return cmp.Or(textOf(q.Arguments, "x-"+key), textOf(q.Policy, key))
+}
+
+// letterRoutes says where a dead letter can go next from each queue and exchange, whatever the bindings' keys.
+func (e estate) letterRoutes(s shards) map[object][]object {
+	next := map[object][]object{}
+	for to, exchanges := range s.feeders {
+		for _, x := range exchanges {
+			next[object{kindExchange, x}] = append(next[object{kindExchange, x}], to)
+		}
+	}
+	for _, q := range e.queues {
+		if x := q.setting(deadLetterKey); x != "" {
+			next[object{kindQueue, q.Name}] = []object{{kindExchange, x}}
+		} else if q.has(deadLetterKey) {
+			next[object{kindQueue, q.Name}] = []object{{kindQueue, q.setting("dead-letter-routing-key")}}
+		}
+	}
+	return next
+}
+
+// endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
+func (e estate) endangeredTargets(s shards, ahead []string) []string {
+	next, incoming := e.letterRoutes(s), map[object]load{}
+	for _, q := range except(e.queues, func(q queue) bool { return !slices.Contains(ahead, q.Name) }) {
+		source := object{kindQueue, q.Name}
+		seen := map[object]bool{source: true}
+		for pending := slices.Clone(next[source]); len(pending) > 0; pending = pending[1:] {
+			if o := pending[0]; !seen[o] {
+				seen[o], pending = true, append(pending, next[o]...)
+				incoming[o] = load{incoming[o].messages + q.Messages, incoming[o].bytes + cmp.Or(q.Bytes, q.Messages*messageBytes)}
+			}
+		}
+	}
+	return names(e.queues, func(q queue) bool {
+		letters, reached := incoming[object{kindQueue, q.Name}]
+		below := func(key string, most uint64) bool { n, limited := q.limit(key); return limited && uint64(n) < most }
+		return reached && (below("max-length", q.Messages+2*letters.messages) || below("max-length-bytes", q.Bytes+2*letters.bytes) ||
+			q.expires() && below("message-ttl", uint64(briefLife.Milliseconds())))
+	})
+}

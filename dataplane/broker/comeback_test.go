@@ -188,3 +188,23 @@ func TestQueueThatAwaitsALostMessageIsNotEmpty(t *testing.T) {
 		check(t, err)
 	})
 }
+
+func TestQueueWhoseLettersWaitIsNotEmpty(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[2].client().declare("alone", nil)
+		c := n[0].client().declare("q", map[string]any{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "alone"})
+		c.publish("q", "waits")
+		stopAll(n[2])
+		check(t, c.take("q").Reject(false))
+		_, err := c.QueueDelete("q", false, true, false)
+		fails(t, err, "not empty")
+		startAll(n[2])
+		c = n[0].client()
+		c.empties("alone", "waits")
+		c.publish("q", "is on its way")
+		check(t, c.take("q").Reject(false))
+		_, err = c.QueueDelete("q", false, true, false)
+		check(t, err)
+		c.empties("alone", "is on its way")
+	})
+}

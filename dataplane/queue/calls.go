@@ -152,7 +152,7 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.readyCount(); {
 	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
-	case m.IfEmpty && (count > 0 || p.set.KeepLetters && len(p.deadLetters) > 0):
+	case m.IfEmpty && (count > 0 || len(p.deadLetters) > 0): // the call has waited for the letters that are only on their way
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n

@@ -480,3 +480,28 @@ func TestMQTTCopiedIdentityIsNoDuplicate(t *testing.T) {
 		n[0].comeBack(lasting("reader")).peek("second")
 	})
 }
+
+func TestMQTTChangesMeetTheRowsThatComeBack(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].device(lasting("reader")).on("a", 2).leave()
+		writer, held := n[0].device(lasting("writer")), note("a", traceable(0), 2)
+		writer.must(held, packet.PubRec)
+		writer.put(retained("r/1", traceable(1), 1), retained("r/2", "stays", 1))
+		n[0].awaitMirrors(state.SessionTable, 2)
+		n[0].awaitMirrors(state.RetainedTable, 2)
+		stopAll(n[2])
+		stopAll(n[:2]...)
+		for _, m := range n[:2] {
+			m.rot(0)
+			m.rot(1)
+		}
+		startAll(n[:2]...)
+		writer = n[0].comeBack(lasting("writer"))
+		writer.must(&packet.Packet{Type: packet.PubRel, ID: held.ID}, packet.PubComp)
+		writer.put(retained("r/1", "", 1))
+		startAll(n[2])
+		n[0].awaitMirrors(state.RetainedTable, 2)
+		n[0].comeBack(lasting("reader")).gets(traceable(0))
+		n[0].device(hello{}).on("r/#", 1).gets("stays")
+	})
+}

@@ -70,6 +70,8 @@ type rows struct {
 	causes  map[uint64]*cause    // by the position of a letter
 	leaving map[string]int       // causes, by owner
 	respite respite
+	// tombstones are the positions of changes that stay because they may concern a lost row.
+	tombstones []uint64
 }
 
 func newRows() *rows { return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}} }
@@ -178,11 +180,17 @@ func (p *Process) change(seq uint64, m *message.Message) {
 		t.setDue(r, m.Expiry)
 	case change == Delete:
 		t.drop(old)
-		t.spend(seq)
+		p.spendOrKeep(seq)
 	case change == End:
 		t.drop(old)
-		p.endChildren(key, seq)
-	case change != Release || old == nil || !old.held:
+		if held := p.endChildren(key); len(held) > 0 {
+			p.releaseRows(held, seq)
+		} else {
+			p.spendOrKeep(seq)
+		}
+	case change == Release && old == nil:
+		p.spendOrKeep(seq)
+	case change != Release || !old.held:
 		t.spend(seq)
 	case m.Expiry == 0:
 		p.releaseRows([]*row{old}, seq)
@@ -194,13 +202,27 @@ func (p *Process) change(seq uint64, m *message.Message) {
 	}
 }
 
+// maxTombstones bounds how many changes a table keeps for rows that may come back.
+const maxTombstones = 100_000
+
+func (p *Process) mayRegain() bool { return p.opt.MayRegain != nil && p.opt.MayRegain() }
+
+// spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the change.
+func (p *Process) spendOrKeep(seq uint64) {
+	if t := p.rows; len(t.tombstones) < maxTombstones && p.mayRegain() {
+		t.tombstones = append(t.tombstones, seq)
+	} else {
+		t.spend(seq)
+	}
+}
+
 func rowSize(m *message.Message) int64 {
 	return int64(len(m.RoutingKey) + len(m.Properties) + len(m.Body))
 }
 
-// endChildren ends the children of a key because of the message at a position.
-func (p *Process) endChildren(key string, because uint64) {
-	var children, held []*row
+// endChildren drops the children of a key, and returns those that have to be released instead, oldest first.
+func (p *Process) endChildren(key string) (held []*row) {
+	var children []*row
 	prefix := key + KeySeparator
 	p.rows.byKey.Ascend(prefix, func(key string, r *row) bool {
 		if !strings.HasPrefix(key, prefix) {
@@ -217,7 +239,7 @@ func (p *Process) endChildren(key string, because uint64) {
 		}
 	}
 	slices.SortFunc(held, func(a, b *row) int { return cmp.Compare(a.seq, b.seq) })
-	p.releaseRows(held, because)
+	return held
 }
 
 // releaseRows makes letters of held rows, because of the message at a position, or 0.
@@ -270,6 +292,10 @@ func (p *Process) mayGetChildren(r *row) bool {
 // expireRows ends or releases the rows that are due, and notes when the next one will be.
 func (p *Process) expireRows() {
 	t := p.rows
+	if len(t.tombstones) > 0 && !p.mayRegain() {
+		t.spend(t.tombstones...)
+		t.tombstones = nil
+	}
 	for len(t.timed) > 0 && t.timed[0].due <= p.now && p.discarded < discardBudget && p.readAll() {
 		p.discarded++
 		switch r := t.timed[0]; {
@@ -283,7 +309,7 @@ func (p *Process) expireRows() {
 			t.setDue(r, p.now+restoreRecheck)
 		default:
 			t.unlist(r)
-			p.endChildren(r.key, r.seq)
+			p.releaseRows(p.endChildren(r.key), r.seq)
 		}
 	}
 	p.removeSpent()

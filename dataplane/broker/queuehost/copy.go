@@ -112,6 +112,9 @@ func (c *queueCopy) prepare() {
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, c.args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
+	if options.Keys != nil {
+		options.MayRegain = c.mayRegain
+	}
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c

@@ -2,6 +2,7 @@ package queuehost
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -67,4 +68,10 @@ func (c *queueCopy) allSearched(position uint64) bool {
 			"detail", fmt.Sprintf("offset %d; start that node, or give its copy up with delete_replica", stream.Offset(position)))
 	}
 	return false
+}
+
+// mayRegain is queue.Options.MayRegain.
+func (c *queueCopy) mayRegain() bool {
+	unsearched := func(m state.Member) bool { return !m.Synchronised }
+	return c.replica.Retrieving() || c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
 }

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,12 +32,35 @@ type addresser struct {
 	queue  queue
 	hashes map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
 	via    string            // the hash exchange that Warren's channel is set to
+	life   int64             // the shortest time to live so far, in milliseconds
 	inlets map[string]bool   // that have been declared in the old cluster
 }
 
 func (c *carrier) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
-	return &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}}
+	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: math.MaxInt32}
+	if ttl, limited := a.queue.limit("message-ttl"); limited {
+		a.noteExpiry(strconv.Itoa(ttl))
+	}
+	return a
+}
+
+// noteExpiry takes the expiration of a message that is about to be published, if it has one.
+func (a *addresser) noteExpiry(expiration string) {
+	if expiration == "" {
+		return
+	}
+	life, err := strconv.ParseInt(expiration, 10, 64)
+	if err != nil || life >= a.life {
+		return
+	}
+	a.life = life
+	at := time.Now().Add(time.Duration(life) * time.Millisecond)
+	a.ledger.update(a.queue.Name, func(t *tally) {
+		if t.firstExpiry.IsZero() || at.Before(t.firstExpiry) {
+			t.firstExpiry = at
+		}
+	})
 }
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
@@ -67,9 +92,7 @@ func (a *addresser) close() {
 func (a *addresser) address(d *amqp.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := amqp.EditProperties(d.Properties)
-	if !a.queue.isStream() && p.Text(amqp.PropExpiration) != "" {
-		a.ledger.update(a.queue.Name, func(t *tally) { t.expiring = true })
-	}
+	a.noteExpiry(p.Text(amqp.PropExpiration))
 	// A quorum queue adds this header to each delivery. Its destination counts anew.
 	if count, counted := p.Header("x-delivery-count"); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader("x-delivery-count")

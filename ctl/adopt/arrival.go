@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"warren/dataplane/amqp"
 	"warren/metadata/policy"
@@ -235,7 +236,8 @@ func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
 		missing := moved - min(moved, uint64(q.Messages))
 		c.ledger.update(name, func(t *tally) {
 			uncounted := t.Type == quorum && q.Messages == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
-			if !t.expiring && !t.has("message-ttl") && !t.dropsHead() && !uncounted {
+			expired := !t.firstExpiry.IsZero() && time.Until(t.firstExpiry) < time.Second
+			if !expired && !t.wouldDrop(2*moved) && !uncounted {
 				t.missing = missing
 			}
 		})

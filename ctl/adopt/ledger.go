@@ -46,7 +46,7 @@ type tally struct {
 	hidden             uint64      // left where no round finds them; see audit
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
-	expiring           bool        // one of its messages had an expiration
+	firstExpiry        time.Time   // when the first of the moved messages can expire; zero: none can
 	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	awaitsCopy         bool        // as of the last audit

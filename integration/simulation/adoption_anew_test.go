@@ -314,6 +314,8 @@ func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
 	stageOn(t, 1, func(t *testing.T, c *Cluster) {
 		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
 		old.c.fill(old, "q", 3000)
+		must(t, old.importDefinitions(`{"policies":[{"vhost":"/","name":"far off","pattern":"^q$",
+			"definition":{"max-length":1000000,"message-ttl":86400000,"dead-letter-exchange":"amq.fanout"}}]}`))
 		c.adopt()
 		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
 		must(t, n.askToMove(admin.AdoptionChange{}))

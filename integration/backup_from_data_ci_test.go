@@ -12,7 +12,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// awaitDigests waits until a snapshot of a node's disk tells where its journal ends. The digests follow each write by a moment.
+// awaitDigests waits until a snapshot of a node's disk tells where its journal ends. A write may be under way.
 func awaitDigests(t *testing.T, c *cluster.Cluster, node int) {
 	t.Helper()
 	cluster.Eventually(t, hang, "the digests have caught up with the journal", func() bool {
@@ -132,4 +132,18 @@ func TestBackupFromDataDoubtsAnEarlySnapshot(t *testing.T) {
 			p.says(p.shell(c, "warren backup create /backup/rescue --from-data /mnt/snapshot /mnt/second /mnt/third", 69), "orders")
 		})
 	}
+}
+
+func TestBackupFromDataNotesTheQueuesOfAForgottenNode(t *testing.T) {
+	t.Parallel()
+	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
+	declareQueue(t, c, 3, "orders")
+	publishOrders(t, c, 3, 0, 5)
+	c.Ctl(3, "stop_app")
+	c.Kill(3)
+	c.Ctl(1, "forget_cluster_node", c.Name(3))
+	c.Kill(1)
+	c.Kill(2)
+	out, _ := c.Shell(fmt.Sprint("bin/warren backup create ", p.root, "/rescue --from-data ", c.DataDir(1), " ", c.DataDir(3))).CombinedOutput()
+	p.says(string(out), "leaves out 1 of the queues")
 }

@@ -20,6 +20,11 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	for _, grant := range catalog.Grants(absent, present, related, r.out.Resumed) {
 		r.tell("%s", grant)
 	}
+	if !own.Sites {
+		for _, sentence := range catalog.Unguarded(absent) {
+			r.tell("%s", sentence)
+		}
+	}
 	whole := len(r.VHosts) == 0 && len(b.VHosts) == 0
 	if whole && !r.rehearsal {
 		r.out.Notes = append(r.out.Notes, catalog.Strangers(r.wanted, present)...)

@@ -72,6 +72,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if out.Backup, err = describe(nodes[0].metadata, o); err != nil {
 		return nil, err
 	}
+	out.Notes = append(out.Notes, formerMembers(nodes)...)
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
@@ -154,6 +155,24 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	out.Missing = append(out.Missing, nameless(nodes)...)
 	out.Missing = append(out.Missing, proof.unheardOf()...)
 	return nil
+}
+
+// formerMembers notes the directories of removed nodes, whose queues the cluster may have given up with their messages.
+func formerMembers(nodes []*dataDir) (notes []string) {
+	newest := nodes[0].metadata
+	for _, n := range nodes {
+		gone := 0
+		for id := range n.queues {
+			if _, exists := newest.QueueByID(uint64(id)); !exists {
+				gone++
+			}
+		}
+		if _, member := newest.Node(n.identity.Node); !member && gone > 0 {
+			notes = append(notes, fmt.Sprintf("%s is no member in the newest metadata, so this backup leaves out %d of the queues in %s; "+
+				"a backup of that directory alone has them", n.identity.Node, gone, n.path))
+		}
+	}
+	return notes
 }
 
 // nameless are the queues that were declared after the newest metadata that can be read.

@@ -34,6 +34,11 @@ func (e estate) letterRoutes(s shards) map[object][]object {
 	return next
 }
 
+func (e estate) letterFindings(add func(risk, text string, about []string), s shards, ahead []string) {
+	add("limits", "these queues can get the dead letters of long queues while their consumers are still in the other cluster, and drop them by "+
+		"length or age; raise their limits, unless no message expires during the move", e.endangeredTargets(s, ahead))
+}
+
 // endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
 func (e estate) endangeredTargets(s shards, ahead []string) []string {
 	next, incoming := e.letterRoutes(s), map[object]load{}

@@ -105,8 +105,7 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
-	add("limits", "these queues can get the dead letters of long queues while their consumers are still in the other cluster, and drop them by "+
-		"length or age; raise their limits, unless no message expires during the move", e.endangeredTargets(shards, ahead))
+	e.letterFindings(add, shards, ahead)
 	e.expiryFindings(add, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {

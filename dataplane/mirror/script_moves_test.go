@@ -66,15 +66,15 @@ func TestLossyPromotion(t *testing.T) {
 	}
 }
 
-// What a copy lacked is still known after its store was opened again. But the master may have gone on meanwhile, so nobody knows all that
-// a promotion costs, and it says so.
+// What a copy lacks is known after its store was opened again; where part of the disk is lost, or the stream's beginning was never
+// heard, nobody knows what a promotion costs, and it says so.
 func TestLossIsKnownOrNot(t *testing.T) {
 	for name, c := range map[string]struct {
 		position, damaged bool
 		lost              int
 		messages          uint64
 	}{
-		"opened again":         {position: true, lost: -1, messages: 3},
+		"opened again":         {position: true, lost: 3, messages: 3},
 		"damaged":              {position: true, damaged: true, lost: -1, messages: 3},
 		"nothing heard at all": {lost: -1},
 	} {

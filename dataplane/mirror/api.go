@@ -92,7 +92,9 @@ type Assignment struct {
 	LastLossEpoch uint64
 	// Recovering: the master was named by RecoverQueue and MasterActing is not committed yet.
 	Recovering bool
-	Sync       SyncPolicy
+	// Absent: this node is not known to have followed the master of the epoch before until the queue went down.
+	Absent bool
+	Sync   SyncPolicy
 	// StoreReturns: how often messages were given back is kept on disk (returns.go).
 	StoreReturns bool
 }

@@ -22,6 +22,9 @@ func (r *Replica) Complete() bool {
 	return false
 }
 
+// Follows reports whether this copy is a mirror that receives all that is added to the queue.
+func (r *Replica) Follows() bool { return r.role == Slave && r.anchored }
+
 // Epochs calls each for the lines of the epoch table, oldest first: epoch gave the positions from first on.
 func (r *Replica) Epochs(each func(epoch, first uint64)) {
 	for _, e := range r.meta.epochs {

@@ -169,7 +169,7 @@ func (r *Replica) act() error {
 // leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
 // what the queue has taken meanwhile, however well it knows its own damage. A damaged copy of a queue without mirrors was left behind by nobody.
 func (r *Replica) leftBehind() bool {
-	return (r.Synchronised() || r.a.Mirrored) && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
+	return (r.Synchronised() || r.a.Mirrored && r.a.Absent) && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
 }
 
 // newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.

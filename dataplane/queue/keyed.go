@@ -21,6 +21,12 @@ type Keys interface {
 	Of(*message.Message) (key string, change Change)
 }
 
+// Copies is what a table's master knows of the other copies.
+type Copies interface {
+	// MayRegain says whether one of them may still give back messages that this disk has lost.
+	MayRegain() bool
+}
+
 // Change is what a message does to the row of its key.
 type Change uint8
 
@@ -205,7 +211,7 @@ func (p *Process) change(seq uint64, m *message.Message) {
 // maxTombstones bounds how many changes a table keeps for rows that may come back.
 const maxTombstones = 100_000
 
-func (p *Process) mayRegain() bool { return p.opt.MayRegain != nil && p.opt.MayRegain() }
+func (p *Process) mayRegain() bool { return p.opt.Copies != nil && p.opt.Copies.MayRegain() }
 
 // spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the change.
 func (p *Process) spendOrKeep(seq uint64) {

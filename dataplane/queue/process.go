@@ -32,8 +32,8 @@ type Options struct {
 	Delays Delays
 	// Keys is not nil if the queue is a table (keyed.go).
 	Keys Keys
-	// MayRegain, if not nil, says whether another copy may still give back messages that this one's disk has lost.
-	MayRegain func() bool
+	// Copies may be nil.
+	Copies Copies
 	// Log is not nil if the queue is a stream (log.go). Its Backing is a LogBacking then.
 	Log Log
 	// Letters is how many dead letters may be under way.

@@ -79,8 +79,9 @@ type queueCopy struct {
 	process     *queue.Process
 	timed       bool // the process has been told the time in this batch
 	doubt       mastership.Doubt
-	wakeAt      int64 // when it is to be woken
-	flushAgain  bool  // something was done after the last Flush
+	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
+	wakeAt      int64  // when it is to be woken
+	flushAgain  bool   // something was done after the last Flush
 	failed      bool
 	asked       bool            // for its figures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
@@ -112,9 +113,7 @@ func (c *queueCopy) prepare() {
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, c.args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
-	if options.Keys != nil {
-		options.MayRegain = c.mayRegain
-	}
+	options.Copies = c
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c

@@ -70,8 +70,8 @@ func (c *queueCopy) allSearched(position uint64) bool {
 	return false
 }
 
-// mayRegain is queue.Options.MayRegain.
-func (c *queueCopy) mayRegain() bool {
+// MayRegain implements queue.Copies.
+func (c *queueCopy) MayRegain() bool {
 	unsearched := func(m state.Member) bool { return !m.Synchronised }
 	return c.replica.Retrieving() || c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
 }

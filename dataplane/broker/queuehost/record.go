@@ -37,6 +37,9 @@ func (c *queueCopy) configure() {
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved)
 	c.syncing.returning.Note(c.q, q)
+	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
+		c.sawEnd = c.q.Epoch
+	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
 		c.readArguments(q)
 	}
@@ -73,7 +76,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.process.HadConsumers()
 	}
 	a := mastership.Assignment(q)
-	a.Sync = c.syncing.policy(q)
+	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
 	if err := c.replica.Assign(a); err != nil {
 		return err
 	}

@@ -63,6 +63,8 @@ type incarnation struct {
 	loaded atomic.Uint64 // changes up to this index are known from the state itself
 	// reopened: an operator has resumed the listeners during the present maintenance.
 	reopened atomic.Bool
+	// voteless: the node may serve clients, but is not ready, because whoever sees it ready may stop the next one.
+	voteless atomic.Bool
 
 	kept keptQueues
 }
@@ -112,7 +114,11 @@ func (inc *incarnation) run(ctx context.Context) error {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
 		inc.tasks.Go(func() { inc.sessions.ReplaceOwnQueues(inc.ctx) })
 	}
-	inc.node.meta.AwaitVote(ctx) // whoever sees this node ready may stop the next one
+	inc.voteless.Store(inc.node.meta.LacksVote())
+	inc.tasks.Go(func() {
+		inc.node.meta.AwaitVote(inc.ctx)
+		inc.voteless.Store(false)
+	})
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)

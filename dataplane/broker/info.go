@@ -52,11 +52,14 @@ func (n *Node) Serving() bool {
 
 // Ready says whether this node does what it is there for: it serves clients or, a witness, is up and not paused.
 func (n *Node) Ready() bool {
-	if !n.cfg.Witness {
-		return n.Serving()
-	}
 	inc := n.current.Load()
-	return inc != nil && inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started()
+	if inc == nil {
+		return false
+	}
+	if !n.cfg.Witness {
+		return n.Serving() && !inc.voteless.Load()
+	}
+	return inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started() && !inc.voteless.Load()
 }
 
 // Waiting says what keeps a node that starts from being up, if it knows: the text is for operators. "" otherwise.

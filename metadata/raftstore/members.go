@@ -47,12 +47,15 @@ func (s *Store) tend(ctx context.Context) {
 // votePatience bounds AwaitVote: the leader gives one vote in each tendPause.
 const votePatience = 10 * tendPause
 
-// AwaitVote waits a few seconds at most until this node, which is up, votes or all seats are taken.
+// LacksVote says whether this node does not vote although a seat is free.
+func (s *Store) LacksVote() bool {
+	voters := s.Voters()
+	return len(voters) < MaxVoters && !slices.Contains(voters, s.cfg.Self)
+}
+
+// AwaitVote waits while this node, which is up, lacks its vote, but a few seconds at most.
 func (s *Store) AwaitVote(ctx context.Context) {
-	for end := time.Now().Add(votePatience); ctx.Err() == nil; time.Sleep(retryPause) {
-		if voters := s.Voters(); len(voters) >= MaxVoters || slices.Contains(voters, s.cfg.Self) {
-			return
-		}
+	for end := time.Now().Add(votePatience); ctx.Err() == nil && s.LacksVote(); time.Sleep(retryPause) {
 		if time.Now().After(end) {
 			s.log.Warn("this node has no vote yet; look at cluster_status before you stop another one")
 			return

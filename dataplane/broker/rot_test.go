@@ -232,7 +232,9 @@ func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
 func crashAll(n ...*member) {
 	time.Sleep(5 * time.Second)
 	t, before := n[0].t, map[*member]map[string][]byte{}
+	logEnd := map[*member]uint64{}
 	for _, m := range n {
+		logEnd[m], _ = m.metadata.LastIndex() // a log in memory has no errors
 		before[m] = map[string][]byte{}
 		for paths := []string{"/data"}; len(paths) > 0; paths = paths[1:] {
 			names, _ := m.disk.ReadDir(paths[0]) // a file has none
@@ -246,6 +248,9 @@ func crashAll(n ...*member) {
 	}
 	stopAll(n...)
 	for m, files := range before {
+		if last, _ := m.metadata.LastIndex(); last > logEnd[m] { // the stop has moved masters, which a crash does not
+			check(t, m.metadata.DeleteRange(logEnd[m]+1, last))
+		}
 		check(t, m.disk.RemoveAll("/data"))
 		for name, content := range files {
 			check(t, m.disk.MkdirAll(path.Dir(name)))

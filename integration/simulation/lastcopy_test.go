@@ -70,7 +70,6 @@ func TestStagedLastCopyIsDamaged(t *testing.T) {
 				first.seesInSync(1)
 				must(t, first.Stop())
 				last.store("late, damaged", "late, whole")
-				time.Sleep(time.Second) // the digests are written
 				last.Kill()
 				last.spoil("early, damaged")
 				last.spoil("late, damaged")

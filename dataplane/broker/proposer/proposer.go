@@ -181,6 +181,9 @@ func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result
 	}
 	defer cancel()
 	r, err := p.cfg.Metadata.Propose(ctx, cmd)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return r, fmt.Errorf("the change of the metadata is not confirmed, but may still take effect: %w", err)
+	}
 	if err != nil {
 		return r, fmt.Errorf("the metadata could not be changed: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -206,5 +207,14 @@ func TestAnswersOfNodesAreRemembered(t *testing.T) {
 	p.AwaitEverywhere(t.Context())
 	if got := c.called(); len(got) != 1 {
 		t.Errorf("asked %v", got)
+	}
+}
+
+func TestUnansweredChangeIsNotCalledFailed(t *testing.T) {
+	p, c := newProposer(t, t.Context)
+	c.Fail(func(state.Command) error { return context.DeadlineExceeded })
+	_, err := p.Propose(t.Context(), &state.AddVhost{Name: "x"})
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "may still take effect") {
+		t.Error(err)
 	}
 }

@@ -28,7 +28,8 @@ func TestConsoleAdministration(t *testing.T) {
 	}{
 		{"UnchangedForms", consoleSavesUnchangedForms}, {"VHost", consoleManagesVHost}, {"Shovel", consoleManagesShovel},
 		{"Federation", consoleManagesFederation}, {"Search", consoleSearches}, {"Screens", consoleShowsAdministration},
-		{"Growth", consoleReportsGrowth}, {"DeleteUser", consoleDeletesUser}, {"Maintenance", consoleAsksBeforeMaintenance},
+		{"Growth", consoleReportsGrowth}, {"DeleteUser", consoleDeletesUser}, {"Hidden", consoleNamesHiddenMessages},
+		{"Maintenance", consoleAsksBeforeMaintenance},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			b.t = t
@@ -265,4 +266,24 @@ func consoleAsksBeforeMaintenance(t *testing.T, c *cluster.Cluster, b *browser) 
 	b.click("Put it into maintenance")
 	b.submit("Put it into maintenance")
 	answers(t, c, node+"?columns=being_drained", "true")
+}
+
+// consoleNamesHiddenMessages: a deletion also takes messages along that no consumer sees.
+func consoleNamesHiddenMessages(t *testing.T, c *cluster.Cluster, b *browser) {
+	mustAPI(t, c, "PUT", "exchanges/%2F/later", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"direct"}}`)
+	b.open("exchanges/%2F/later")
+	b.click("Delete")
+	b.sees("the messages that are not yet due")
+	b.click("Cancel")
+
+	mustAPI(t, c, "PUT", "queues/%2F/stuck", `{"durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,
+		"x-dead-letter-exchange":"missing","x-dead-letter-strategy":"at-least-once","x-overflow":"reject-publish"}}`)
+	publishMany(t, c, "stuck", 3)
+	answers(t, c, "queues/%2F/stuck", `"messages_dlx":3`)
+	b.open("queues/%2F/stuck")
+	b.click("Delete")
+	b.sees("It still holds 3 dead letters")
+	b.click("Cancel")
+	b.open("queues")
+	mustAPI(t, c, "DELETE", "queues/%2F/stuck", "")
 }

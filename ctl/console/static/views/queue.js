@@ -114,7 +114,7 @@ class Queue extends View {
   delete({ queue: q, at }) {
     dialog({
       title: `Delete ${q.name}?`, action: 'Delete', danger: true, done: `${q.name} is deleted`, commandOf: () => ctl('delete_queue', q.vhost, q.name),
-      text: `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`,
+      text: `The queue, its bindings and ${q.warren_figures_known ? plural('message', q.messages) : 'all its messages'} are removed from all nodes.${q.messages_dlx > 0 ? ` It still holds ${plural('dead letter', q.messages_dlx)} for other queues, which would be lost.` : ''}${q.consumers > 0 ? ` ${plural('consumer', q.consumers)} will be cancelled.` : ''}`,
       run: async () => { await api.remove(at); location.hash = '#/queues'; },
     });
   }

@@ -72,7 +72,7 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 // compared is the part of the home that the other side's exchange types allow, with what only the other side has.
 func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.within(types)
-	want.there, want.ofOld = have.Queues, whole.ofOld
+	want.there, want.ofOld, want.diverting = have.Queues, whole.ofOld, have.feedsStaying
 	extra := have.without(whole)
 	if want.spared, err = home.cannotHave(ctx, extra.bound(have.stale(want))); err != nil {
 		return want, err
@@ -85,6 +85,13 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 	if slices.Sort(unbound); len(unbound) > 0 {
 		want.notes = append(want.notes, "only the destination has these, so they are unbound from the exchanges that move; "+
 			"bind them again if they should get messages: "+some(unbound))
+	}
+	diverts := func(x info.Exchange) (string, bool) {
+		return x.Name, x.Type == exchange.ConsistentHash && want.diverting[x.Name]
+	}
+	if hashes := pick(want.Exchanges, diverts); len(hashes) > 0 {
+		want.notes = append(want.notes, "these hash exchanges lead to temporary queues at the destination, which get a share of the new "+
+			"messages; waiting ones stay in their queues: "+some(hashes))
 	}
 	if inexact := want.inexact(); len(inexact) > 0 {
 		want.notes = append(want.notes, inexactBindings+": "+some(inexact))

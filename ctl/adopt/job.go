@@ -45,11 +45,17 @@ type job struct {
 }
 
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
-func (s *Service) Job(p *state.Parameter) bridge.Job {
-	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: newLedger()}
+func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
+	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: ledgers.of(p)}
 	return bridge.Job{
 		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10), Retry: glance, Run: j.run,
 		About: j.ledger,
+		Clean: func(context.Context, bool) error {
+			if now := s.parameter(p.Vhost); now == nil || now.Term != p.Term {
+				ledgers.drop(p)
+			}
+			return nil
+		},
 	}
 }
 
@@ -86,11 +92,12 @@ var errStandstill = errors.New("the move that was called off makes no progress")
 func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
-		takesOver := j.version == 0 && r.term > r.version && r.Phase != parameter.Preparing
+		takesOver := !j.ledger.begun() && (r.term > r.version || r.Split()) && r.Phase != parameter.Preparing
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
 		if takesOver {
-			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that", j.Self))
+			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that, "+
+				"and nobody has checked that the destination still has it", j.Self))
 		}
 		j.Log.Info("adoption phase begins", "vhost", j.vhost, "home", r.home(), "phase", r.Phase, "withheld", len(r.Withheld))
 	}
@@ -296,7 +303,7 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 				return err
 			}
 		}
-		found, err := j.sweepOnce(ctx, c, from, awaited)
+		found, err := j.sweepOnce(ctx, c, from, to, awaited)
 		audited := err == nil && awaited && j.ledger.drained()
 		if audited {
 			err = c.audit(ctx, from)
@@ -324,9 +331,12 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 	}
 }
 
-func (j *job) sweepOnce(ctx context.Context, c *carrier, from side, thorough bool) (int64, error) {
+func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough bool) (int64, error) {
 	if thorough || c.shards.hashes == nil {
 		t, err := here{Service: j.Service, vhost: j.vhost}.topology(ctx)
+		if err == nil {
+			t, err = t.towards(ctx, to)
+		}
 		if err != nil {
 			return 0, err
 		}

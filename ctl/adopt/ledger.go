@@ -85,6 +85,11 @@ func (l *Ledger) begin(toWarren, newMove bool) {
 	})
 }
 
+func (l *Ledger) begun() (begun bool) {
+	l.locked(func() { begun = !l.progress.IsZero() })
+	return begun
+}
+
 // list notes which queues the source has. Without figures it keeps what it knows of each.
 func (l *Ledger) list(all []queue, figures bool) {
 	l.locked(func() {

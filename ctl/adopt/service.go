@@ -288,6 +288,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if err == nil {
 		e.there, err = foresee(ctx, home, other, e.queues, r)
 	}
+	if err == nil {
+		e.topology, err = e.topology.towards(ctx, other)
+	}
 	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {
 		return report, err
 	}

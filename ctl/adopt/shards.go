@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 // mapping depends on the order of its bindings, which it does not tell. So a message that came through a hash exchange goes through it again
 // in the other cluster, and waits in the queue that its key's later messages will reach.
 type shards struct {
-	hashes   map[string]bool // true if it leads straight to queues, and does nothing else
+	hashes   map[string]bool // true if it leads straight to queues that move, and does nothing else
 	internal map[string]bool
 	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
 }
@@ -25,7 +26,7 @@ func (t topology) shards() shards {
 	}
 	for _, x := range t.Exchanges {
 		if s.internal[x.Name] = x.Internal; x.Type == exchange.ConsistentHash || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
-			s.hashes[x.Name] = x.Type == exchange.ConsistentHash
+			s.hashes[x.Name] = x.Type == exchange.ConsistentHash && !t.diverting[x.Name]
 		}
 		if alternate := textOf(x.Arguments, "alternate-exchange"); alternate != "" {
 			feed(x.Name, object{"exchange", alternate})
@@ -37,6 +38,16 @@ func (t topology) shards() shards {
 		}
 	}
 	return s
+}
+
+// towards adds to t which of its hash exchanges could divert a message at a destination, as into a queue that ends with its client.
+func (t topology) towards(ctx context.Context, destination side) (topology, error) {
+	if len(t.shards().hashes) == 0 {
+		return t, nil
+	}
+	there, err := destination.topology(ctx)
+	t.diverting = there.feedsStaying
+	return t, err
 }
 
 // origins are the exchanges from which a message can reach one, itself included.

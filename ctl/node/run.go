@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/adopt"
 	"warren/ctl/launch"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/bridge"
@@ -68,7 +69,8 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			}
 			w := newWeb(cfg)
 			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg, certificatesInUse(n, w)}, n, w} }
-			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p) }
+			var ledgers adopt.Ledgers
+			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p, &ledgers) }
 			settings.Observe = w.observe
 			settings.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, adapt(n).node()) }
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {

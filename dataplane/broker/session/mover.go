@@ -42,7 +42,11 @@ func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 	if c.targets = c.targets[:0]; c.via != "" {
 		hashed := *m
 		hashed.Exchange = c.via
-		err := c.service.cfg.Routes.Route(c.vhost, &hashed, &c.scratch, func(q *state.Queue) { c.targets = append(c.targets, c.service.proxy(q)) })
+		err := c.service.cfg.Routes.Route(c.vhost, &hashed, &c.scratch, func(q *state.Queue) {
+			if !q.Exclusive && !q.AutoDelete { // after a forced move, clients bind such queues while the backlog arrives
+				c.targets = append(c.targets, c.service.proxy(q))
+			}
+		})
 		if err != nil || len(c.targets) > 0 {
 			return c.targets, err
 		}

@@ -1,0 +1,25 @@
+package adopt
+
+import (
+	"sync"
+
+	"warren/metadata/state"
+)
+
+// Ledgers keeps a node's accounts while its jobs are stopped, as they are without a majority. The zero value is ready for use.
+type Ledgers struct {
+	byTenure sync.Map // of *Ledger
+}
+
+// tenure is the time for which one node moves the messages of a virtual host.
+type tenure struct {
+	vhost string
+	term  uint64
+}
+
+func (l *Ledgers) of(p *state.Parameter) *Ledger {
+	ledger, _ := l.byTenure.LoadOrStore(tenure{p.Vhost, p.Term}, newLedger())
+	return ledger.(*Ledger)
+}
+
+func (l *Ledgers) drop(p *state.Parameter) { l.byTenure.Delete(tenure{p.Vhost, p.Term}) }

@@ -1,0 +1,106 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// fillThroughHash gives the queue q 90 messages with 30 keys, through the hash exchange h.
+func fillThroughHash(t *testing.T, ch *rabbit.Channel) {
+	must(t, ch.ExchangeDeclare("h", "x-consistent-hash", true, false, false, false, nil))
+	must(t, ch.QueueBind("q", "1", "h", false, nil))
+	for key := range 30 {
+		sendTransient(t, ch, "h", fmt.Sprint(key), nil)
+	}
+}
+
+func bindTemporaryQueue(t *testing.T, ch *rabbit.Channel) {
+	must(t, ch.ExchangeDeclare("h", "x-consistent-hash", true, false, false, false, nil))
+	_, err := ch.QueueDeclare("temporary", false, true, false, false, nil)
+	must(t, err)
+	must(t, ch.QueueBind("temporary", "1", "h", false, nil))
+}
+
+func TestStagedWayBackHashesNothingIntoATemporaryQueue(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		t.Run(fmt.Sprint("force=", force), func(t *testing.T) {
+			afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+				n := c.Nodes[0]
+				fillThroughHash(t, ch)
+				bindTemporaryQueue(t, old.channel())
+				says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{Back: true}))}, "--accept hash-order")
+				must(t, n.askToMove(admin.AdoptionChange{Back: true, Force: force, Accept: []string{"hash-order"}}))
+				n.completeAccount()
+				if got := len(old.takeAll("q")); got != 90 {
+					t.Errorf("the queue has %d of 90 messages", got)
+				}
+			})
+		})
+	}
+}
+
+func TestStagedSweepHashesNothingIntoATemporaryQueue(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		fillThroughHash(t, ch)
+		must(t, n.askToMove(admin.AdoptionChange{})) // the mover learns of the exchange
+		n.completeAccount()
+		bindTemporaryQueue(t, ch)
+		fillThroughHash(t, old.channel())
+		c.Eventually(time.Minute, "the queue has all messages", func() bool {
+			q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+			return err == nil && q.Messages == 180
+		})
+	})
+}
+
+func (n *Node) account() (account admin.NodeAdoption) {
+	_ = n.Ask(func(ctx context.Context, a admin.Node) (err error) { // callers ask again
+		account, err = admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
+		return err
+	})
+	return account
+}
+
+func (n *Node) completeAccount() (account admin.NodeAdoption) {
+	n.c.Eventually(5*time.Minute, "the account is complete", func() bool { account = n.account(); return account.Complete })
+	return account
+}
+
+func TestStagedAccountOutlastsALostMajority(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "q", 6000)
+		c.adopt()
+		for _, each := range c.Nodes {
+			each.disk.setSpeed(Speed{Sync: 100 * time.Millisecond})
+		}
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.Eventually(recovery, "some messages have moved", func() bool { return n.account().Moved > 1000 })
+		var others []*Node
+		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
+			return admin.ListAdoptions.Each(ctx, a, admin.AdoptionQuery{}, func(one info.Adoption) error {
+				others = slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n.Name() == one.Node })
+				return nil
+			})
+		}))
+		for _, other := range others {
+			other.Kill()
+		}
+		c.logs("cannot reach a majority")
+		for _, other := range others {
+			other.Start()
+		}
+		if account := n.completeAccount(); account.Queues[0].Moved < 6000 {
+			t.Errorf("the account is %+v", account)
+		}
+	})
+}

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"math"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
@@ -146,7 +145,7 @@ func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start st
 
 // peek reads whole messages of a queue as if they were published now.
 func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (out []message.Message, err error) {
-	all, err := inc.node.Masters.Peek(ctx, q, 0, count, math.MaxInt)
+	all, err := inc.node.Masters.ReadHistory(ctx, q, count)
 	for _, p := range all {
 		scan, _ := amqp.ScanProperties(p.Properties) // they were checked when the message was published
 		m := message.Message{

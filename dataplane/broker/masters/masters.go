@@ -61,11 +61,12 @@ type Masters struct {
 	peers    Peers
 
 	rebalancing sync.Mutex
+	largeRead   chan struct{} // has room for one; see ReadHistory
 }
 
 // New makes the Masters of node self.
 func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers) *Masters {
-	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p}
+	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p, largeRead: make(chan struct{}, 1)}
 }
 
 func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"warren/dataplane/broker/queuehost"
@@ -14,6 +15,9 @@ import (
 // mostPeekedBytes limits the bodies and properties of one answer.
 const mostPeekedBytes = 32 << 20
 
+// mostHistoryBytes leaves as much room for the properties of a full history as its bodies have.
+const mostHistoryBytes = 256 << 20
+
 // successorTimeout is how long a peek waits for the successor of a master that has met damage.
 const successorTimeout = 20 * time.Second
 
@@ -23,6 +27,30 @@ var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is t
 // Peek returns messages of a queue, oldest first, which stay as they are: count of them after the first skip, with truncate bytes of each
 // body at most. Error: ErrQueueDown, or that the master's node did not answer.
 func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.Peeked, error) {
+	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
+}
+
+// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. To bound the node's memory, only one caller at
+// a time gets more than Peek would give.
+func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
+	all, err := m.Peek(ctx, q, 0, count, math.MaxInt)
+	if !errors.Is(err, ErrPeekTooLarge) {
+		return all, err
+	}
+	select {
+	case m.largeRead <- struct{}{}:
+		context.AfterFunc(ctx, func() { <-m.largeRead })
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for the replay of another large history: %w", ctx.Err())
+	}
+	all, err = m.peekWithin(ctx, q, 0, count, math.MaxInt, mostHistoryBytes)
+	if errors.Is(err, ErrPeekTooLarge) {
+		err = fmt.Errorf("its messages have more than %d MiB with their properties; purge %s first", mostHistoryBytes>>20, nameOf(q))
+	}
+	return all, err
+}
+
+func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.Peeked, error) {
 	if q.Status == state.QueueDown {
 		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)
 	}
@@ -44,7 +72,7 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 		for _, p := range a.Messages {
 			size += len(p.Body) + len(p.Properties)
 		}
-		if size > mostPeekedBytes {
+		if size > mostBytes {
 			return nil, ErrPeekTooLarge
 		}
 		out = append(out, a.Messages...)

@@ -29,6 +29,8 @@ const (
 // bindWithHistory adds a binding from an x-recent-history exchange, and returns when the destination has the history. If an earlier bind
 // was interrupted, the history is replayed from its beginning.
 func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
+	ctx, release := context.WithCancel(ctx)
+	defer release()
 	history, err := c.history(ctx, b.Source) // before the binding exists, so that nothing comes twice
 	if err != nil {
 		return err

@@ -51,7 +51,7 @@ type Config struct {
 	Node   Node
 	Routes *routing.Table
 	Queues *queueproxy.Table
-	// Peek reads the first messages of a queue, which stay in it.
+	// Peek reads the first messages of a queue, which stay in it. ctx has to end when they are no longer needed.
 	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
 	// AwaitsCopy reports whether a queue has lost messages that another copy may still bring back.
 	AwaitsCopy func(ctx context.Context, q *state.Queue) (bool, error)

@@ -98,9 +98,25 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 		if slices.ContainsFunc(left, l.sameName) {
 			return fmt.Errorf("%s '%s' is still in the old cluster, although its HTTP API has agreed to clear it", l.Component, l.Name)
 		}
-		j.ledger.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and runs in Warren", l.Component, l.Name))
+		j.ledger.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and %s", l.Component, l.Name, j.prospectOf(l)))
 	}
 	return nil
+}
+
+// prospectOf says when a link runs in Warren. It cannot use a virtual host that the old cluster still serves.
+func (j *job) prospectOf(l link) string {
+	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // the import has checked them
+	for _, u := range uris {
+		if !u.Local || !u.HasVHost || u.VHost == j.vhost {
+			continue
+		}
+		var exists bool
+		j.View(func(s *state.State) { _, exists = s.Vhost(u.VHost) })
+		if r, err := j.record(u.VHost); !exists || err == nil && !r.Here {
+			return fmt.Sprintf("stands still until vhost '%s' has switched, too", u.VHost)
+		}
+	}
+	return "runs in Warren if it can connect from there: look at its status"
 }
 
 // returnLinks sets Warren's shovels and upstreams in the old cluster. faults name those that it refuses.
@@ -139,7 +155,7 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 			j.ledger.note(fmt.Sprintf("%s '%s' was set in the old cluster, which does not list it", l.Component, l.Name))
 			continue
 		}
-		j.ledger.note(fmt.Sprintf("%s '%s' runs in the old cluster again", l.Component, l.Name))
+		j.ledger.note(fmt.Sprintf("%s '%s' runs in the old cluster again if it can connect from there: look at its status", l.Component, l.Name))
 	}
 	return faults, nil
 }

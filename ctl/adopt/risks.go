@@ -105,6 +105,8 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
+	add("limits", "a hash exchange can give these queues the messages of others that keep them longer; let those get empty first",
+		shards.shortLived(e.queues))
 	e.letterFindings(add, shards, ahead)
 	e.expiryFindings(add, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),

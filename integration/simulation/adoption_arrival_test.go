@@ -104,3 +104,27 @@ func TestStagedAccountOutlastsALostMajority(t *testing.T) {
 		}
 	})
 }
+
+func TestStagedMoveNamesAShortLivedSibling(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		fillThroughHash(t, ch)
+		for name, arguments := range map[string]rabbit.Table{"brief": {"x-expires": 8000}, "lasting": nil} {
+			declareQueue(t, ch, name, arguments)
+			must(t, ch.QueueBind(name, "1", "h", false, nil))
+		}
+		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{Back: true}))}, "get empty first: brief (--accept limits)")
+	})
+}
+
+func TestStagedAccountNamesAShovelThatWaitsForAnotherVHost(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		must(t, old.Connect().Close())
+		must(t, old.importDefinitions(`{"vhosts":[{"name":"other"}],
+			"permissions":[{"vhost":"other","user":"guest","configure":".*","write":".*","read":".*"}]}`))
+		old.putTransfer("shovel", "s", `{"src-uri":"amqp:///other","src-queue":"q","dest-uri":"amqp://","dest-queue":"q"}`)
+		c.adopt()
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		says(t, n.completeAccount().Notes, "stands still until vhost 'other' has switched")
+	})
+}

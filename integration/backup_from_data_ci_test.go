@@ -147,3 +147,17 @@ func TestBackupFromDataNotesTheQueuesOfAForgottenNode(t *testing.T) {
 	out, _ := c.Shell(fmt.Sprint("bin/warren backup create ", p.root, "/rescue --from-data ", c.DataDir(1), " ", c.DataDir(3))).CombinedOutput()
 	p.says(string(out), "leaves out 1 of the queues")
 }
+
+func TestBackupFromDataNotesADeletedQueueThatADiskStillHas(t *testing.T) {
+	t.Parallel()
+	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
+	declareQueue(t, c, 3, "orders")
+	publishOrders(t, c, 3, 0, 5)
+	c.Ctl(3, "stop_app")
+	c.Kill(3)
+	c.Ctl(1, "delete_vhost", "/")
+	c.Kill(1)
+	c.Kill(2)
+	out, _ := c.Shell(fmt.Sprint("bin/warren backup create ", p.root, "/rescue --from-data ", c.DataDir(1), " ", c.DataDir(3))).CombinedOutput()
+	p.says(string(out), "have their deletion")
+}

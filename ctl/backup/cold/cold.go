@@ -72,7 +72,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if out.Backup, err = describe(nodes[0].metadata, o); err != nil {
 		return nil, err
 	}
-	out.Notes = append(out.Notes, formerMembers(nodes)...)
+	out.Notes = append(out.Notes, leftOut(nodes)...)
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
@@ -157,19 +157,23 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	return nil
 }
 
-// formerMembers notes the directories of removed nodes, whose queues the cluster may have given up with their messages.
-func formerMembers(nodes []*dataDir) (notes []string) {
+// leftOut notes the directories with queues that the newest metadata have deleted. The cluster may have given those up with a removed node,
+// and the disks do not tell whether the last deletions in the log were ever committed.
+func leftOut(nodes []*dataDir) (notes []string) {
 	newest := nodes[0].metadata
 	for _, n := range nodes {
 		gone := 0
 		for id := range n.queues {
-			if _, exists := newest.QueueByID(uint64(id)); !exists {
+			if _, exists := newest.QueueByID(uint64(id)); !exists && newest.HadQueue(uint64(id)) {
 				gone++
 			}
 		}
 		if _, member := newest.Node(n.identity.Node); !member && gone > 0 {
 			notes = append(notes, fmt.Sprintf("%s is no member in the newest metadata, so this backup leaves out %d of the queues in %s; "+
 				"a backup of that directory alone has them", n.identity.Node, gone, n.path))
+		} else if gone > 0 {
+			notes = append(notes, fmt.Sprintf("this backup leaves out %d of the queues in %s, because the metadata in %s have their deletion, "+
+				"confirmed or not; directories with older metadata may give them", gone, n.path, nodes[0].path))
 		}
 	}
 	return notes

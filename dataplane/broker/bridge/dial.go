@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -163,13 +164,25 @@ func (c *Connection) Cluster() string {
 	return name
 }
 
+// shortWord matches a secret that ordinary words may contain. The gaps in them would give it away.
+var shortWord = regexp.MustCompile(`^\w{1,7}$`)
+
+func hide(text, secret string) string {
+	switch {
+	case secret == "":
+		return text
+	case shortWord.MatchString(secret):
+		return regexp.MustCompile(`\b`+secret+`\b`).ReplaceAllString(text, "…")
+	}
+	return strings.ReplaceAll(text, secret, "…")
+}
+
 // explain hides the password in an error, and says what to do where the protocol's text does not.
 func explain(err error, to parameter.URI) error {
 	text, cause := err.Error(), err
 	for _, secret := range []string{to.Secret(), to.Password(), url.QueryEscape(to.Password())} {
-		if secret != "" && strings.Contains(text, secret) {
-			text = strings.ReplaceAll(text, secret, "…")
-			err = errors.New(text)
+		if shown := hide(text, secret); shown != text {
+			text, err = shown, errors.New(shown)
 		}
 	}
 	switch {

@@ -175,3 +175,9 @@ func TestConnect(t *testing.T) {
 	_, err = Network(nil).Connect(t.Context(), "amqp://u:secret@h:port")
 	bt.Says(t, err, "amqp://h:port is not a valid")
 }
+
+func TestShortPasswordLeavesNoGapsInWords(t *testing.T) {
+	if got := hide("login u:k is not known", "k"); got != "login u:… is not known" {
+		t.Error(got)
+	}
+}

@@ -187,5 +187,5 @@ var worstOfMirrors = []metric[info.Queue]{
 var ofEvents = map[string]string{
 	"promotions": "Queues whose master came to this node", "lossy_promotions": "Promotions of unsynchronised mirrors on this node",
 	"mirrors_dropped": "Mirrors that left queues whose masters are on this node", "mirrors_synchronised": "Mirrors that were synchronised from this node",
-	"messages_lost": "Messages that were lost; a loss of unknown size counts as what is known of it, and at least as one",
+	"messages_lost": "Messages that were lost, also if another copy gave them back later; a loss of unknown size counts as what is known of it, and at least as one",
 }

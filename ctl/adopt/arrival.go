@@ -3,9 +3,9 @@ package adopt
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -27,14 +27,14 @@ type load struct{ messages, bytes uint64 }
 func (p passage) tighter(key string) bool {
 	there, limited := p.to.limit(key)
 	was, wasLimited := p.from.limit(key)
-	return limited && there >= 0 && (!wasLimited || was < 0 || there < was)
+	return limited && (!wasLimited || there < was)
 }
 
 // maxAge is a stream's retention by time, and its text.
 func (q queue) maxAge() (millis int64, text string) {
-	for _, one := range []string{textOf(q.Arguments, "x-max-age"), textOf(q.Policy, "max-age")} {
-		if n, ok := policy.ParseAge(one); ok && (text == "" || n < millis) {
-			millis, text = n, one
+	for _, a := range q.values("max-age") {
+		if n, ok := policy.ParseAge(a.Value.Text); ok && (text == "" || n < millis) {
+			millis, text = n, a.Value.Text
 		}
 	}
 	return millis, text
@@ -123,7 +123,7 @@ func foresee(ctx context.Context, home, other side, queues []queue, r record) ([
 	for i, q := range all {
 		there, exists := byName[q.Name]
 		all[i].Messages, all[i].Bytes = there.Messages, there.Bytes
-		all[i].absent = !exists
+		all[i].absent, all[i].inOld = !exists, r.Here
 		if exists && r.Here { // a switch declares it anew if it differs, but the way back takes it as it is
 			all[i] = there
 		}
@@ -183,6 +183,7 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	}
 	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] })) // declared since, as in the source
 	for _, p := range passages(ours.apply(source, false), theirs.apply(there, false)) {
+		p.from.inOld, p.to.inOld = c.to.URI.Local, !c.to.URI.Local
 		c.checkArrival(p)
 	}
 	return nil
@@ -219,17 +220,16 @@ func (c *carrier) checkArrival(p passage) {
 	}
 }
 
-// noteShortfall names the queues that hold less at the destination than was copied ahead. That fails the move, unless the messages
+// noteShortfall names the queues that hold less at the destination than was sent to them. That fails the move, unless the messages
 // may have expired or met a limit, as they would have at the source.
-func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
-	var mu sync.Mutex
-	var short []string
-	_ = eachQueue(ctx, c.to, withheld, func(l *looker, name string) error { // the next phase finds what does not answer
+func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
+	_ = eachQueue(ctx, c.to, queues, func(l *looker, name string) error { // the account names what does not answer
 		moved := c.ledger.tally(name).moved
 		if hashes, _ := c.shards.hashesOf(name); moved == 0 || len(hashes) > 0 {
 			return nil
 		}
 		q, err := l.look(name)
+		c.ledger.update(name, func(t *tally) { t.unchecked = err != nil || q.Consumers > 0 })
 		if err != nil || q.Consumers > 0 {
 			return err
 		}
@@ -240,17 +240,26 @@ func (c *carrier) noteShortfall(ctx context.Context, withheld []string) {
 			if !expired && !t.wouldDrop(2*moved) && !uncounted {
 				t.missing = missing
 			}
+			t.shortfall = missing
 		})
-		if missing > 0 {
-			mu.Lock()
-			defer mu.Unlock()
-			short = append(short, fmt.Sprintf("%s (%d)", name, missing))
-		}
 		return nil
 	})
-	if slices.Sort(short); len(short) > 0 {
-		c.ledger.note("messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: " + some(short))
+}
+
+// shortfalls has the notes about the last counts at the destination.
+func (l *Ledger) shortfalls() (notes []string) {
+	all := slices.Sorted(maps.Keys(l.queues))
+	short := pick(all, func(name string) (string, bool) {
+		return fmt.Sprintf("%s (%d)", name, l.queues[name].shortfall), l.queues[name].shortfall > 0
+	})
+	if len(short) > 0 {
+		notes = append(notes, "messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: "+
+			some(short))
 	}
+	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
+		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers: "+some(unchecked))
+	}
+	return notes
 }
 
 // loss says what the destination's limits have done to a queue's messages, or can do; "" if nothing.

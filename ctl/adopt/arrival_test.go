@@ -21,6 +21,7 @@ func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
 		return `[{"name":"p","pattern":"^q","definition":{` + definition + `}}]`
 	}
 	with := func(arguments string) string { return `{"name":"q","messages":9,"arguments":{` + arguments + `}}` }
+	typed := func(kind, arguments string) string { return `{"type":"` + kind + `",` + with(arguments)[1:] }
 	for _, c := range []struct{ home, path, there, want string }{
 		{classic, user, one(`"max-length":10`), "max-length 10"},
 		{classic, user, one(`"max-length":1000`), "max-length 1000"},
@@ -37,6 +38,15 @@ func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
 		{with(`"x-max-length":9,"x-message-ttl":5`), user, one(`"message-ttl":6`), ""},
 		{with(`"x-max-length":9`), totals, `[{"name":"q","messages":1,"arguments":{"x-max-length":9}}]`, "max-length 9"},
 		{with(`"x-dead-letter-exchange":"x"`), totals, `[{"name":"q","messages":0}]`, "no dead-letter-exchange"},
+		{typed("quorum", ""), user, one(`"max-length":10,"overflow":"reject-publish-dlx"`), "max-length 10"},
+		{typed("quorum", `"x-overflow":"drop-head"`), user, one(`"max-length":10,"overflow":"reject-publish"`), ""},
+		{typed("quorum", `"x-overflow":"reject-publish"`), user, one(`"max-length":10,"overflow":"drop-head"`), "max-length 10"},
+		{typed("quorum", `"x-overflow":"reject-publish-dlx","x-max-length":10`), user, `[]`, "max-length 10"},
+		{typed("quorum", `"x-delivery-limit":-1`), user, one(`"delivery-limit":1`), "delivery-limit 1"},
+		{typed("quorum", `"x-overflow":"reject-publish","x-max-length":10`), user,
+			`[{"name":"a","pattern":""},{"name":"b","pattern":"","definition":{"overflow":"drop-head"}}]`, "max-length 10"},
+		{typed("stream", `"x-max-age":"1h","x-max-length-bytes":5},"effective_policy_definition":{"max-age":"7D","max-length-bytes":900`),
+			user, `[]`, "max-length-bytes 5, max-age 1h"},
 		{stream, user, one(`"max-length-bytes":200,"max-age":"1h"`), "max-length-bytes 200, max-age 1h"},
 	} {
 		var e estate

@@ -26,7 +26,9 @@ func (q queue) expiresWithin(d time.Duration) bool {
 }
 
 // expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
-func (e estate) expiryFindings(add func(risk, text string, about []string), ahead []string) {
+func (e estate) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
+	add("limits", "a hash exchange can give these queues the messages of others that keep them longer; let those get empty first",
+		s.shortLived(e.queues))
 	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",
 		names(e.queues, func(q queue) bool { return e.back && q.expiresWithin(moverAbsence) && slices.Contains(ahead, q.Name) }))
 	add("limits", "RabbitMQ lets these quorum queues expire with their messages if the move takes longer than their expires",

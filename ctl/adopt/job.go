@@ -223,6 +223,7 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		if err := drain(ctx, c, queues); err != nil {
 			return next, err
 		}
+		c.noteShortfall(ctx, queues)
 		return next, c.checkArrivals(ctx, from, to, t.Queues, t.there)
 	case parameter.Copying:
 		follow := func(ctx context.Context) error { return j.followRoutes(ctx, r) }

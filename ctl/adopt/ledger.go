@@ -46,6 +46,8 @@ type tally struct {
 	hidden             uint64      // left where no round finds them; see audit
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
+	shortfall          uint64      // the same, for whatever reason
+	unchecked          bool        // the destination could not be counted
 	firstExpiry        time.Time   // when the first of the moved messages can expire; zero: none can
 	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
@@ -320,7 +322,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	}
 	if v.Account {
 		out.Queues = append(out.Queues, l.delays.rows()...)
-		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished())
+		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished(), l.shortfalls())
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]

@@ -12,10 +12,6 @@ import (
 // briefLife is the time to live below which a dead letter may not outlast a move.
 const briefLife = 24 * time.Hour
 
-func (q queue) setting(key string) string {
-	return cmp.Or(textOf(q.Arguments, "x-"+key), textOf(q.Policy, key))
-}
-
 // letterRoutes says where a dead letter can go next from each queue and exchange, whatever the bindings' keys.
 func (e estate) letterRoutes(s shards) map[object][]object {
 	next := map[object][]object{}

@@ -210,6 +210,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	}
 	for _, t := range totals {
 		q, m := t.queue, measured[t.Name]
+		q.inOld = true
 		if q.uncounted = t.Count == nil; t.Count != nil {
 			q.Messages = *t.Count
 		}

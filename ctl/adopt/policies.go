@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -92,11 +93,25 @@ func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
 				definition = append(definition, l.Definition...)
 			}
 		}
-		if len(chosen) > 1 { // nothing that keeps messages can be relied on
-			return except(definition, func(a info.Argument) bool { return a.Name == "overflow" || a.Name == deadLetterKey })
+		if len(chosen) > 1 {
+			return worstOf(definition, q)
 		}
 		return definition
 	}
+}
+
+// worstOf takes the joined definitions of several policies, of which a queue gets any one. Nothing that keeps messages can be relied on,
+// nor that a policy replaces the limit of an argument.
+func worstOf(definitions info.Arguments, q queue) info.Arguments {
+	worst := except(definitions, func(a info.Argument) bool {
+		return a.Name == deadLetterKey || a.Name == "overflow" && (q.Type != quorum || a.Value.Text == rejectPublish)
+	})
+	for _, a := range q.Arguments {
+		if key, known := strings.CutPrefix(a.Name, "x-"); known && q.policyFirst(key) {
+			worst = append(worst, info.Argument{Name: key, Value: a.Value})
+		}
+	}
+	return worst
 }
 
 // matches says yes in doubt: a limit that is overlooked loses messages.

@@ -105,14 +105,12 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
-	add("limits", "a hash exchange can give these queues the messages of others that keep them longer; let those get empty first",
-		shards.shortLived(e.queues))
 	e.letterFindings(add, shards, ahead)
-	e.expiryFindings(add, ahead)
+	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {
 			limit, ok := q.limit("delivery-limit")
-			return ok && limit >= 0 && limit < lowDeliveryLimit && q.Type == quorum && q.mayHold()
+			return ok && limit < lowDeliveryLimit && q.Type == quorum && q.mayHold()
 		}))
 	add("auto-ack", "consumers without acknowledgements lose what is under way when they reconnect", pick(e.consumers, func(c consumer) (string, bool) {
 		return c.Queue.Name, !c.Acks && slices.Contains(moving, c.Queue.Name)

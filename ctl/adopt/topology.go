@@ -28,6 +28,7 @@ type queue struct {
 	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
+	inOld          bool // RabbitMQ reads its settings
 	letters        bool // dead letters wait in it
 	absent         bool // of a queue as the other cluster will have it: it is not there yet
 }
@@ -50,53 +51,6 @@ func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
 func (q queue) reserved() bool { return strings.HasPrefix(q.Name, "amq.") }
 
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
-
-// rejects says whether the queue refuses messages when it is full; dropsHead, whether it drops its oldest.
-func (q queue) rejects() bool {
-	return q.has("max-length", "max-length-bytes") && strings.HasPrefix(q.setting("overflow"), "reject")
-}
-
-func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
-
-// expires says whether messages are lost when they get old. What goes to a dead letter exchange is not.
-func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetterKey) }
-
-// wouldDrop says whether the queue might drop messages if it held so many of its average size.
-func (q queue) wouldDrop(messages uint64) bool {
-	length, byLength := q.limit("max-length")
-	bytes, byBytes := q.limit("max-length-bytes")
-	return q.dropsHead() && (q.uncounted || byLength && messages > uint64(length) ||
-		byBytes && (q.Bytes == 0 || q.Bytes/max(q.Messages, 1)*messages > uint64(bytes)))
-}
-
-// limit is the smallest number that an argument or a policy gives a key.
-func (q queue) limit(key string) (n int, ok bool) {
-	for _, a := range slices.Concat(q.Arguments, q.Policy) {
-		if v := int(cmp.Or(a.Value.Int, int64(a.Value.Float))); strings.TrimPrefix(a.Name, "x-") == key && (!ok || v < n) {
-			n, ok = v, true
-		}
-	}
-	return n, ok
-}
-
-func textOf(args info.Arguments, name string) string {
-	for _, a := range args {
-		if a.Name == name {
-			return a.Value.Text
-		}
-	}
-	return ""
-}
-
-// has says whether an argument or a policy sets one of keys.
-func (q queue) has(keys ...string) bool {
-	for _, a := range slices.Concat(q.Arguments, q.Policy) {
-		if slices.Contains(keys, strings.TrimPrefix(a.Name, "x-")) {
-			return true
-		}
-	}
-	return false
-}
 
 // names are those of the queues for which f holds, sorted.
 func names(all []queue, f func(queue) bool) (out []string) {

@@ -311,15 +311,21 @@ func TestStagedSiblingOfALongQueueIsNotDeletedDuringTheSwitch(t *testing.T) {
 }
 
 func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
+	for phase, length := range map[string]int{"copying": 3000, "cutting": 900} {
+		t.Run(phase, func(t *testing.T) { purgeDestinationDuring(t, phase, length) })
+	}
+}
+
+func purgeDestinationDuring(t *testing.T, phase string, length int) {
 	stageOn(t, 1, func(t *testing.T, c *Cluster) {
 		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
-		old.c.fill(old, "q", 3000)
+		old.c.fill(old, "q", length)
 		must(t, old.importDefinitions(`{"policies":[{"vhost":"/","name":"far off","pattern":"^q$",
 			"definition":{"max-length":1000000,"message-ttl":86400000,"dead-letter-exchange":"amq.fanout"}}]}`))
 		c.adopt()
 		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
 		must(t, n.askToMove(admin.AdoptionChange{}))
-		c.logs("phase=copying")
+		c.logs("phase=" + phase)
 		c.Eventually(recovery, "an operator purges some of the copied messages", func() bool {
 			err := n.Ask(func(ctx context.Context, a admin.Node) error {
 				_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
@@ -331,7 +337,7 @@ func TestStagedAccountNamesWhatTheDestinationLacks(t *testing.T) {
 		n.accountNotes("are missing at the destination")
 		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
 			account, err := admin.AdoptionAccount.Ask(ctx, a, admin.AdoptionQuery{VHost: "/"})
-			says(t, []string{fmt.Sprint(account.Queues)}, "of the 3000 that it had confirmed")
+			says(t, []string{fmt.Sprint(account.Queues)}, fmt.Sprintf("of the %d that it had confirmed", length))
 			return err
 		}))
 	})

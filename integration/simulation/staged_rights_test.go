@@ -75,3 +75,18 @@ func TestRestoreOfOneVHostNamesGuestAlthoughItLosesItsPermission(t *testing.T) {
 		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{"/"}}}).Notes, "guest with its default password")
 	})
 }
+
+func TestRestoreReplacesADefaultUserWithFurtherTags(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		must(t, order(n, admin.ChangePassword, admin.Credentials{Name: "guest", Password: "secret"}))
+		b.create()
+		b.node = serving(t, 2, 1).Nodes[0]
+		must(t, b.node.importDefinitions(`{"users":[{"name":"guest","password":"guest","tags":["administrator","management"]}]}`))
+		must(t, b.node.Connect().Close())
+		b.restore(backup.RestoreOptions{})
+		if _, err := b.node.Dial(); err == nil {
+			t.Error("guest still has its default password")
+		}
+	})
+}

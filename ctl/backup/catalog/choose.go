@@ -202,7 +202,7 @@ func isDefault(o Object) bool {
 		return (v.Description == "" || v.Description == "Default virtual host") && len(v.Tags) == 0 && v.DefaultQueueType == ""
 	}
 	if u, ok := command[*state.PutUser](o); ok {
-		return u.User.Name == defaultUser && u.User.CheckPassword(defaultUser) && slices.Equal(u.User.Tags, []string{"administrator"})
+		return u.User.Name == defaultUser && u.User.CheckPassword(defaultUser) && slices.Contains(u.User.Tags, "administrator")
 	}
 	if p, ok := command[*state.SetPermission](o); ok {
 		return p.Permission == state.Permission{User: defaultUser, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}

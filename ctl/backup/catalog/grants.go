@@ -29,7 +29,9 @@ func Grants(absent, present []Object, related, resumed bool) (sentences []string
 		sentence := ""
 		switch o.Kind {
 		case User:
-			sentence = userGrant(o, hasUser, related, untouched)
+			if !hasUser || !onlySaltDiffers(users[o.Name], o) {
+				sentence = userGrant(o, hasUser, related, untouched)
+			}
 		case Permission, TopicPermission:
 			if hasUser || vhosts[o.VHost] {
 				sentence = permissionGrant(o)
@@ -50,11 +52,17 @@ func Grants(absent, present []Object, related, resumed bool) (sentences []string
 	return sentences
 }
 
+// onlySaltDiffers takes the default user, and the one that replaces it.
+func onlySaltDiffers(present, wanted Object) bool {
+	was, wasUser := command[*state.PutUser](present)
+	is, isUser := command[*state.PutUser](wanted)
+	return wasUser && isUser && isDefault(wanted) && slices.Equal(was.User.Tags, is.User.Tags)
+}
+
 func userGrant(o Object, exists, related, untouched bool) string {
 	put, ok := command[*state.PutUser](o)
 	switch {
 	case !ok: // the cluster refuses it
-	case exists && isDefault(o): // only the salt is another
 	case exists:
 		return fmt.Sprintf("user %q gets its password of the backup, and the tags %q", o.Name, put.User.Tags)
 	case related:

@@ -30,18 +30,22 @@ func TestStagedRedeclareAfterRemoval(t *testing.T) {
 					must(t, err)
 					return ch.ExchangeDeclarePassive("x", "fanout", true, false, false, false, nil) == nil
 				}
-				declareFanout(t, late)
-				declareFanout(t, late)
-				c.net.set(leader.Machine.Name, behind.Machine.Name, func(p *Path) { p.Latency = delay })
-				removed := make(chan error, 1)
-				c.all.Go(func() { removed <- remover.ExchangeDelete("x", false, false) })
-				for exists() {
-					time.Sleep(time.Millisecond)
-				}
-				declareFanout(t, late)
-				must(t, <-removed)
-				if !exists() {
-					t.Error("the exchange is gone after it was declared")
+				for range 5 { // the leader promises nothing while it has other commands under way
+					declareFanout(t, late)
+					declareFanout(t, late)
+					var before time.Duration
+					c.net.set(leader.Machine.Name, behind.Machine.Name, func(p *Path) { before, p.Latency = p.Latency, delay })
+					removed := make(chan error, 1)
+					c.all.Go(func() { removed <- remover.ExchangeDelete("x", false, false) })
+					for exists() {
+						time.Sleep(time.Millisecond)
+					}
+					declareFanout(t, late)
+					must(t, <-removed)
+					if !exists() {
+						t.Error("the exchange is gone after it was declared")
+					}
+					c.net.set(leader.Machine.Name, behind.Machine.Name, func(p *Path) { p.Latency = before })
 				}
 			})
 		})

@@ -104,3 +104,14 @@ func TestWhatTheDestinationDropsIsCounted(t *testing.T) {
 		})
 	}
 }
+
+func TestOperatorPolicyIsFoundThatTheListingDoesNotName(t *testing.T) {
+	all, err := listing(t, map[string]string{
+		"/api/queues/v?totals":     `[{"name":"q","messages":0}]`,
+		"/api/operator-policies/v": `[{"name":"p","pattern":"^q","definition":{"max-length":10}}]`,
+	}).queues(t.Context(), true)
+	bt.Check(t, err)
+	if most, _ := all[0].limit("max-length"); most != 10 {
+		t.Errorf("the queue is %+v", all[0])
+	}
+}

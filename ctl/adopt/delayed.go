@@ -60,6 +60,18 @@ func (d delays) outside(all []queue) delays {
 	return out
 }
 
+// countable fails if a node is down that may hold messages of these exchanges.
+func (d delays) countable(ctx context.Context, o old) error {
+	if len(d) == 0 {
+		return nil
+	}
+	down, err := o.downNodes(ctx)
+	if len(down) > 0 {
+		return fmt.Errorf("delayed messages may wait on nodes of the old cluster that are down; start them: %s", some(down))
+	}
+	return err
+}
+
 // waiting are the exchanges, sorted, that are known to hold messages.
 func (d delays) waiting() []string {
 	return except(slices.Sorted(maps.Keys(d)), func(name string) bool { return d[name] == 0 })

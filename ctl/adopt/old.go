@@ -178,61 +178,6 @@ var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
 // withoutURIs takes the addresses, which may hold passwords, out of a refusal that quotes a parameter.
 func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "amqp://…") }
 
-func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
-	const columns = "columns=name,vhost,type,durable,auto_delete,exclusive,arguments"
-	path := "queues/" + url.PathEscape(o.vhost)
-	if !figures {
-		err = o.get(ctx, path+"?disable_stats=true&"+columns, &all)
-		return except(all, queue.passesThrough), err
-	}
-	// The totals are up to date, and are there without statistics, too. Only the statistics have bytes.
-	var totals []struct {
-		queue
-		Count          *uint64 `json:"messages"`
-		PolicyName     string  `json:"policy"`
-		OperatorPolicy string  `json:"operator_policy"`
-	}
-	var statistics []queue
-	var rules policies
-	outer := ctx
-	g, ctx := errgroup.WithContext(ctx)
-	for path, answer := range map[string]any{
-		path + "?disable_stats=true&enable_queue_totals=true&" + columns + ",messages,messages_unacknowledged,policy,operator_policy": &totals,
-		path + "?columns=name,messages,message_bytes": &statistics,
-	} {
-		g.Go(func() error { return o.get(ctx, path, answer) })
-	}
-	g.Go(func() (err error) { rules, err = o.policies(ctx); return err })
-	err = g.Wait()
-	measured := map[string]queue{}
-	for _, q := range statistics {
-		measured[q.Name] = q
-	}
-	for _, t := range totals {
-		q, m := t.queue, measured[t.Name]
-		q.inOld = true
-		if q.uncounted = t.Count == nil; t.Count != nil {
-			q.Messages = *t.Count
-		}
-		if q.isStream() { // RabbitMQ's totals call it empty
-			q.Messages = max(q.Messages, m.Messages)
-		}
-		if m.Messages > 0 {
-			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
-		}
-		for i, p := range slices.Concat(rules.operator, rules.user) {
-			if i < len(rules.operator) && p.Name == t.OperatorPolicy || i >= len(rules.operator) && p.Name == t.PolicyName {
-				q.Policy = append(q.Policy, p.Definition...)
-			}
-		}
-		all = append(all, q)
-	}
-	if err == nil {
-		o.countStreams(outer, all)
-	}
-	return except(all, queue.passesThrough), err
-}
-
 // countStreams asks by AMQP about the streams that seem empty: the cluster may keep no statistics.
 func (o old) countStreams(ctx context.Context, all []queue) {
 	seemsEmpty := func(q queue) bool { return q.isStream() && q.Messages == 0 }

@@ -162,6 +162,10 @@ func (c *carrier) allowance(t tally) (int, error) {
 func (c *carrier) count(ctx context.Context, queues []string) error {
 	errSource := c.each(ctx, c.from, queues, func(l *looker, name string) error {
 		q, err := l.look(name)
+		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
+			q, _, err = l.verify(name) // without a leader, each cut would close the clients and then fail at this
+			l.close()
+		}
 		if err == nil {
 			c.ledger.counted(name, q.Messages)
 		}

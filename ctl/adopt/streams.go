@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"strings"
 	"sync"
 	"time"
 
@@ -87,6 +88,9 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {
+		if strings.Contains(err.Error(), "running replica on the local node") {
+			err = fmt.Errorf("%w; give it one on each node that warren adopt start has named, with rabbitmq-streams add_replica", err)
+		}
 		return nil, err
 	}
 	if at := c.ledger.tally(name).checkpoint; at != nil {

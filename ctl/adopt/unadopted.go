@@ -104,6 +104,9 @@ func (s *Service) judge(ctx context.Context, r record, ignoreClients bool, out *
 // nothingHidden finds what the list of queues does not show: delayed messages, and those of the last seconds.
 func (s *Service) nothingHidden(ctx context.Context, r record, all []queue, ignoreClients bool) error {
 	delayed, err := s.old(r).delays(ctx)
+	if err == nil {
+		err = delayed.countable(ctx, s.old(r))
+	}
 	if err != nil {
 		return fmt.Errorf("cannot be counted: %w", err)
 	}

@@ -1,0 +1,125 @@
+package adopt
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// No single listing of RabbitMQ has all queues with their figures. The totals are up to date, and are there without statistics, too, but
+// they leave out the queues of a node that has died, and those that are slow to answer. Only the statistics have bytes.
+
+const queueColumns = "columns=name,vhost,type,durable,auto_delete,exclusive,arguments"
+
+// total is a queue among the totals.
+type total struct {
+	queue
+	Count          *uint64 `json:"messages"`
+	PolicyName     string  `json:"policy"`
+	OperatorPolicy string  `json:"operator_policy"`
+}
+
+// downNodes names the members that do not run.
+func (o old) downNodes(ctx context.Context) ([]string, error) {
+	type node struct {
+		Name    string
+		Running bool
+	}
+	var all []node
+	err := o.get(ctx, "nodes?disable_stats=true&columns=name,running", &all)
+	return pick(all, func(n node) (string, bool) { return n.Name, !n.Running }), err
+}
+
+func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
+	path := "queues/" + url.PathEscape(o.vhost)
+	if !figures {
+		err = o.get(ctx, path+"?disable_stats=true&"+queueColumns, &all)
+		return except(all, queue.passesThrough), err
+	}
+	var totals []total
+	var statistics []queue
+	var down []string
+	var rules policies
+	g, asking := errgroup.WithContext(ctx)
+	for path, answer := range map[string]any{
+		path + "?disable_stats=true&enable_queue_totals=true&" + queueColumns + ",messages,messages_unacknowledged,policy,operator_policy": &totals,
+		path + "?" + queueColumns + ",messages,message_bytes":                                                                              &statistics,
+	} {
+		g.Go(func() error { return o.get(asking, path, answer) })
+	}
+	g.Go(func() (err error) { rules, err = o.policies(asking); return err })
+	g.Go(func() (err error) { down, err = o.downNodes(asking); return err })
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	absent, err := o.absentees(ctx, totals, statistics, len(down) > 0)
+	if err != nil {
+		return nil, err
+	}
+	all = measure(slices.Concat(totals, absent), statistics, rules)
+	o.countStreams(ctx, all)
+	return except(all, queue.passesThrough), nil
+}
+
+// absentees are the queues that the totals leave out. While all nodes run, a temporary one has just come or gone.
+func (o old) absentees(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
+	if nodeIsDown { // with management.enable_queue_totals, each listing of queues is that of the totals
+		var bindings []struct{ Source, Destination string }
+		if err := o.get(ctx, "bindings/"+url.PathEscape(o.vhost)+"?columns=source,destination", &bindings); err != nil {
+			return nil, err
+		}
+		for _, b := range bindings {
+			if b.Source == "" {
+				others = append(others, queue{Name: b.Destination, VHost: o.vhost, Durable: true})
+			}
+		}
+	}
+	listed := map[string]bool{}
+	for _, t := range totals {
+		listed[t.Name] = true
+	}
+	for _, q := range others {
+		if !listed[q.Name] && (nodeIsDown || q.movesOrIsCopied()) {
+			listed[q.Name], q.Messages = true, 0 // its statistics are stale
+			absent = append(absent, total{queue: q})
+		}
+	}
+	return absent, nil
+}
+
+// measure gives the queues their figures and policies.
+func measure(totals []total, statistics []queue, rules policies) (all []queue) {
+	measured := map[string]queue{}
+	for _, q := range statistics {
+		measured[q.Name] = q
+	}
+	operatorPolicy, userPolicy := chooser(rules.operator, true), chooser(rules.user, true)
+	for _, t := range totals {
+		q, m := t.queue, measured[t.Name]
+		q.inOld = true
+		if q.uncounted = t.Count == nil; t.Count != nil {
+			q.Messages = *t.Count
+		}
+		if q.isStream() { // RabbitMQ's totals call it empty
+			q.Messages = max(q.Messages, m.Messages)
+		}
+		if m.Messages > 0 {
+			q.Bytes = uint64(float64(m.Bytes) / float64(m.Messages) * float64(q.Messages))
+		}
+		if t.OperatorPolicy == "" { // RabbitMQ names it only in its statistics
+			q.Policy = operatorPolicy(q)
+		}
+		if t.PolicyName == "" && q.uncounted {
+			q.Policy = append(q.Policy, userPolicy(q)...)
+		}
+		for i, p := range slices.Concat(rules.operator, rules.user) {
+			if i < len(rules.operator) && p.Name == t.OperatorPolicy || i >= len(rules.operator) && p.Name == t.PolicyName {
+				q.Policy = append(q.Policy, p.Definition...)
+			}
+		}
+		all = append(all, q)
+	}
+	return all
+}

@@ -1,0 +1,29 @@
+package adopt
+
+import (
+	"fmt"
+	"testing"
+
+	bt "warren/dataplane/broker/bridge/bridgetest"
+)
+
+func TestQueuesOfADeadNodeAreListedAsUncounted(t *testing.T) {
+	for running, want := range map[bool]string{true: "[silent]", false: "[bound silent temporary]"} {
+		all, err := listing(t, map[string]string{
+			"/api/nodes":           fmt.Sprintf(`[{"running":true},{"running":%t}]`, running),
+			"/api/queues/v?totals": `[{"name":"well","messages":0}]`,
+			"/api/queues/v":        `[{"name":"well"},{"name":"silent"},{"name":"temporary","auto_delete":true}]`,
+			"/api/bindings/v":      `[{"source":"","destination":"silent"},{"source":"","destination":"bound"},{"source":"x","destination":"y"}]`,
+		}).queues(t.Context(), true)
+		bt.Check(t, err)
+		if got := fmt.Sprint(names(all, queue.mayHold)); got != want {
+			t.Errorf("running=%t: %s may hold messages, want %s", running, got, want)
+		}
+	}
+}
+
+func TestDelayedMessagesCannotBeCountedWhileANodeIsDown(t *testing.T) {
+	o := listing(t, map[string]string{"/api/nodes": `[{"name":"a","running":true},{"name":"b","running":false}]`})
+	bt.Check(t, delays{}.countable(t.Context(), o))
+	bt.Says(t, delays{"later": 0}.countable(t.Context(), o), "start them: b")
+}

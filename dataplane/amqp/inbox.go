@@ -21,7 +21,7 @@ type command struct {
 
 const (
 	maxInbox      = 128     // commands
-	maxInboxBytes = 1 << 20 // bodies; one larger message is let in alone
+	maxInboxBytes = 1 << 20 // bodies and properties; one larger message is let in alone
 )
 
 // inbox is a channel's bounded queue of commands: one producer, the reader, and one consumer, the channel.
@@ -45,12 +45,13 @@ func (in *inbox) offer(c *command) bool {
 		in.mu.Unlock()
 		return true
 	}
-	if len(in.cmds) > 0 && (len(in.cmds) >= maxInbox || in.bytes+len(c.msg.Body) > maxInboxBytes) {
+	size := len(c.msg.Body) + len(c.msg.Properties)
+	if len(in.cmds) > 0 && (len(in.cmds) >= maxInbox || in.bytes+size > maxInboxBytes) {
 		in.mu.Unlock()
 		return false
 	}
 	in.cmds = append(in.cmds, *c)
-	in.bytes += len(c.msg.Body)
+	in.bytes += size
 	in.mu.Unlock()
 	in.signal(in.wake)
 	return true

@@ -71,7 +71,7 @@ type outbox struct {
 // maxWeight is how much a client may leave unread before its channel handles no further method.
 const maxWeight = 1 << 20
 
-// itemWeight is what an item weighs besides its body.
+// itemWeight is what an item weighs besides its body and properties.
 const itemWeight = 256
 
 // push adds an item; the caller holds mu.
@@ -86,7 +86,7 @@ func (o *outbox) push(it item) {
 	}
 	o.items = append(o.items, it)
 	if it.kind != itemDeliver {
-		o.weight += itemWeight + len(it.msg.Body)
+		o.weight += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
 	}
 	o.closed = it.last
 }

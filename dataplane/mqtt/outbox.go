@@ -272,7 +272,7 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 // post needs the lock.
 func (o *outbox) post(a arrival) {
 	o.mailbox.Push(a)
-	o.mailboxBytes += len(a.message.Body)
+	o.mailboxBytes += len(a.message.Body) + len(a.message.Properties)
 }
 
 // Offer implements door.DeviceSink.

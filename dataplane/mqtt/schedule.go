@@ -84,7 +84,7 @@ func (o *outbox) prepare() {
 		}
 		if o.mailbox.Len() > 0 {
 			a := o.mailbox.Pop()
-			o.mailboxBytes -= len(a.message.Body)
+			o.mailboxBytes -= len(a.message.Body) + len(a.message.Properties)
 			o.prepareArrival(a)
 		}
 		if o.arrivals.Len() > 0 && o.hasWindow() {

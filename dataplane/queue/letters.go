@@ -37,6 +37,7 @@ func IsLetter(id backingqueue.OriginID) bool { return id.Node == "" }
 type pendingLetter struct {
 	reason Reason
 	size   int64 // body
+	weight int64 // of the whole message, once it is sent
 	sent   bool
 	parked bool // sent, and takes no room in the window
 	lost   bool // no queue has taken it
@@ -157,8 +158,8 @@ func (p *Process) sendLetters() {
 			p.forgetDeadLetter(seq, d)
 			continue
 		}
-		d.sent = true
-		p.letterBytes += d.size
+		d.sent, d.weight = true, int64(message.Size(&e.Message))
+		p.letterBytes += d.weight
 		p.lettersOut++
 		epoch := p.b.EpochOf(seq)
 		p.outs = append(p.outs, Output{Kind: DeadLetter, Letter: Letter{
@@ -190,7 +191,7 @@ func (p *Process) forgetDeadLetter(seq uint64, d *pendingLetter) {
 func (p *Process) leaveWindow(d *pendingLetter) {
 	if d.sent && !d.parked {
 		d.parked = true
-		p.letterBytes -= d.size
+		p.letterBytes -= d.weight
 		p.lettersOut--
 	}
 }

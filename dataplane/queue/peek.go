@@ -49,7 +49,7 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 		}
 		if ok {
 			out = append(out, Peeked{e, p.taken(seq), p.returns(seq)})
-			bytes += len(e.Message.Body)
+			bytes += len(e.Message.Body) + len(e.Message.Properties)
 		}
 	}
 	return out, from, skip, nil

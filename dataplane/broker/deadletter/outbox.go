@@ -60,6 +60,7 @@ type letter struct {
 	at       protocol.Position
 	died     time.Time
 	size     int64  // body
+	weight   int64  // the whole message
 	order    uint64 // in lines
 	targets  []backingqueue.ID
 	missing  map[backingqueue.ID]bool
@@ -89,6 +90,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
 	sent := &letter{at: l.Position, died: now, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent.weight = int64(message.Size(&l.Message))
 	o.underway[l.ID(o.queue)] = sent
 	o.dispatch(sent, a, l.Again)
 	return true
@@ -134,7 +136,7 @@ func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, a
 	o.flights[flight{l, target}] = o.intervals
 	if ln := o.lines[target]; ln != nil {
 		ln.flying++
-		ln.bytes += l.size
+		ln.bytes += l.weight
 	}
 	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
 }
@@ -149,7 +151,7 @@ func (o *Outbox) land(f flight) (ok bool) {
 	delete(o.flights, f)
 	if ln := o.lines[f.target]; ln != nil {
 		ln.flying--
-		ln.bytes -= f.letter.size
+		ln.bytes -= f.letter.weight
 	}
 	return true
 }

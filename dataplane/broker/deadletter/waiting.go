@@ -23,7 +23,7 @@ const (
 	silentAfter   = 5       // intervals without an answer after which a target gets a line
 	stalledAfter  = 5       // intervals in which a target has taken no letter of its line, after which they count as stalled
 	lineCount     = 256     // letters of one line that may be under way
-	lineBytes     = 4 << 20 // their bodies
+	lineBytes     = 4 << 20 // their weight
 	rerouteCount  = 256     // letters without a target that one round tries to route
 	refusedEnough = 3       // refusals after which a large letter lets smaller ones go first
 )
@@ -35,7 +35,7 @@ const unrouted backingqueue.ID = 0
 type line struct {
 	waiting  letterHeap
 	flying   int   // letters under way
-	bytes    int64 // their bodies
+	bytes    int64 // their weight
 	window   int   // how many may be under way; 0 until the next probe
 	pause    int   // intervals from one probe to the next
 	probeAt  uint64
@@ -73,7 +73,7 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 	for f := range o.flights {
 		if f.target == target {
 			ln.flying++
-			ln.bytes += f.letter.size
+			ln.bytes += f.letter.weight
 		}
 	}
 	o.lines[target] = ln

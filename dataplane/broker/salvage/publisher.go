@@ -97,7 +97,7 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 		return err
 	}
 	p.seq++
-	p.pending, p.bytes = append(p.pending, pending{p.seq, e.Seq}), p.bytes+len(m.Body)
+	p.pending, p.bytes = append(p.pending, pending{p.seq, e.Seq}), p.bytes+len(m.Body)+len(m.Properties)
 	wait := p.ch.Publish(targets, p.seq, m)
 	p.ch.Flush()
 	if wait == nil {

@@ -273,7 +273,7 @@ func consoleNamesHiddenMessages(t *testing.T, c *cluster.Cluster, b *browser) {
 	mustAPI(t, c, "PUT", "exchanges/%2F/later", `{"type":"x-delayed-message","arguments":{"x-delayed-type":"direct"}}`)
 	b.open("exchanges/%2F/later")
 	b.click("Delete")
-	b.sees("the messages that are not yet due")
+	b.sees("the messages that it still holds")
 	b.click("Cancel")
 
 	mustAPI(t, c, "PUT", "queues/%2F/stuck", `{"durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,

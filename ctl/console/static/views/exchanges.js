@@ -85,7 +85,7 @@ class Exchange extends View {
 }
 customElements.define('view-exchange', Exchange);
 
-const keptBy = new Map([['x-delayed-message', ' So do the messages that are not yet due.'], ['x-recent-history', ' So does its history.']]);
+const keptBy = new Map([['x-delayed-message', ' So do the messages that it still holds.'], ['x-recent-history', ' So does its history.']]);
 
 const remove = (x, at, bindings) => dialog({
   title: `Delete ${x.name}?`, text: `Its ${bindings} bindings go with it.${keptBy.get(x.type) ?? ''} Clients that publish to it fail.`, action: 'Delete', danger: true, done: `${x.name} is deleted`,

@@ -91,6 +91,8 @@ type BackupDefinitions struct {
 	// DryRun and MapNodes are as in DefinitionsFile.
 	DryRun   bool              `msgpack:"dry_run"`
 	MapNodes map[string]string `msgpack:"map_nodes"`
+	// OverDefaults: the objects replace those that are as every new cluster has them. Others that exist stay as they are.
+	OverDefaults bool `msgpack:"over_defaults"`
 	// With Survey the report also names the queues that will refuse publishes: those of VHosts, if there are any, and of
 	// the name Queue, if there is one.
 	Survey bool     `msgpack:"survey"`
@@ -107,6 +109,8 @@ type BackupDefined struct {
 	Report ImportReport `msgpack:"report"`
 	// Refused are the subjects of all objects that are left out. The report may not have room for them.
 	Refused []string `msgpack:"refused"`
+	// Kept are the subjects of the objects that the cluster has in another form. A dry run does not look for them.
+	Kept []string `msgpack:"kept"`
 	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
 	Limited []BackupQueue `msgpack:"limited"`
 	// Moving answers Survey with the queues that will have a dead letter exchange, or hold delayed messages.

@@ -364,7 +364,10 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		return err
 	}
 	if !mode.dryRun {
-		r.noteCreated(objects, defined.Refused)
+		r.noteCreated(objects, slices.Concat(defined.Refused, defined.Kept))
+	}
+	for _, subject := range defined.Kept {
+		r.note("%s was set during the restore, differs from the backup, and stays as it is", subject)
 	}
 	if mode.announce {
 		r.announceReport(defined.Report)
@@ -395,6 +398,7 @@ func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object,
 func (r *restoration) definitions(dryRun, survey bool) admin.BackupDefinitions {
 	return admin.BackupDefinitions{
 		DryRun: dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
+		OverDefaults: r.out.Backup.Cluster != r.cluster.info.ID,
 	}
 }
 

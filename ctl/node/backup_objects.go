@@ -47,7 +47,13 @@ func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (
 		if err != nil {
 			return out, err
 		}
-		r, err := a.checkRestore(ctx, objects, now, o)
+		absent := objects
+		if !d.DryRun {
+			if absent, out.Kept, err = catalog.StillAbsent(objects, now.State(), d.MapNodes, d.OverDefaults); err != nil {
+				return out, accessRefusal(err)
+			}
+		}
+		r, err := a.checkRestore(ctx, absent, now, o)
 		if err != nil {
 			return out, accessRefusal(err)
 		}

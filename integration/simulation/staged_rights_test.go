@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -88,5 +89,29 @@ func TestRestoreReplacesADefaultUserWithFurtherTags(t *testing.T) {
 		if _, err := b.node.Dial(); err == nil {
 			t.Error("guest still has its default password")
 		}
+	})
+}
+
+func TestRestoreKeepsWhatIsSetMeanwhile(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		n.putTransfer("federation-upstream", "f", `{"uri":"amqp:///old"}`)
+		must(t, order(n, admin.ChangePassword, admin.Credentials{Name: "guest", Password: "old"}))
+		b.create()
+		b.node = serving(t, 2, 1).Nodes[0]
+		change := sync.OnceFunc(func() {
+			b.node.putTransfer("federation-upstream", "f", `{"uri":"amqp:///new"}`)
+			must(t, b.node.importDefinitions(`{"users":[{"name":"guest","password":"guest","tags":[]}]}`))
+		})
+		b.before = func(request string, _ any) {
+			if request == string(admin.BackupDefine) {
+				change()
+			}
+		}
+		notes := b.restore(backup.RestoreOptions{}).Notes
+		if got := strings.Count(strings.Join(notes, ""), "was set during the restore"); got != 2 {
+			t.Errorf("the notes are %q", notes)
+		}
+		must(t, b.node.Connect().Close())
 	})
 }

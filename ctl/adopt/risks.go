@@ -125,7 +125,7 @@ func (e estate) findings() (all []finding) {
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
 	e.bindingFindings(add)
-
+	add("", uncountedQueues, e.uncounted())
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))
 	add("", "the messages of streams get the time at which they are copied, which counts for retention and for starts by time", queues(queue.isStream))

@@ -150,6 +150,9 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 		ours, errHere := takeStock(ctx, s.here(r))
 		theirs, errOld := takeStock(ctx, s.old(r))
 		out.Warren, out.Old, err = ours.Census, theirs.Census, cmp.Or(err, errHere, errOld)
+		if uncounted := slices.Concat(theirs.uncounted(), ours.uncounted()); err == nil && len(uncounted) > 0 {
+			err = fmt.Errorf("%s: %s", uncountedQueues, some(uncounted))
+		}
 	}
 	if err != nil && out.Problem == "" {
 		out.Problem = err.Error()

@@ -52,6 +52,12 @@ type stock struct {
 	clients []client
 }
 
+const uncountedQueues = "the figures leave out these queues, which are down or did not answer"
+
+func (s stock) uncounted() []string {
+	return names(s.queues, func(q queue) bool { return q.uncounted })
+}
+
 func takeStock(ctx context.Context, of side) (s stock, err error) {
 	if s.queues, err = of.queues(ctx, true); err != nil {
 		return s, err

@@ -128,3 +128,20 @@ func TestStagedAccountNamesAShovelThatWaitsForAnotherVHost(t *testing.T) {
 		says(t, n.completeAccount().Notes, "stands still until vhost 'other' has switched")
 	})
 }
+
+func TestStagedStatusNamesQueuesThatItCannotCount(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, away, _ := c.roles()
+		must(t, c.addFar(1).Nodes[0].Connect().Close())
+		c.adopt()
+		must(t, leader.askToMove(admin.AdoptionChange{}))
+		c.awaitHome()
+		declareQueue(t, away.channel(), "alone", nil)
+		must(t, away.Stop())
+		must(t, leader.Ask(func(ctx context.Context, a admin.Node) error {
+			all, err := admin.ListAdoptions.All(ctx, a, admin.AdoptionQuery{Census: true})
+			says(t, []string{fmt.Sprint(all)}, "did not answer: alone")
+			return err
+		}))
+	})
+}

@@ -128,7 +128,8 @@ func (s *Storage) Hangs(stalled time.Duration) bool {
 func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() error) error {
 	closed := make(chan error, 1)
 	go func() { closed <- closeAll() }()
-	for !s.Hangs(stalled()) {
+	// A disk that has failed counts as stalled ever since. Whether it hangs as well shows only in how long the closing takes.
+	for began := time.Now(); !s.Hangs(stalled()) && min(stalled(), time.Since(began)) <= Timeout; {
 		select {
 		case err := <-closed:
 			return err

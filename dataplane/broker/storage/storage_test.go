@@ -203,3 +203,18 @@ func TestWrappedDiskError(t *testing.T) {
 		t.Errorf("operators read %q", got)
 	}
 }
+
+func TestClosingGivesUpOnADiskThatFailsAndThenHangs(t *testing.T) {
+	for takes, closes := range map[time.Duration]bool{Timeout / 2: true, time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, vfs.NewMem())
+			defer s.Close()
+			s.Note(errors.New("broken"))
+			time.Sleep(time.Minute)
+			if err := s.AwaitClosing(s.Stalled, func() error { time.Sleep(takes); return nil }); (err == nil) != closes {
+				t.Errorf("a closing that takes %v: %v", takes, err)
+			}
+			time.Sleep(takes)
+		})
+	}
+}

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"container/heap"
+	"slices"
 
 	"warren/dataplane/message"
 )
@@ -79,9 +80,26 @@ func (p *Process) release() {
 			return // until others have left
 		}
 		heap.Pop(&p.later)
-		if at, there := p.b.Next(next.seq); there && at == next.seq { // else it was purged
+		if p.stillHolds(next) {
 			p.addDeadLetter(next.seq, pendingLetter{reason: ReasonExpired})
 			p.discarded++
 		}
 	}
+}
+
+// stillHolds is false for a message that was purged.
+func (p *Process) stillHolds(l later) bool {
+	at, there := p.b.Next(l.seq)
+	return there && at == l.seq
+}
+
+// overdue are the messages that are due, and that release has not come to yet.
+func (p *Process) overdue() (seqs []uint64) {
+	for _, l := range p.later {
+		if l.at <= p.now && p.deadLetters[l.seq] == nil && p.stillHolds(l) {
+			seqs = append(seqs, l.seq)
+		}
+	}
+	slices.Sort(seqs)
+	return slices.Compact(seqs)
 }

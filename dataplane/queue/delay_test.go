@@ -60,3 +60,24 @@ func TestHeldBack(t *testing.T) {
 	step(1175, "20")
 	step(1300, "200", "300")
 }
+
+func TestPurgeSparesOverdueMessages(t *testing.T) {
+	r := newRig(t, queue.Options{Delays: byBody{}, PendingLetters: 1})
+	r.set(queue.Settings{DeadLetter: true})
+	r.at(1000)
+	r.pub("b", 1, "10", "500", "20", "30")
+	r.stable()
+	r.at(1100)
+	_, err := r.atts["b"].Purge(ch(1))
+	r.must(err)
+	r.run()
+	r.stable()
+	r.wantHeld("10 20 30")
+	for i := range 2 {
+		r.done(i)
+		r.stable()
+	}
+	if got := r.released(); !slices.Equal(got, []string{"10", "20", "30"}) {
+		t.Errorf("released: %v", got)
+	}
+}

@@ -97,13 +97,20 @@ func (p *Process) Wake() int64 {
 // retryUnused is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told again.
 const retryUnused = 5000
 
+// retryExpiry is after how many milliseconds a queue looks again whose expiry waits for dead letters.
+const retryExpiry = 100
+
 // used restarts the queue's own time to live.
-func (p *Process) used() { p.lastUse, p.expiredUnused = p.now, false }
+func (p *Process) used() { p.lastUse, p.expiredUnused, p.expiringBelow = p.now, false, 0 }
 
 // unused tells that nobody has used the queue for so long that it expires.
 func (p *Process) unused() {
 	e := p.set.Expires
 	if !e.Set || p.consumers.count > 0 || p.now < p.lastUse+e.Value {
+		return
+	}
+	if p.expiryAwaitsLetters() {
+		p.lastUse = p.now - e.Value + retryExpiry
 		return
 	}
 	p.lastUse, p.expiredUnused = p.now-e.Value+retryUnused, true

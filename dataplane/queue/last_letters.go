@@ -35,6 +35,22 @@ func (p *Process) awaitsLetters() bool {
 	return p.now < p.lettersUntil
 }
 
+// expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for that, so the patience begins anew with each
+// letter of the messages that the queue has now.
+func (p *Process) expiryAwaitsLetters() bool {
+	if p.expiringBelow == 0 {
+		p.expiringBelow = p.b.Stats().NextSeq
+	}
+	return p.awaitsLetters()
+}
+
+// letterArrived renews the patience of an expiry.
+func (p *Process) letterArrived(seq uint64) {
+	if seq < p.expiringBelow && len(p.calls) == 0 {
+		p.lettersUntil = p.now + lettersPatience
+	}
+}
+
 // deletes says whether a call would end the queue, or freeze it for its deletion.
 func (p *Process) deletes(m *protocol.Call) bool {
 	return m.Op == protocol.OpPrepareDelete || m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1

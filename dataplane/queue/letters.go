@@ -280,6 +280,7 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 	for _, at := range positions {
 		if d := p.deadLetters[at.Seq]; d != nil && d.sent {
 			p.forgetDeadLetter(at.Seq, d)
+			p.letterArrived(at.Seq)
 		}
 	}
 	if p.lastOp > p.stable {

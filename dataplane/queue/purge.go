@@ -21,7 +21,7 @@ type purgeAnswer struct {
 }
 
 func (p *Process) servePurge(n *node, id uint64) {
-	messages := p.purge()
+	messages := p.purge(p.overdue()...)
 	if messages == 0 {
 		p.reply(n, id, 0, 0)
 		return
@@ -40,19 +40,20 @@ func (p *Process) answerPurges() {
 	}
 }
 
-// purge removes what is ready: everything but the unacked, and what leaves with this Flush.
-func (p *Process) purge() int {
+// purge removes what is ready: everything but the unacked, what leaves with this Flush, and the ready messages that are spared.
+func (p *Process) purge(spared ...uint64) int {
 	letters := p.purgeHeldLetters(func(*openRestore) bool { return true })
-	return letters + p.purgeReady()
+	return letters + p.purgeReady(spared)
 }
 
-func (p *Process) purgeReady() int {
+func (p *Process) purgeReady(spared []uint64) int {
 	stats := p.b.Stats()
-	count := p.readyCount()
+	count := p.readyCount() - len(spared)
 	if count == 0 {
 		return 0
 	}
-	held := make([]uint64, 0, len(p.unacked)+len(p.deadLetters)+p.drops.messages)
+	held := make([]uint64, 0, len(p.unacked)+len(p.deadLetters)+p.drops.messages+len(spared))
+	held = append(held, spared...)
 	for _, r := range p.drops.ranges {
 		for seq := r.First; seq <= r.Last; seq++ {
 			held = append(held, seq)

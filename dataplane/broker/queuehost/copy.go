@@ -325,7 +325,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 			return nil
 		})
 	case queue.Unused:
-		q, letters := c.q, c.process.Counters().KeptLetters
+		q, letters := c.q, c.process.Counters().DeadLetters
 		c.background("delete an unused queue", func(ctx context.Context) error {
 			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
 			if errors.Is(err, ErrKept) {

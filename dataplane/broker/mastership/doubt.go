@@ -19,6 +19,7 @@ type Doubt struct {
 	Departed Departures
 
 	brokenUntil, shrunkUntil, repeatsUntil time.Duration
+	failedUntil, masterFailedUntil         time.Duration
 }
 
 // repeatsTake is how long after a failover nodes may still be repeating the publishes and dead letters of the old master.
@@ -36,6 +37,23 @@ func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(stat
 		d.Epoch, d.repeatsUntil = now.Epoch, at+repeatsTake
 	}
 	d.Departed.Note(was, now)
+}
+
+// NoteFailures takes the same changes as Note. If a master and another member fail within a lease, the member may have been first, in
+// whichever order they are declared down. What the master has delivered in between has not come past it.
+func (d *Doubt) NoteFailures(at time.Duration, was, now *state.Queue, failed func(state.Member) bool) {
+	for _, m := range was.Members {
+		if m.State != state.MemberUp || InView(now, m) || !failed(m) {
+			continue
+		}
+		if m.Node == was.Master {
+			d.masterFailedUntil = at + d.Lease
+		}
+		if at < d.failedUntil && at < d.masterFailedUntil {
+			d.Epoch, d.repeatsUntil = now.Epoch, at+repeatsTake
+		}
+		d.failedUntil = at + d.Lease
+	}
 }
 
 // followsStray says whether a record replaces a master whose last deliveries nobody may know. A master whose end is not proved may have

@@ -33,7 +33,7 @@ func TestDoubt(t *testing.T) {
 		{"or later", "abc ac c", "b", lease, 0},
 		{"or at once", "abc c", "b", 0, 1},
 		{"or moves", "abc ac ca", "b", 0, 0},
-		{"a mirror crashes, then the master", "abc ac c", "", 0, 0},
+		{"a mirror stops, then the master crashes", "abc ac c", "", 0, 0},
 		{"this copy was the master", "cab ab", "c", 0, 0},
 	} {
 		d, views := Doubt{Self: "c", Lease: lease}, strings.Fields(tc.views)
@@ -65,5 +65,25 @@ func TestDoubtOfAMirrorThatRecovers(t *testing.T) {
 	down.Status = state.QueueDown
 	if d.Note(0, down, viewOf(2, "c"), func(state.Member) bool { return false }); d.Epoch != 2 {
 		t.Errorf("in doubt from epoch %d", d.Epoch)
+	}
+}
+
+func TestDoubtAfterTwoFailures(t *testing.T) {
+	const lease = 3 * time.Second
+	for _, tc := range []struct {
+		views string
+		apart time.Duration
+		want  bool
+	}{
+		{"abc bc", 0, false}, {"abc c", 0, true}, {"abc ac c", lease - 1, true}, {"abc ac c", lease, false},
+		{"abc bc c", 0, true}, {"abc cb c", 0, true}, {"abcd acd ac", 0, false},
+	} {
+		d, views := Doubt{Self: "c", Lease: lease}, strings.Fields(tc.views)
+		for i := range uint64(len(views) - 1) {
+			d.NoteFailures(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), func(state.Member) bool { return true })
+		}
+		if (d.Epoch > 0) != tc.want {
+			t.Errorf("%+v: in doubt from epoch %d", tc, d.Epoch)
+		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	return bridge.Job{
 		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10), Retry: glance, Run: j.run,
 		About: j.ledger,
-		Clean: func(context.Context, bool) error {
+		Clean: func(context.Context, *bridge.Progress) error {
 			if now := s.parameter(p.Vhost); now == nil || now.Term != p.Term {
 				ledgers.drop(p)
 			}

@@ -116,6 +116,7 @@ func TestShovelTakesItsMessagesAlongToAnotherSource(t *testing.T) {
 	}{
 		"another address of the cluster": {sourceElsewhere + fromFanout, 1},
 		"a queue":                        {sourceHere + `,"src-queue":"other"`, 0},
+		"a queue's length":               {sourceHere + `,"src-queue":"other","src-delete-after":"queue-length"`, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 1, "", func(t *testing.T, n []*member) {

@@ -100,3 +100,15 @@ func TestShovelWithoutItsSourceExchangeSaysSo(t *testing.T) {
 		})
 	}
 }
+
+func TestShovelIsBlockedWhileItsOldQueueIs(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.to", roomForOne)
+		setShovel(n, sourceHere+fromFanout)
+		c.broadcast("1", "2")
+		setShovel(n, sourceHere+`,"src-queue":"other"`)
+		awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "at an earlier source", 0)
+		c.empties("ha.to", "1", "2")
+		awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 0)
+	})
+}

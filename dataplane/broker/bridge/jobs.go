@@ -3,7 +3,6 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -45,8 +44,8 @@ type Job struct {
 	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
 	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
 	// The next job of the key waits for the first call, so Clean moves no messages until it has returned ErrEmptying. From
-	// then on it is called with emptying set, and has no time limit.
-	Clean func(ctx context.Context, emptying bool) error
+	// then on it is called with the progress of the emptying, and has no time limit.
+	Clean func(ctx context.Context, emptying *Progress) error
 
 	// Set by After.
 	crashes int
@@ -144,6 +143,8 @@ type Runner struct {
 	end  bool
 	all  sync.WaitGroup
 
+	leftovers map[Key][]leftover
+
 	life context.Context // ends with Close
 	stop context.CancelFunc
 }
@@ -159,7 +160,7 @@ type running struct {
 // NewRunner makes a runner without jobs.
 func NewRunner(log *slog.Logger) *Runner {
 	life, stop := context.WithCancel(context.Background())
-	return &Runner{log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}, life: life, stop: stop}
+	return &Runner{log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}, leftovers: map[Key][]leftover{}, life: life, stop: stop}
 }
 
 // Set says which jobs this node has now. Others are stopped, without waiting for them; the same job goes on.
@@ -217,57 +218,6 @@ func (r *Runner) start(j Job) {
 		<-ctx.Done()
 		r.clean(now, sync.OnceFunc(func() { r.ended(j.Key, ended) }))
 	})
-}
-
-// A job's Clean has cleanTimeout for each attempt. The waits between them double from a second to a little over an hour.
-const (
-	cleanTimeout  = 5 * time.Second
-	cleanAttempts = 13
-	// longestEmptyingPause is up to which the waits after ErrNotEmpty double.
-	longestEmptyingPause = 30 * time.Second
-)
-
-// clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
-func (r *Runner) clean(now *running, ended func()) {
-	defer ended()
-	emptying := false
-	for attempt, wait := 0, time.Second; r.life.Err() == nil; {
-		err := r.cleanOnce(now, emptying)
-		if ended(); err == nil || r.life.Err() != nil {
-			return
-		}
-		if errors.Is(err, ErrEmptying) {
-			if !emptying {
-				now.progress.log.Warn("messages wait in the queue at an earlier source", "error", err)
-			}
-			emptying = true
-			continue
-		}
-		if errors.Is(err, ErrNotEmpty) {
-			if wait == time.Second {
-				now.progress.log.Warn("messages wait in the queue at an earlier source", "error", err)
-			}
-			pause(r.life, wait, nil)
-			wait = min(2*wait, longestEmptyingPause)
-			continue
-		}
-		if attempt == cleanAttempts {
-			now.progress.log.Error("queue of a removed link stays at the other broker; delete it there", "error", err)
-			return
-		}
-		now.progress.log.Warn("could not delete the queue of a removed link; trying again", "error", err)
-		pause(r.life, time.Second<<attempt, nil)
-		attempt++
-	}
-}
-
-func (r *Runner) cleanOnce(now *running, emptying bool) error {
-	if emptying {
-		return now.Clean(r.life, true)
-	}
-	ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
-	defer cancel()
-	return now.Clean(ctx, false)
 }
 
 func (r *Runner) ended(key Key, ended chan struct{}) {
@@ -338,6 +288,9 @@ func (r *Runner) work(ctx context.Context, now *running) {
 }
 
 func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
+	if !r.awaitLeftovers(ctx, now) {
+		return
+	}
 	if moved, lost := now.progress.read().Moved, now.progress.readDrops(); lost.count > 0 {
 		log.Warn("shovel is done, and has dropped messages", "messages", moved, "error", lost.reason())
 	} else {
@@ -380,7 +333,7 @@ func (r *Runner) Statuses(kinds ...string) (all []Status) {
 	defer r.mu.Unlock()
 	for _, now := range slices.Collect(maps.Values(r.jobs)) {
 		if slices.Contains(kinds, now.Key.Kind) {
-			all = append(all, now.progress.read())
+			all = append(all, r.withLeftovers(now.progress.read()))
 		}
 	}
 	slices.SortFunc(all, func(a, b Status) int {

@@ -49,7 +49,7 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 }
 
 // clean deletes the buffer unless a link on any node still needs it. Otherwise it would take a copy of every message for ever.
-func (l *cleaner) clean(ctx context.Context, emptying bool) (err error) {
+func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
 	now := l.outlook()
 	if includes(now.heirs, l.Upstream.URIs) {
 		return nil
@@ -82,7 +82,7 @@ func (l *cleaner) clean(ctx context.Context, emptying bool) (err error) {
 	if err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
 		return err
 	}
-	if !emptying {
+	if l.progress = emptying; emptying == nil {
 		return fmt.Errorf("queue '%s' at %s: %w", queues[0], l.up.URI.Redacted(), bridge.ErrEmptying)
 	}
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
@@ -113,7 +113,7 @@ func (l *cleaner) delete(queues []string) error {
 
 // empty publishes what the queues hold to the exchange here, and deletes them.
 func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
-	l.progress, l.sizes = bridge.Unwatched(), &bridge.Sizes{}
+	l.sizes = &bridge.Sizes{}
 	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
 		return err
 	}

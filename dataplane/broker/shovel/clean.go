@@ -15,15 +15,17 @@ import (
 // cleaner is a shovel that has ended.
 type cleaner struct {
 	shovel
-	emptying bool
-	present  *state.Parameter // nil if the shovel was deleted
+	emptying *bridge.Progress // nil until messages may be moved
+	// finite: as last seen, the shovel deletes itself when it is done.
+	finite  bool
+	present *state.Parameter // nil if the shovel was deleted
 	// elsewhere are addresses that do not lead to the buffer. Once the shovel runs there, a cluster of the same name looks
 	// like this one.
 	elsewhere []parameter.URI
 }
 
 // clean deals with the buffers of a shovel that was deleted or edited.
-func (s *cleaner) clean(ctx context.Context, emptying bool) error {
+func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	var now *parameter.End
 	s.emptying, s.present = emptying, s.Find(s.key.VHost, s.key.Name)
 	if p := s.present; p != nil {
@@ -31,6 +33,9 @@ func (s *cleaner) clean(ctx context.Context, emptying bool) error {
 		if now = &next.Source; err != nil || reflect.DeepEqual(*now, s.Source) {
 			return nil
 		}
+		s.finite = next.WholeQueue || next.Count >= 0
+	} else if s.finite { // it may have finished on another node, and nobody has given these messages up
+		return nil
 	}
 	if !s.enabled(state.FeatureBridges) {
 		return nil
@@ -98,7 +103,7 @@ func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Con
 
 // empty moves what a buffer holds to the destination that it was meant for, and then deletes the buffer.
 func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
-	if !s.emptying {
+	if s.emptying == nil {
 		err := c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })
 		if errors.Is(err, bridge.ErrAwaitsCopy) {
 			return fmt.Errorf("%w: %w", bridge.ErrEmptying, err)
@@ -106,7 +111,7 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 		return err
 	}
 	last := s.shovel
-	last.from, last.progress = c, bridge.Unwatched()
+	last.from, last.progress = c, s.emptying
 	last.count, last.position = &count{left: -1, known: true}, &position{}
 	if last.properties, err = amqp.NamedProperties(bridge.Table(s.Properties)); err != nil {
 		return err

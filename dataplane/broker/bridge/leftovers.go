@@ -1,0 +1,117 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+// leftover is what a replaced job has at its source, for as long as its Clean goes on. The next job of the key answers for it.
+type leftover struct {
+	// progress is that of moving its messages, and Blocked while they do not move.
+	progress *Progress
+	gone     chan struct{}
+}
+
+const leftoverWaits = "messages wait in the queue at an earlier source"
+
+// track registers a leftover until forget is called.
+func (r *Runner) track(key Key) (l leftover, forget func()) {
+	l = leftover{Unwatched(), make(chan struct{})}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.leftovers[key] = append(r.leftovers[key], l)
+	return l, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		close(l.gone)
+		if r.leftovers[key] = slices.DeleteFunc(r.leftovers[key], func(other leftover) bool { return other == l }); len(r.leftovers[key]) == 0 {
+			delete(r.leftovers, key)
+		}
+	}
+}
+
+// withLeftovers is the status of a job, which is not well while the messages of its predecessors are stuck. It is called with mu held.
+func (r *Runner) withLeftovers(s Status) Status {
+	for _, l := range r.leftovers[s.Key] {
+		if old := l.progress.read(); old.State == Blocked && (s.State == Running || s.Reason == errLeftover.Error()) {
+			s.State, s.Reason = Blocked, leftoverWaits+": "+old.Reason
+		}
+	}
+	return s
+}
+
+var errLeftover = errors.New("the shovel ends when the queue at its earlier source has been reached and emptied")
+
+// awaitLeftovers comes before a job removes itself, which would give their messages up. It says whether ctx goes on.
+func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
+	r.mu.Lock()
+	all := slices.Clone(r.leftovers[now.Key])
+	r.mu.Unlock()
+	for _, l := range all {
+		now.progress.change(func(s *Status) { s.State, s.Reason = Blocked, errLeftover.Error() })
+		select {
+		case <-l.gone:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// A job's Clean has cleanTimeout for each attempt. The waits between them double from a second to a little over an hour.
+const (
+	cleanTimeout  = 5 * time.Second
+	cleanAttempts = 13
+	// longestEmptyingPause is up to which the waits after ErrNotEmpty double.
+	longestEmptyingPause = 30 * time.Second
+)
+
+// clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
+func (r *Runner) clean(now *running, ended func()) {
+	defer ended()
+	left, forget := r.track(now.Key)
+	defer forget()
+	var emptying *Progress
+	for attempt, wait := 0, time.Second; r.life.Err() == nil; {
+		err := r.cleanOnce(now, emptying)
+		if err == nil || r.life.Err() != nil {
+			return
+		}
+		ended()
+		if errors.Is(err, ErrEmptying) {
+			if emptying == nil {
+				now.progress.log.Warn(leftoverWaits, "error", err)
+			}
+			emptying = left.progress
+			continue
+		}
+		if emptying != nil {
+			emptying.Refused(err)
+		}
+		if errors.Is(err, ErrNotEmpty) {
+			if wait == time.Second {
+				now.progress.log.Warn(leftoverWaits, "error", err)
+			}
+			pause(r.life, wait, nil)
+			wait = min(2*wait, longestEmptyingPause)
+			continue
+		}
+		if attempt == cleanAttempts {
+			now.progress.log.Error("queue of a removed link stays at the other broker; delete it there", "error", err)
+			return
+		}
+		now.progress.log.Warn("could not delete the queue of a removed link; trying again", "error", err)
+		pause(r.life, time.Second<<attempt, nil)
+		attempt++
+	}
+}
+
+func (r *Runner) cleanOnce(now *running, emptying *Progress) error {
+	if emptying != nil {
+		return now.Clean(r.life, emptying)
+	}
+	ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
+	defer cancel()
+	return now.Clean(ctx, nil)
+}

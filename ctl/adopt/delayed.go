@@ -22,13 +22,11 @@ func (o old) delays(ctx context.Context) (delays, error) {
 	var failure error
 	failures := 0
 	for _, address := range o.record.Management {
-		one := o
-		one.record.Management, one.last = []string{address}, new(answered)
 		var all []struct {
 			Name, Type string
 			Delayed    uint64 `json:"messages_delayed"`
 		}
-		if err := one.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &all); err != nil {
+		if err := o.at(address).get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &all); err != nil {
 			failure = err
 			failures++
 			continue

@@ -3,8 +3,10 @@ package adopt
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -18,6 +20,59 @@ import (
 
 // probePatience is how long a new exchange may take to be listed by every node of its cluster.
 const probePatience = 3 * time.Second
+
+// A node that comes back with an empty disk is a cluster of its own, at the old address. It would say that nothing is left to move, and
+// that all users were deleted.
+
+var errStranger = errors.New("belongs to another cluster than the one that is being adopted")
+
+func (r record) ofAnotherCluster(than parameter.Adoption) bool {
+	return r.Cluster != "" && r.Cluster != than.Cluster
+}
+
+// id is the cluster's internal_cluster_id; "" if it has none.
+func (o old) id(ctx context.Context) (string, error) {
+	var all []struct {
+		Name  string
+		Value any
+	}
+	err := o.request(ctx, http.MethodGet, "global-parameters", nil, &all)
+	for _, p := range all {
+		if p.Name == "internal_cluster_id" {
+			return fmt.Sprint(p.Value), err
+		}
+	}
+	return "", err
+}
+
+// checkID fails if the one address of the HTTP API has another ID than the record.
+func (o old) checkID(ctx context.Context) error {
+	if o.record.Cluster == "" {
+		return nil
+	}
+	id, err := o.id(ctx)
+	if err == nil && id != o.record.Cluster {
+		return fmt.Errorf("the HTTP API at %s %w, as after the loss of a disk. Stop that node or let it join again, "+
+			"or give warren adopt start the right nodes", parameter.Redact(o.record.Management[0]), errStranger)
+	}
+	return err
+}
+
+// recognise makes sure that a connection leads to the cluster of which the HTTP API speaks, at all addresses that answer soon.
+func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
+	if len(o.record.URIs) == 1 && len(o.record.Management) == 1 {
+		return o.checkID(ctx)
+	}
+	name, remove, err := declareProbe(conn)
+	if amqp.Refused(err, amqp.AccessRefused) {
+		return nil // such a user cannot begin a move
+	}
+	if err != nil {
+		return fmt.Errorf("declare an exchange at %s, to recognise its cluster: %w", conn.URI.Redacted(), err)
+	}
+	defer remove()
+	return o.listsAll(ctx, map[string]string{name: conn.URI.Redacted()})
+}
 
 // oneCluster makes sure that all addresses which answer lead to the same cluster. The HTTP API says what there is to
 // move, so that of another cluster would make a move seem complete. Names prove nothing, since an import copies them.
@@ -43,12 +98,28 @@ func (o old) oneCluster(ctx context.Context) error {
 	if len(probes) == 0 {
 		return failure
 	}
+	return o.listsAll(ctx, probes)
+}
+
+// listsAll fails if an address of the HTTP API lacks a probe, or none answers. Once one has them all, a silent one is not waited for long.
+func (o old) listsAll(ctx context.Context, probes map[string]string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	patience := time.AfterFunc(2*requestTimeout, cancel)
+	defer patience.Stop()
 	var g errgroup.Group
 	silent := make([]error, len(o.record.Management))
 	for i, address := range o.record.Management {
 		g.Go(func() error {
 			var unseen []string
-			if unseen, silent[i] = o.unseenAt(ctx, address, probes); len(unseen) == 0 {
+			unseen, silent[i] = o.at(address).unseen(ctx, probes)
+			switch {
+			case errors.Is(silent[i], errStranger):
+				return silent[i]
+			case len(unseen) == 0:
+				if silent[i] == nil {
+					patience.Reset(probePatience)
+				}
 				return nil
 			}
 			return fmt.Errorf("the HTTP API at %s belongs to another cluster than %s, perhaps to Warren itself. "+
@@ -74,20 +145,19 @@ func declareProbe(conn *bridge.Connection) (name string, remove func(), err erro
 	}, err
 }
 
-// unseenAt returns the probes that one address of the HTTP API does not list.
-func (o old) unseenAt(ctx context.Context, address string, probes map[string]string) ([]string, error) {
-	o.record.Management, o.last = []string{address}, new(answered)
+// unseen returns the probes that the HTTP API did not list in its last answer.
+func (o old) unseen(ctx context.Context, probes map[string]string) (names []string, _ error) {
 	for end := time.Now().Add(probePatience); ; {
 		var all []struct{ Name string }
 		if err := o.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true&columns=name", &all); err != nil {
-			return nil, err
+			return names, err
 		}
-		unseen := maps.Clone(probes)
+		left := maps.Clone(probes)
 		for _, x := range all {
-			delete(unseen, x.Name)
+			delete(left, x.Name)
 		}
-		if len(unseen) == 0 || time.Now().After(end) || !pause(ctx, glance) {
-			return slices.Sorted(maps.Keys(unseen)), nil
+		if names = slices.Sorted(maps.Keys(left)); len(names) == 0 || time.Now().After(end) || !pause(ctx, glance) {
+			return names, nil
 		}
 	}
 }

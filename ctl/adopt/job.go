@@ -42,6 +42,7 @@ type job struct {
 	version  uint64    // of the record in the last step
 	since    time.Time // when the first step with that version began
 	refused  time.Time // since when the import before the cut has been failing; zero if it has not
+	steady   bool      // the last step has ended well
 }
 
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
@@ -119,6 +120,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		}
 	})
 	next, err := j.work(current, r)
+	j.steady = err == nil
 	switch {
 	case err != nil && r.Return && (errors.Is(context.Cause(current), errStandstill) || j.standsStill()):
 		j.Log.Warn("move dropped; its messages return out of order", "vhost", j.vhost, "error", err)
@@ -167,6 +169,11 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	defer c.close()
+	if r.Phase != parameter.Cutting || !j.steady { // clients wait, and the step before has just used that node
+		if err := j.old(r).recognise(ctx, c.toOld(from)); err != nil {
+			return next, err
+		}
+	}
 	if err := j.obeyed(ctx, r); err != nil {
 		return next, err
 	}
@@ -267,6 +274,14 @@ func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error
 		return nil, err
 	}
 	return c, nil
+}
+
+// toOld is the connection to the old cluster.
+func (c *carrier) toOld(from side) *bridge.Connection {
+	if _, isOld := from.(old); isOld {
+		return c.from
+	}
+	return c.to
 }
 
 // obeyed waits until no node that is up has a client that an earlier version of the record let in on other terms.

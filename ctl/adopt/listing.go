@@ -21,17 +21,6 @@ type total struct {
 	OperatorPolicy string  `json:"operator_policy"`
 }
 
-// downNodes names the members that do not run.
-func (o old) downNodes(ctx context.Context) ([]string, error) {
-	type node struct {
-		Name    string
-		Running bool
-	}
-	var all []node
-	err := o.get(ctx, "nodes?disable_stats=true&columns=name,running", &all)
-	return pick(all, func(n node) (string, bool) { return n.Name, !n.Running }), err
-}
-
 func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
 	path := "queues/" + url.PathEscape(o.vhost)
 	if !figures {

@@ -27,3 +27,28 @@ func TestDelayedMessagesCannotBeCountedWhileANodeIsDown(t *testing.T) {
 	bt.Check(t, delays{}.countable(t.Context(), o))
 	bt.Says(t, delays{"later": 0}.countable(t.Context(), o), "start them: b")
 }
+
+func TestHiddenQueueDoesNotPassForDeleted(t *testing.T) {
+	answers := map[string]string{
+		"/api/vhosts/v":        `{"cluster_state":{"a":"running"}}`,
+		"/api/nodes":           `[{"name":"a","running":true},{"name":"b"}]`,
+		"/api/queues/v?totals": `[{"name":"away","state":"down"},{"name":"just deleted","state":"running"}]`,
+	}
+	_, err := listing(t, answers).topology(t.Context())
+	bt.Says(t, err, "forget_cluster_node: away")
+	answers["/api/bindings/v"] = `[{"source":"","destination":"away"}]`
+	_, err = listing(t, answers).topology(t.Context())
+	bt.Check(t, err)
+	answers["/api/nodes"] = `[{"name":"a","running":true},{"name":"b","running":true}]`
+	_, err = listing(t, answers).topology(t.Context())
+	bt.Says(t, err, "node b of the old cluster is starting")
+}
+
+func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
+	all, err := listing(t, map[string]string{
+		"/api/definitions": `{"parameters":[{"vhost":"v","component":"exchange-delete-in-progress","name":"x","value":true}]}`,
+	}).settings(t.Context())
+	if err != nil || len(all) > 0 {
+		t.Errorf("the settings are %v, error %v", all, err)
+	}
+}

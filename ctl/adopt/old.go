@@ -169,8 +169,21 @@ func readAnswer(r *http.Response, answer any) error {
 	return json.NewDecoder(io.LimitReader(r.Body, admin.MaxDefinitions)).Decode(answer)
 }
 
+// get believes only a node of the cluster that is being adopted.
 func (o old) get(ctx context.Context, path string, answer any) error {
-	return o.request(ctx, http.MethodGet, path, nil, answer)
+	return anyOf(o.record.Management, &o.last.http, func(address string) error {
+		one := o.at(address)
+		if err := one.checkID(ctx); err != nil {
+			return err
+		}
+		return one.request(ctx, http.MethodGet, path, nil, answer)
+	})
+}
+
+// at asks one address of the HTTP API only.
+func (o old) at(address string) old {
+	o.record.Management, o.last = []string{address}, new(answered)
+	return o
 }
 
 var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
@@ -218,18 +231,24 @@ func (o old) cannotHave(ctx context.Context, t topology) (map[object]bool, error
 
 // topology does not use the export of definitions, which leaves out internal exchanges.
 func (o old) topology(ctx context.Context) (t topology, err error) {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() (err error) { t.Queues, err = o.queues(ctx, false); return err })
+	unready, err := o.unreadyNodes(ctx)
+	if err != nil {
+		return t, err
+	}
+	g, asking := errgroup.WithContext(ctx)
+	g.Go(func() (err error) { t.Queues, err = o.queues(asking, false); return err })
 	g.Go(func() error {
-		return o.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &t.Exchanges)
+		return o.get(asking, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true", &t.Exchanges)
 	})
 	g.Go(func() error {
-		if err := o.get(ctx, "bindings/"+url.PathEscape(o.vhost), &t.Bindings); err != nil {
+		if err := o.get(asking, "bindings/"+url.PathEscape(o.vhost), &t.Bindings); err != nil {
 			return err
 		}
-		return o.searches.translate(ctx, t.Bindings)
+		return o.searches.translate(asking, t.Bindings)
 	})
-	err = g.Wait()
+	if err = g.Wait(); err == nil {
+		err = o.hidesNothing(ctx, t, unready)
+	}
 	t = t.moving()
 	t.ofOld = true
 	return t, err

@@ -60,7 +60,9 @@ func (o old) settings(ctx context.Context) (out []entry, err error) {
 		if d.Section == admin.SectionVHosts {
 			e.VHost = e.Name
 		}
-		out = append(out, e)
+		if e.Component != "exchange-delete-in-progress" { // RabbitMQ's note to itself
+			out = append(out, e)
+		}
 	}
 	return out, err
 }
@@ -205,6 +207,11 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if a.Management, err = managementOf(q.URIs, q.Management); err != nil {
 		return report, err
 	}
+	if s.enabled(state.FeatureRelease3) {
+		if a.Cluster, err = s.old(record{Adoption: a}).id(ctx); err != nil {
+			return report, err
+		}
+	}
 	settings, err := s.old(record{Adoption: a}).settings(ctx)
 	if err != nil {
 		return report, err
@@ -237,6 +244,7 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 	}
 	if q.VHost == "" {
 		_, deleted := s.standingBeside(settings, q.URIs)
+		deleted = except(deleted, func(r *record) bool { return r.ofAnotherCluster(a) })
 		if err := s.planDeleted(ctx, &p, settings, deleted, imported); err != nil {
 			return report, err
 		}
@@ -254,6 +262,11 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 			return r, err
 		}
 		a.Here, a.Phase, a.Withheld, a.Return, a.Handover, a.Imported = r.Here, r.Phase, r.Withheld, r.Return, r.Handover, r.Imported
+	}
+	if r.ofAnotherCluster(a) {
+		a.Imported = map[string]string{}
+		report.Notes = append(report.Notes, fmt.Sprintf("vhost '%s': these nodes have another internal_cluster_id than those adopted so far. "+
+			"What the earlier cluster holds is neither moved nor counted any more, and what Warren has imported from it stays", vhost))
 	}
 	r.Adoption = a
 	conn, err := s.old(r).dial(ctx)

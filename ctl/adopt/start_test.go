@@ -23,7 +23,7 @@ func listing(t *testing.T, answers map[string]string) old {
 			path += "?totals"
 		}
 		text, ok := answers[path]
-		if !ok && path == "/api/overview" {
+		if !ok && (path == "/api/overview" || path == "/api/vhosts/v") {
 			text = "{}"
 		} else if !ok {
 			text = "[]"

@@ -187,7 +187,11 @@ func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 func (s *Service) appendSurplus(notes []string, r record, settings []entry) []string {
 	s.View(func(st *state.State) {
 		notes = append(notes, surplus(r, settings, st.Permissions(r.vhost), st.Policies(r.vhost, false), st.Policies(r.vhost, true))...)
-		notes = append(notes, surplusUsers(settings, st.Users(), notes)...)
+		own := except(st.Users(), func(u *state.User) bool {
+			_, imported := r.Imported[keyOf(admin.SectionUsers, u.Name)]
+			return imported
+		})
+		notes = append(notes, surplusUsers(settings, own, notes)...)
 	})
 	return notes
 }

@@ -39,6 +39,8 @@ type Adoption struct {
 	Handover bool `json:"handover,omitempty"`
 	// Imported are the definitions that Warren has from the old cluster, by kind and name. A user's value is a digest of the definition.
 	Imported map[string]string `json:"imported,omitempty"`
+	// Cluster is the old cluster's internal_cluster_id; "" if it is not known.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // ParseAdoption reads what JSON wrote.

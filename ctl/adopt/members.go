@@ -1,0 +1,81 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+)
+
+// What RabbitMQ does not list passes for deleted. But once its other nodes have restarted, it has the queues of a node that is down only
+// among the totals, and their bindings nowhere. When that node starts, it counts as running first; its queues follow, and then their bindings.
+
+type member struct {
+	Name    string
+	Running bool
+}
+
+func (o old) members(ctx context.Context) (all []member, err error) {
+	err = o.get(ctx, "nodes?disable_stats=true&columns=name,running", &all)
+	return all, err
+}
+
+// downNodes names the members that do not run.
+func (o old) downNodes(ctx context.Context) ([]string, error) {
+	all, err := o.members(ctx)
+	return pick(all, func(n member) (string, bool) { return n.Name, !n.Running }), err
+}
+
+// unreadyNodes are those, sorted, on which the virtual host does not run. It fails while one starts.
+func (o old) unreadyNodes(ctx context.Context) (unready []string, _ error) {
+	var vhost struct {
+		States any `json:"cluster_state"` // an empty object is written as a list
+	}
+	if err := o.get(ctx, "vhosts/"+url.PathEscape(o.vhost)+"?disable_stats=true&columns=cluster_state", &vhost); err != nil {
+		return nil, err
+	}
+	states, _ := vhost.States.(map[string]any)
+	all, err := o.members(ctx)
+	for _, n := range all {
+		if n.Running && vhost.States != nil && states[n.Name] == nil {
+			return nil, fmt.Errorf("node %s of the old cluster is starting or stopping, so not all bindings may be listed; wait until it has done so", n.Name)
+		}
+		if states[n.Name] != "running" {
+			unready = append(unready, n.Name)
+		}
+	}
+	slices.Sort(unready)
+	return unready, err
+}
+
+// hidesNothing fails if a topology may lack queues or bindings of the nodes that were unready before it was listed.
+func (o old) hidesNothing(ctx context.Context, t topology, unready []string) error {
+	if len(unready) == 0 {
+		return nil
+	}
+	type stated struct {
+		queue
+		State string
+	}
+	var all []stated
+	if err := o.get(ctx, "queues/"+url.PathEscape(o.vhost)+"?disable_stats=true&enable_queue_totals=true&"+queueColumns+",state", &all); err != nil {
+		return err
+	}
+	listed := map[string]bool{}
+	for _, b := range t.Bindings {
+		listed[b.Destination] = listed[b.Destination] || b.Source == ""
+	}
+	hidden := pick(all, func(q stated) (string, bool) {
+		return q.Name, q.movesOrIsCopied() && q.State == "down" && !listed[q.Name]
+	})
+	if len(hidden) > 0 {
+		return fmt.Errorf("the old cluster does not show the bindings of these queues until their node is up; "+
+			"start that node, or remove it with forget_cluster_node: %s", some(hidden))
+	}
+	now, err := o.unreadyNodes(ctx)
+	if err == nil && !slices.Equal(now, unready) {
+		return errors.New("a node of the old cluster has started or stopped while its bindings were listed; try again")
+	}
+	return err
+}

@@ -29,7 +29,7 @@ var ofOneCluster = strings.Fields(`
 	Parameter.Site Position.Source`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
-var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator`)
+var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.Former`)
 
 // metadataNow replays the node's Raft log.
 func (n *Node) metadataNow() *state.State {

@@ -25,6 +25,8 @@ var laterFields = map[string]bool{
 	"MirrorUnsynchronised.Written":    true,
 	"SetArguments.OnlyLonger":         true,
 	"SetGlobalParameter.Once":         true,
+	"NoteProgress.Unbound":            true,
+	"SetParameter.Former":             true,
 	"SetParameter.Position":           true,
 	"SetParameter.Site":               true,
 }

@@ -54,6 +54,8 @@ type NoteProgress struct {
 	// Began: the runner starts a job that has Crashes. Steady: the job has run for long enough to be no danger to its node.
 	Began  bool `msgpack:"b,omitempty"`
 	Steady bool `msgpack:"s,omitempty"`
+	// Unbound: the shovel's queue has none of its Former bindings any more.
+	Unbound bool `msgpack:"u,omitempty"`
 }
 
 func (*NoteProgress) number() uint16 { return numNoteProgress }
@@ -79,6 +81,9 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 		}
 		now.Position = &advanced
 	}
+	if present && c.Unbound {
+		now.Former = nil
+	}
 	if present && c.Began {
 		now.OnTrial = true
 	}
@@ -95,7 +100,7 @@ func (s *State) SiteOf(p *Parameter) string { return cmp.Or(p.Site, s.clusterNam
 // Recreation is the command that makes a parameter again in another cluster, with its queues and its position.
 func (s *State) Recreation(p *Parameter) *SetParameter {
 	return &SetParameter{
-		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position,
+		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position, Former: p.Former,
 	}
 }
 

@@ -82,3 +82,20 @@ func TestCrashesOfRunnersAreCounted(t *testing.T) {
 		t.Error("a steady job keeps its crashes")
 	}
 }
+
+func TestFormerBindingsAreKeptUntilTheyAreRemoved(t *testing.T) {
+	m, shovel := withShovel(t, "a")
+	for _, key := range []string{"a", "b", "a"} {
+		m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: `{"src-exchange":"x","src-exchange-key":"` + key + `"}`})
+	}
+	other, restored := withShovel(t, "b")
+	other.ok(m.s.Recreation(shovel()))
+	if former := restored().Former; len(former) != 1 || former[0] != (SourceBinding{"x", "b"}) {
+		t.Errorf("the former bindings are %v", former)
+	}
+	note := noteOf(shovel(), nil)
+	note.Unbound = true
+	if m.ok(note); shovel().Former != nil {
+		t.Errorf("%v are left", shovel().Former)
+	}
+}

@@ -35,6 +35,8 @@ type Parameter struct {
 	Crashes int `msgpack:"k,omitempty"`
 	// OnTrial: the runner has begun the job after those crashes.
 	OnTrial bool `msgpack:"o,omitempty"`
+	// Former (FeatureRelease3) are the bindings that edits have taken from a shovel, until a runner has removed them from its queue.
+	Former []SourceBinding `msgpack:"f,omitempty"`
 }
 
 // SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
@@ -43,9 +45,10 @@ type SetParameter struct {
 	Component string `msgpack:"c"`
 	Name      string `msgpack:"n"`
 	Value     string `msgpack:"j"`
-	// Site and Position, if set, are those that the parameter had in another cluster. See Recreation.
-	Site     string    `msgpack:"s,omitempty"`
-	Position *Position `msgpack:"p,omitempty"`
+	// Site, Position and Former, if set, are those that the parameter had in another cluster. See Recreation.
+	Site     string          `msgpack:"s,omitempty"`
+	Position *Position       `msgpack:"p,omitempty"`
+	Former   []SourceBinding `msgpack:"f,omitempty"`
 }
 
 // ReplaceParameter is SetParameter for a parameter that still has a Version and a Term, or with both 0 does not exist: otherwise CodeStale.
@@ -95,6 +98,9 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	was, existed := s.Parameter(c.Vhost, c.Component, c.Name)
 	if existed {
 		now = *was
+	}
+	if c.Component == "shovel" && s.FeatureEnabled(FeatureRelease3) {
+		now.Former = formerBindings(&now, c)
 	}
 	now.Value, now.Version = c.Value, index
 	now.Crashes, now.OnTrial = 0, false

@@ -64,6 +64,9 @@ func (s *shovel) terms() (t terms) {
 func (s *shovel) followExchange(ctx context.Context) error {
 	chosen := s.terms()
 	b, err := s.bindBuffer(buffer{})
+	if err == nil && !b.exclusive {
+		err = s.unbindFormer(ctx, b.name)
+	}
 	for err == nil {
 		if err := s.retireEarlier(ctx, b); err != nil || s.count.reached() {
 			return err

@@ -83,7 +83,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 		_ = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
 	err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
-	if used || err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
 		return err
 	}
 	return s.empty(ctx, c, name)

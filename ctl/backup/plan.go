@@ -281,7 +281,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	b := r.out.Backup
 	if r.Queue != "" {
 		if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}]; exists && !r.out.Resumed {
-			return r.noteDifferences(nil, false)
+			return cmp.Or(r.noteDifferences(nil, false), r.noteGuards(ctx))
 		}
 	}
 	all, lost, err := catalogOf(b)
@@ -301,6 +301,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.leaveOutSuperseded(present)
 	r.present, r.routes = present, routesOf(all, r.wanted, r.VHosts)
 	foreign := b.Cluster != r.cluster.info.ID
 	absent, _ := catalog.Compare(r.wanted, present, foreign)

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // Who can log in after a restore, and what the user that a new cluster begins with may do.
@@ -50,6 +51,33 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 		r.note("guest has all permissions in vhost '/' here, and none in the backup; " +
 			"rabbitmqctl clear_permissions guest removes them")
 	}
+}
+
+// noteGuards is planRights for a restore into one queue that exists, which creates nothing.
+func (r *restoration) noteGuards(ctx context.Context) error {
+	if !state.IsBuffer(r.Queue) || r.rehearsal {
+		return nil
+	}
+	all, _, err := catalogOf(r.out.Backup)
+	if err != nil {
+		return err
+	}
+	wanted, err := catalog.OfQueue(all, r.VHosts[0], r.Queue, r.ToQueue, true)
+	if err != nil {
+		return err
+	}
+	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	r.out.Notes = append(r.out.Notes, catalog.WiderRights(all, wanted, present)...)
+	return err
+}
+
+// leaveOutSuperseded keeps the restore from widening what a shovel or link passes on.
+func (r *restoration) leaveOutSuperseded(present []catalog.Object) {
+	superseded := catalog.Superseded(r.wanted, present, r.out.Resumed)
+	for _, o := range superseded {
+		r.note("%s is left out: the queue's shovel or link has other bindings here", catalog.Describe(o))
+	}
+	r.wanted = catalog.Without(slices.Clone(r.wanted), superseded)
 }
 
 // revoke takes away the default permission that the backup does not have. It comes before the first message.

@@ -158,3 +158,24 @@ func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 	}
 	return queue, false
 }
+
+// Superseded returns the wanted bindings that are absent, and lead to the queue of a shovel or link that has others now. Its owner would
+// pass on what they bring. resumed: an earlier attempt may have made only some of a link's bindings.
+func Superseded(wanted, present []Object, resumed bool) []Object {
+	bound := map[[2]string]bool{}
+	for _, o := range present {
+		if o.Kind == Binding && state.IsBuffer(o.Name) {
+			bound[[2]string{o.VHost, o.Name}] = !resumed || strings.HasPrefix(o.Name, state.ShovelBuffer)
+		}
+	}
+	edited := slices.DeleteFunc(Twins(wanted, present), func(t Twin) bool {
+		return state.SourceBindingOf(t.Saved.Value) == state.SourceBindingOf(t.There.Value)
+	})
+	return slices.DeleteFunc(Without(slices.Clone(wanted), present), func(o Object) bool {
+		owns := func(t Twin) bool {
+			return exchangeVHost(t.Saved) == o.VHost && strings.HasPrefix(o.Name, state.ShovelBuffer+t.Saved.Name+" -> ") &&
+				strings.HasSuffix(o.Name, ":"+t.Saved.Vhost)
+		}
+		return o.Kind != Binding || !bound[[2]string{o.VHost, o.Name}] && !slices.ContainsFunc(edited, owns)
+	})
+}

@@ -32,7 +32,13 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 			return err
 		}
 	}
-	c.ledger.locked(func() { c.ledger.delays = delayed.outside(all) })
+	var unseen error
+	if o, isOld := from.(old); isOld {
+		if unseen = o.allRun(ctx); unseen != nil && !errors.Is(unseen, errUnseen) {
+			return unseen
+		}
+	}
+	c.ledger.locked(func() { c.ledger.delays, c.ledger.unseen = delayed.outside(all), unseen })
 	streams := names(all, queue.isStream)
 	holds := func(q queue) bool {
 		if t := c.ledger.tally(q.Name); t.skipped { // its ready messages are in the account already

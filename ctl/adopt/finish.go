@@ -51,6 +51,9 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		if err := s.old(r).oneCluster(ctx); err != nil {
 			return err
 		}
+		if err := s.old(r).allRun(ctx); err != nil {
+			return err
+		}
 		if _, err := s.noClients(ctx, r, ignoreClients); err != nil {
 			return err
 		}

@@ -122,7 +122,7 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 				}
 				return nil
 			}
-			return fmt.Errorf("the HTTP API at %s belongs to another cluster than %s, perhaps to Warren itself. "+
+			return fmt.Errorf("the HTTP API at %s belongs to another cluster than %s, perhaps to Warren itself, or to a part that is cut off. "+
 				"Give warren adopt start the nodes of one cluster, and their HTTP API with --management",
 				parameter.Redact(address), parameter.Redact(probes[unseen[0]]))
 		})

@@ -34,6 +34,7 @@ type Ledger struct {
 	progress time.Time // when a message was last moved, or a queue counted
 	retries  int       // that operators have asked for
 	complete uint64    // version of the record under which every queue was found empty or given up
+	unseen   error     // errUnseen, as of the last audit
 	delays   delays    // as of the last audit
 	notes    []string
 	faults   []string
@@ -81,7 +82,7 @@ func (l *Ledger) begin(toWarren, newMove bool) {
 	l.locked(func() {
 		if newMove || toWarren != l.toWarren {
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
-			l.delays = nil
+			l.delays, l.unseen = nil, nil
 		}
 		l.progress = time.Now()
 	})
@@ -323,6 +324,9 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	if v.Account {
 		out.Queues = append(out.Queues, l.delays.rows()...)
 		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished(), l.shortfalls())
+		if l.unseen != nil {
+			out.Notes = append(out.Notes, l.unseen.Error())
+		}
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]

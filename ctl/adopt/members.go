@@ -79,3 +79,15 @@ func (o old) hidesNothing(ctx context.Context, t topology, unready []string) err
 	}
 	return err
 }
+
+// errUnseen: with RabbitMQ's default settings, a node that is cut off goes on confirming messages, and looks to the others as if it were down.
+var errUnseen = errors.New("these nodes of the old cluster are down or cut off, and messages that only they hold are not counted")
+
+// allRun fails with errUnseen unless every member runs.
+func (o old) allRun(ctx context.Context) error {
+	down, err := o.downNodes(ctx)
+	if len(down) > 0 {
+		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errUnseen, some(down))
+	}
+	return err
+}

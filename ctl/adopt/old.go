@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -173,10 +174,17 @@ func readAnswer(r *http.Response, answer any) error {
 func (o old) get(ctx context.Context, path string, answer any) error {
 	return anyOf(o.record.Management, &o.last.http, func(address string) error {
 		one := o.at(address)
-		if err := one.checkID(ctx); err != nil {
+		var check errgroup.Group // at the same time, because clients may be waiting
+		check.Go(func() error { return one.checkID(ctx) })
+		var text json.RawMessage
+		err := one.request(ctx, http.MethodGet, path, nil, &text)
+		if err = cmp.Or(check.Wait(), err); err != nil {
 			return err
 		}
-		return one.request(ctx, http.MethodGet, path, nil, answer)
+		if err := json.Unmarshal(text, answer); err != nil {
+			return fmt.Errorf("read %s from %s: %w", path, parameter.Redact(address), err)
+		}
+		return nil
 	})
 }
 

@@ -230,6 +230,10 @@ func (e estate) accepted(accept []string) error {
 // streamsFit refuses a move of a stream whose name the other cluster has given to another type of queue. It could never
 // be compared with that, so the move would not end.
 func (e estate) streamsFit() error {
+	emptied := names(e.queues, queue.moves)
+	if unfit := names(e.there, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
+		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", some(unfit))
+	}
 	streams := names(e.queues, queue.isStream)
 	unfit := names(e.there, func(q queue) bool { return !q.isStream() && slices.Contains(streams, q.Name) })
 	if len(unfit) == 0 {

@@ -28,3 +28,21 @@ func TestStagedEmptyNodeDoesNotPassForTheOldCluster(t *testing.T) {
 		n.completeAccount()
 	})
 }
+
+func TestStagedAdoptionDoesNotFinishWithoutANode(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, away := c.Nodes[0], c.addFar(3).Nodes[2]
+		must(t, away.Connect().Close())
+		c.adopt()
+		must(t, away.Stop())
+		time.Sleep(10 * time.Second)
+		c.moveStreams()
+		says(t, n.account().Notes, "down or cut off")
+		if err := order(n, admin.FinishAdoption, admin.AdoptionChange{VHost: "/"}); err == nil || !strings.Contains(err.Error(), away.Name()) {
+			t.Fatalf("finish: %v", err)
+		}
+		away.Start()
+		time.Sleep(10 * time.Second)
+		must(t, order(n, admin.FinishAdoption, admin.AdoptionChange{VHost: "/"}))
+	})
+}

@@ -19,7 +19,7 @@ type Doubt struct {
 	Departed Departures
 
 	brokenUntil, shrunkUntil, repeatsUntil time.Duration
-	failedUntil, masterFailedUntil         time.Duration
+	masterFailedUntil                      time.Duration
 }
 
 // repeatsTake is how long after a failover nodes may still be repeating the publishes and dead letters of the old master.
@@ -29,40 +29,38 @@ const repeatsTake = time.Minute
 func (d *Doubt) AwaitsRepeats(at time.Duration) bool { return at < d.repeatsUntil }
 
 // Note takes a change of the queue's record, at a time by the clock of the leases. unproved says whether a member's node was declared down
-// without proof that its process has ended.
-func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) {
+// without proof that its process has ended; failed, whether it ended without an orderly stop.
+func (d *Doubt) Note(at time.Duration, was, now *state.Queue, unproved, failed func(state.Member) bool) {
 	recovers := now.Master == d.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0
 	inherits := was.Status == state.QueueDown && was.Master != d.Self && now.Master == d.Self // it may have left before that master did
-	if d.followsStray(at, was, now, unproved) || d.Crashed && recovers || inherits {
+	brokenBefore := d.failsAfterMaster(at, was, now, failed)
+	if d.followsStray(at, was, now, unproved, failed) || brokenBefore || d.Crashed && recovers || inherits {
 		d.Epoch, d.repeatsUntil = now.Epoch, at+repeatsTake
 	}
 	d.Departed.Note(was, now)
 }
 
-// NoteFailures takes the same changes as Note. If a master and another member fail within a lease, the member may have been first, in
-// whichever order they are declared down. What the master has delivered in between has not come past it.
-func (d *Doubt) NoteFailures(at time.Duration, was, now *state.Queue, failed func(state.Member) bool) {
+// failsAfterMaster says whether a member is declared failed within a lease after a master. It may have failed first, and broken the ring.
+func (d *Doubt) failsAfterMaster(at time.Duration, was, now *state.Queue, failed func(state.Member) bool) (fails bool) {
+	soon := at < d.masterFailedUntil
 	for _, m := range was.Members {
-		if m.State != state.MemberUp || InView(now, m) || !failed(m) {
-			continue
+		if m.State == state.MemberUp && !InView(now, m) && failed(m) {
+			fails = soon
+			if m.Node == was.Master {
+				d.masterFailedUntil = at + d.Lease
+			}
 		}
-		if m.Node == was.Master {
-			d.masterFailedUntil = at + d.Lease
-		}
-		if at < d.failedUntil && at < d.masterFailedUntil {
-			d.Epoch, d.repeatsUntil = now.Epoch, at+repeatsTake
-		}
-		d.failedUntil = at + d.Lease
 	}
+	return fails
 }
 
 // followsStray says whether a record replaces a master whose last deliveries nobody may know. A master whose end is not proved may have
-// continued until its leases expired. And a mirror whose end is not proved may have been cut off and have forwarded nothing, which
+// continued until its leases expired. And a mirror that has failed, or was cut off, may have forwarded nothing, which
 // matters if the master left before the ring had recovered. A mirror that loses its place stops forwarding, too, but a planned move waits
 // for the ring, so that matters only if the master's node goes down.
-func (d *Doubt) followsStray(at time.Duration, was, now *state.Queue, unproved func(state.Member) bool) bool {
+func (d *Doubt) followsStray(at time.Duration, was, now *state.Queue, unproved, failed func(state.Member) bool) bool {
 	for _, m := range was.Members {
-		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && (unproved(m) || TakenOut(now, m)) {
+		if m.State == state.MemberUp && m.Node != was.Master && !InView(now, m) && (unproved(m) || failed(m) || TakenOut(now, m)) {
 			d.brokenUntil = at + d.Lease
 		}
 		if _, placed := now.Member(m.Node); m.State == state.MemberUp && m.Node != was.Master && !placed {

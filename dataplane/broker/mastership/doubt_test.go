@@ -17,6 +17,8 @@ func viewOf(epoch uint64, nodes string) *state.Queue {
 	return q
 }
 
+func nobody(state.Member) bool { return false }
+
 // When the copy on c cannot know what the last master delivered.
 func TestDoubt(t *testing.T) {
 	const lease = 3 * time.Second
@@ -39,7 +41,7 @@ func TestDoubt(t *testing.T) {
 		d, views := Doubt{Self: "c", Lease: lease}, strings.Fields(tc.views)
 		unproved := func(m state.Member) bool { return m.Node == tc.unproved }
 		for i := range uint64(len(views) - 1) {
-			d.Note(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), unproved)
+			d.Note(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), unproved, nobody)
 		}
 		if d.Epoch != tc.want {
 			t.Errorf("%s: in doubt from epoch %d, want %d", tc.name, d.Epoch, tc.want)
@@ -53,7 +55,7 @@ func TestDoubtAfterARestart(t *testing.T) {
 	recovered.LastSynchronised = []state.Place{{Node: "c"}}
 	for crashed, want := range map[bool]uint64{true: 2, false: 0} {
 		d := Doubt{Self: "c", Crashed: crashed}
-		if d.Note(0, viewOf(1, "c"), recovered, nil); d.Epoch != want {
+		if d.Note(0, viewOf(1, "c"), recovered, nobody, nobody); d.Epoch != want {
 			t.Errorf("crashed %v: in doubt from epoch %d", crashed, d.Epoch)
 		}
 	}
@@ -63,7 +65,7 @@ func TestDoubtAfterARestart(t *testing.T) {
 func TestDoubtOfAMirrorThatRecovers(t *testing.T) {
 	d, down := Doubt{Self: "c"}, viewOf(1, "ac")
 	down.Status = state.QueueDown
-	if d.Note(0, down, viewOf(2, "c"), func(state.Member) bool { return false }); d.Epoch != 2 {
+	if d.Note(0, down, viewOf(2, "c"), nobody, nobody); d.Epoch != 2 {
 		t.Errorf("in doubt from epoch %d", d.Epoch)
 	}
 }
@@ -80,7 +82,7 @@ func TestDoubtAfterTwoFailures(t *testing.T) {
 	} {
 		d, views := Doubt{Self: "c", Lease: lease}, strings.Fields(tc.views)
 		for i := range uint64(len(views) - 1) {
-			d.NoteFailures(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), func(state.Member) bool { return true })
+			d.Note(time.Duration(i)*tc.apart, viewOf(i, views[i]), viewOf(i+1, views[i+1]), nobody, func(state.Member) bool { return true })
 		}
 		if (d.Epoch > 0) != tc.want {
 			t.Errorf("%+v: in doubt from epoch %d", tc, d.Epoch)

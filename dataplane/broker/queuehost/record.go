@@ -35,8 +35,7 @@ func (c *queueCopy) configure() {
 
 // assign brings the copy in line with the queue's record.
 func (c *queueCopy) assign(q *state.Queue) error {
-	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved)
-	c.doubt.NoteFailures(c.host.cfg.Leases.Now(), c.q, q, c.host.failed)
+	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved, c.host.failed)
 	c.syncing.returning.Note(c.q, q)
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
 		c.sawEnd = c.q.Epoch

@@ -25,7 +25,6 @@ var laterFields = map[string]bool{
 	"MirrorUnsynchronised.Written":    true,
 	"SetArguments.OnlyLonger":         true,
 	"SetGlobalParameter.Once":         true,
-	"NoteProgress.Unbound":            true,
 	"SetParameter.Former":             true,
 	"SetParameter.Position":           true,
 	"SetParameter.Site":               true,

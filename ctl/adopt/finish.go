@@ -77,9 +77,6 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if left := delayed.outside(all).waiting(); len(left) > 0 {
 		return fmt.Errorf("delayed messages are left in the cluster being retired, in the exchanges %s", some(left))
 	}
-	if err := delayed.outside(all).countable(ctx, s.old(r)); err != nil {
-		return err
-	}
 	if err := queuesEmpty(ctx, other, all, ignoreClients); err != nil {
 		return err
 	}

@@ -52,3 +52,11 @@ func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
 		t.Errorf("the settings are %v, error %v", all, err)
 	}
 }
+
+func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
+	var e estate
+	e.queues, e.there = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
+	bt.Check(t, e.streamsFit())
+	e.back = true
+	bt.Says(t, e.streamsFit(), "are streams in the old cluster")
+}

@@ -104,14 +104,15 @@ type Process struct {
 	epoch uint64
 	err   error // the Backing failed
 
+	expiringBelow uint64 // see expiryAwaitsLetters
+
 	// The small fields stand together, which saves a node with many queues some memory.
 	state         state
-	short         bool   // too few members are synchronised (SetInSync); it outlives a term
-	expiringBelow uint64 // see expiryAwaitsLetters
-	doubtful      bool   // see Doubt
-	doubtsRepeats bool   // see DoubtRepeats
-	expiring      bool   // there may be messages that expire
-	waiting       bool   // held publishes wait for something else than the ring's window
+	short         bool // too few members are synchronised (SetInSync); it outlives a term
+	doubtful      bool // see Doubt
+	doubtsRepeats bool // see DoubtRepeats
+	expiring      bool // there may be messages that expire
+	waiting       bool // held publishes wait for something else than the ring's window
 	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
 	letterbound    bool
 	sources        bool  // letters may have come here

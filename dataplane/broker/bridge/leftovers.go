@@ -35,14 +35,14 @@ func (r *Runner) track(key Key) (l leftover, forget func()) {
 // withLeftovers is the status of a job, which is not well while the messages of its predecessors are stuck. It is called with mu held.
 func (r *Runner) withLeftovers(s Status) Status {
 	for _, l := range r.leftovers[s.Key] {
-		if old := l.progress.read(); old.State == Blocked && (s.State == Running || s.Reason == errLeftover.Error()) {
+		if old := l.progress.read(); old.State == Blocked && (s.State == Running || s.Reason == endsAfterLeftovers) {
 			s.State, s.Reason = Blocked, leftoverWaits+": "+old.Reason
 		}
 	}
 	return s
 }
 
-var errLeftover = errors.New("the shovel ends when the queue at its earlier source has been reached and emptied")
+const endsAfterLeftovers = "the shovel ends when the queue at its earlier source has been reached and emptied"
 
 // awaitLeftovers comes before a job removes itself, which would give their messages up. It says whether ctx goes on.
 func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
@@ -50,7 +50,7 @@ func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
 	all := slices.Clone(r.leftovers[now.Key])
 	r.mu.Unlock()
 	for _, l := range all {
-		now.progress.change(func(s *Status) { s.State, s.Reason = Blocked, errLeftover.Error() })
+		now.progress.change(func(s *Status) { s.State, s.Reason = Blocked, endsAfterLeftovers })
 		select {
 		case <-l.gone:
 		case <-ctx.Done():

@@ -66,7 +66,8 @@ type Outbound struct {
 	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte
 	channels map[uint16]*OutboundChannel
-	awaited  int // answers
+	awaited  int       // answers
+	lastAck  time.Time // of any channel
 	blocked  string
 	err      error
 }
@@ -194,6 +195,7 @@ func (c *Outbound) Blocked() string {
 
 // Close ends the connection. The broker has read all that was sent when it returns, unless that took longer than limit.
 func (c *Outbound) Close(limit time.Duration) {
+	c.awaitAcks(&c.lastAck)
 	defer c.expectAnswer()()
 	c.mu.Lock()
 	c.send(0, &connectionClose{ReplyCode: ReplySuccess, ReplyText: "Goodbye"})

@@ -62,6 +62,7 @@ type OutboundChannel struct {
 	// Guarded by conn.mu.
 	err        error
 	closing    bool
+	lastAck    time.Time
 	arriving   *arriving
 	deliveries []Received
 	window     *Window
@@ -129,6 +130,7 @@ func (ch *OutboundChannel) Err() error {
 
 // Close ends the channel, and returns when the broker has taken back what was not acknowledged.
 func (ch *OutboundChannel) Close() {
+	ch.conn.awaitAcks(&ch.lastAck)
 	if ch.beginClose() {
 		defer ch.conn.expectAnswer()()
 		select {

@@ -134,6 +134,7 @@ func (ch *OutboundChannel) Get(queue string) (d Received, ok bool, err error) {
 
 // Ack acknowledges a delivery; with multiple, also all before it.
 func (ch *OutboundChannel) Ack(tag uint64, multiple bool) error {
+	defer ch.noteAck()
 	return ch.cast(&basicAck{DeliveryTag: tag, Multiple: multiple})
 }
 

@@ -7,12 +7,13 @@ import (
 
 	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/metadata/parameter"
 )
 
 func TestQueueThatTheDestinationHasLostIsInTheAccount(t *testing.T) {
 	aligned := topology{Queues: []queue{{Name: "lost"}, {Name: "kept"}, {Name: "new"}}, there: []queue{{Name: "kept"}}}
 	c := &clusters{t: t, ledger: newLedger()}
-	c.ledger.begin(true, true)
+	c.ledger.begin(parameter.Adoption{Phase: parameter.Preparing})
 	c.ledger.moved("lost", 3)
 	c.ledger.moved("kept", 3)
 	c.ledger.noteMissing(aligned, nil)

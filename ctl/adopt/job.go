@@ -95,7 +95,7 @@ func (j *job) step(ctx context.Context, r record) error {
 	if !repeats {
 		takesOver := !j.ledger.begun() && (r.term > r.version || r.Split()) && r.Phase != parameter.Preparing
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
-		j.ledger.begin(r.Here == (r.Phase == parameter.Settled), r.Phase == parameter.Preparing)
+		j.ledger.begin(r.Adoption)
 		if takesOver {
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that, "+
 				"and nobody has checked that the destination still has it", j.Self))
@@ -357,6 +357,9 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 			return 0, err
 		}
 		c.shards = t.shards()
+	}
+	if err := c.countFormer(ctx); err != nil {
+		return 0, err
 	}
 	all, err := from.queues(ctx, thorough)
 	if err != nil {

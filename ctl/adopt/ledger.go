@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -38,6 +39,11 @@ type Ledger struct {
 	delays   delays    // as of the last audit
 	notes    []string
 	faults   []string
+
+	sweeping  bool      // the destination serves the clients
+	told      bool      // somebody has got the complete account
+	former    []*Ledger // of earlier moves, which nobody has got
+	uncounted *Ledger   // of a move that was dropped, until its destination has been counted
 }
 
 // tally is one queue's part of the ledger.
@@ -78,13 +84,16 @@ func (l *Ledger) locked(f func()) {
 }
 
 // begin starts a new account for a new move, or when messages flow the other way.
-func (l *Ledger) begin(toWarren, newMove bool) {
+func (l *Ledger) begin(a parameter.Adoption) {
+	newMove, sweeping := a.Phase == parameter.Preparing, a.Phase == parameter.Settled
+	toWarren := a.Here == sweeping
 	l.locked(func() {
 		if newMove || toWarren != l.toWarren {
+			l.keepUntold(sweeping)
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
 			l.delays, l.unseen = nil, nil
 		}
-		l.progress = time.Now()
+		l.sweeping, l.progress = sweeping, time.Now()
 	})
 }
 
@@ -327,6 +336,10 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		if l.unseen != nil {
 			out.Notes = append(out.Notes, l.unseen.Error())
 		}
+		for _, former := range l.former {
+			former.addLosses(out)
+		}
+		l.told = l.told || out.Complete
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]

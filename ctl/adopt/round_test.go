@@ -51,7 +51,7 @@ func (c *clusters) carrier(toWarren bool) *carrier {
 	}
 	old, here := dial(c.old, nil), dial(c.here, map[string]any{amqp.ViaProperty: amqp.ViaMover})
 	old.URI.Local = false
-	c.ledger.begin(toWarren, false)
+	c.ledger.begin(parameter.Adoption{Here: !toWarren, Phase: parameter.Cutting})
 	c.ledger.list(c.listed, true)
 	out := &carrier{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}}
 	if toWarren {
@@ -322,5 +322,22 @@ func TestEmptyServerNamedQueueDoesNotHoldUpTheWayBack(t *testing.T) {
 		bt.Check(t, back.count(t.Context(), []string{q.Name}))
 		c.here.Publish("", q.Name, "a")
 		bt.Says(t, back.count(t.Context(), []string{q.Name}), "NOT_FOUND")
+	})
+}
+
+// RabbitMQ can act on the end of a channel before the acknowledgement that came just ahead of it.
+func TestOnlyAForeignSourceGetsTimeForTheLastAcknowledgement(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", nil)
+		c.old.Send(amqp.Content{RoutingKey: "q", Properties: []byte{0, 0}})
+		for _, toWarren := range []bool{true, false} {
+			var acknowledged time.Time
+			mover := c.carrier(toWarren)
+			mover.moved = func(int) { acknowledged = time.Now() }
+			found, err := mover.round(t.Context(), []string{"q"}, false)
+			if lead := time.Since(acknowledged); found != 1 || err != nil || (lead > 0) != toWarren {
+				t.Errorf("to Warren: %t; %d found, the channel was closed after %v: %v", toWarren, found, lead, err)
+			}
+		}
 	})
 }

@@ -326,13 +326,7 @@ func purgeDestinationDuring(t *testing.T, phase string, length int) {
 		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
 		must(t, n.askToMove(admin.AdoptionChange{}))
 		c.logs("phase=" + phase)
-		c.Eventually(recovery, "an operator purges some of the copied messages", func() bool {
-			err := n.Ask(func(ctx context.Context, a admin.Node) error {
-				_, err := admin.PurgeQueue.Ask(ctx, a, admin.Named{VHost: "/", Name: "q"})
-				return err
-			})
-			return !strings.Contains(fmt.Sprint(err), "purged 0 ")
-		})
+		n.purgeCopied()
 		c.awaitHome()
 		n.accountNotes("are missing at the destination")
 		must(t, n.Ask(func(ctx context.Context, a admin.Node) error {

@@ -156,23 +156,31 @@ func (m *meta) isRefused(ref, number uint64) bool {
 	return false
 }
 
-// settle forgets what concerns publishes of ref up to number, which never come again. It reports whether there was any.
-func (m *meta) settle(ref, number uint64) bool {
-	changed := false
+// settle forgets what concerns publishes of ref up to number, which never come again. So it does no harm on disk, until the next write.
+func (m *meta) settle(ref, number uint64) {
 	if l, ok := m.losses[ref]; ok && l <= number {
 		delete(m.losses, ref)
-		changed = true
 	}
 	rs := m.refused[ref]
 	for len(rs) > 0 && rs[0].Last <= number {
-		rs, changed = rs[1:], true
+		rs = rs[1:]
 	}
 	if len(rs) == 0 {
 		delete(m.refused, ref)
 	} else {
 		m.refused[ref] = rs
 	}
-	return changed
+}
+
+func (r *Replica) saveMeta() error {
+	r.meta.lacks = shortfall{uint64(r.missing), r.unknown}
+	stored := r.meta
+	stored.nextRef += uint64(len(stored.losses) + len(stored.refused)) // the more a write costs, the more origins open without one
+	if _, err := r.q.SetMeta(stored.encode()); err != nil {
+		return r.failed("write meta", err)
+	}
+	r.storedRef = stored.nextRef
+	return nil
 }
 
 func (m *meta) encode() []byte {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"slices"
 
 	"warren/dataplane/backingqueue"
@@ -61,8 +62,8 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 	if number > s.Number {
 		s.Number, changed = number, true
 	}
-	if settled := r.meta.settle(ref, number); settled || ref >= r.meta.nextRef {
-		r.meta.nextRef = max(r.meta.nextRef, ref+1)
+	r.meta.settle(ref, number)
+	if r.meta.nextRef = max(r.meta.nextRef, ref+1); ref >= r.storedRef {
 		if err := r.saveMeta(); err != nil {
 			return err
 		}
@@ -92,15 +93,17 @@ func (r *Replica) refuse(s *originState, number uint64) error {
 // close applies OriginClosed.
 func (r *Replica) close(s *originState) error {
 	r.origin.drop(s)
-	if r.meta.settle(s.Ref, ^uint64(0)) {
-		if err := r.saveMeta(); err != nil {
-			return err
-		}
-	}
+	r.meta.settle(s.Ref, ^uint64(0))
 	if _, err := r.q.CloseOrigin(s.Ref); err != nil {
 		return r.failed("close an origin", err)
 	}
 	return nil
+}
+
+// forgetClosed drops what the disk still says of origins that were closed since.
+func (r *Replica) forgetClosed() {
+	maps.DeleteFunc(r.meta.losses, func(ref, _ uint64) bool { return r.origin.byRef[ref] == nil })
+	maps.DeleteFunc(r.meta.refused, func(ref uint64, _ []backingqueue.Range) bool { return r.origin.byRef[ref] == nil })
 }
 
 // replaceOrigins takes a master's table in place of this copy's.

@@ -50,6 +50,8 @@ type Replica struct {
 	contested bool               // MirrorUnsynchronised is proposed and not committed
 	acting    bool               // MasterActing is proposed and not committed
 
+	storedRef uint64 // meta.nextRef as the disk has it, which may be ahead
+
 	catchUp
 	run        *syncRun
 	retrievals map[gm.Member]*retrieval // under way, of a master
@@ -96,6 +98,8 @@ func New(c Config) (*Replica, error) {
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More
 	r.next = max(1, r.q.Stats().NextSeq)
 	r.origin.load(r.returns.load(r.q.Origins()))
+	r.forgetClosed()
+	r.storedRef = m.nextRef
 	return r, nil
 }
 
@@ -506,14 +510,6 @@ func (r *Replica) contest(why string) {
 			UnlessLast: r.KnowsItsDamage() && (r.anchored || r.role == Promoting),
 		})
 	}
-}
-
-func (r *Replica) saveMeta() error {
-	r.meta.lacks = shortfall{uint64(r.missing), r.unknown}
-	if _, err := r.q.SetMeta(r.meta.encode()); err != nil {
-		return r.failed("write meta", err)
-	}
-	return nil
 }
 
 // cast broadcasts an operation that was applied here and needs no credit; n: what must be durable

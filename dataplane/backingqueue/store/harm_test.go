@@ -100,7 +100,7 @@ func (h *harmed) work(steps int) {
 func (h *harmed) stored(dir string) (all []string) {
 	for _, name := range h.files(dir) {
 		switch p := dir + "/" + name; {
-		case name == "LOCK" || name == reserveFile || name == "aside":
+		case name == "LOCK" || name == reserveFile || name == startFile || name == "aside":
 		case strings.Contains(name, ".") || name == "FORMAT":
 			all = append(all, p)
 		default:

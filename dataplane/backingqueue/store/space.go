@@ -16,7 +16,7 @@ import (
 
 // A disk must not run full: then nothing could be removed either, nor a node started. So the store refuses messages while less than a
 // floor is free, which is left for removals, for the janitor and for the metadata; and it keeps a file of reserved space that it gives
-// back when somebody else has filled the disk.
+// back when somebody else has filled the disk. That program may take this space too, so a second file is given back only at a start.
 //
 // A mirror cannot refuse what its queue has taken: the removals that would make room come behind it. Such messages may use three quarters of the floor.
 
@@ -26,6 +26,7 @@ const (
 	reserveLeast = 2 << 20
 	reserveMost  = 16 << 20
 	reserveFile  = "RESERVED"
+	startFile    = "RESERVED.start"
 )
 
 func reserveOf(total uint64) int64 {
@@ -45,6 +46,7 @@ type space struct {
 
 	mu       vfs.DiskLock // one measurement at a time
 	reserved bool         // the file of reserved space is there
+	forStart bool         // so is the one for the next start
 	tight    atomic.Bool  // what can be given back is wanted
 }
 
@@ -54,17 +56,19 @@ func fileSize(total uint64) int64 { return min(max(int64(total/64), 1<<20), jour
 // Release gives back the space that the store in dir has reserved, if the disk is full, so that a node can start on it. The store
 // reserves it again once there is room. It is no error if there is no store.
 func Release(files vfs.FS, dir string) error {
-	sp, err := files.Space(path.Dir(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("measure free disk space: %w", err)
-	}
-	if int64(sp.Free) >= reserveOf(sp.Total) {
-		return nil
-	}
-	if err := errors.Join(vfs.Forget(files, dir+"/"+coverFile), vfs.Forget(files, dir+"/"+reserveFile)); err != nil {
-		return fmt.Errorf("release reserved space: %w", err)
+	for _, name := range []string{coverFile, reserveFile, startFile} {
+		sp, err := files.Space(path.Dir(dir))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("measure free disk space: %w", err)
+		}
+		if int64(sp.Free) >= reserveOf(sp.Total) {
+			return nil
+		}
+		if err := vfs.Forget(files, dir+"/"+name); err != nil {
+			return fmt.Errorf("release reserved space: %w", err)
+		}
 	}
 	return nil
 }
@@ -106,7 +110,10 @@ func (s *Store) measure() error {
 	free := int64(sp.Free) + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
 	if !d.reserved && free > 4*d.floor {
-		d.reserved, free = s.reserve(), free-d.floor
+		d.reserved, free = s.reserve(reserveFile, d.floor), free-d.floor
+	}
+	if !d.forStart && free > 4*d.floor {
+		d.forStart, free = s.reserve(startFile, d.floor/2), free-d.floor/2
 	}
 	d.left.Store(free - d.floor - pending - moving)
 	d.free.Store(max(0, free-max(0, pending)))
@@ -127,15 +134,15 @@ func (s *Store) unwritten() int64 {
 // alarm is how much must be free lest publishers are blocked. Their node needs some time for that, so it is more than the floor.
 func (d *space) alarm() int64 { return max(d.low.Load(), 2*d.floor) }
 
-// reserve makes the file of reserved space. Where the file system cannot allocate there is none.
-func (s *Store) reserve() bool {
-	f, err := s.fs.Create(s.dir(reserveFile))
+// reserve makes a file of reserved space. Where the file system cannot allocate there is none.
+func (s *Store) reserve(name string, size int64) bool {
+	f, err := s.fs.Create(s.dir(name))
 	if err != nil {
 		return errors.Is(err, fs.ErrExist)
 	}
-	err = errors.Join(f.Allocate(s.space.floor), f.Close())
+	err = errors.Join(f.Allocate(size), f.Close())
 	if err != nil {
-		s.log.Debug("could not reserve disk space", "error", errors.Join(err, s.fs.Remove(s.dir(reserveFile))))
+		s.log.Debug("could not reserve disk space", "error", errors.Join(err, s.fs.Remove(s.dir(name))))
 	}
 	return err == nil || errors.Is(err, errors.ErrUnsupported)
 }

@@ -122,9 +122,15 @@ func TestRoomIsPromisedOnce(t *testing.T) {
 // TestStartOnAFullDisk: somebody else has filled the disk to the last byte while the node was down. It starts, its messages can be read
 // and removed, and what they took comes back.
 func TestStartOnAFullDisk(t *testing.T) {
+	t.Run("with the reserve", func(t *testing.T) { startOnAFullDisk(t, func(*Store) {}) })
+	t.Run("the reserve was given back before", func(t *testing.T) { startOnAFullDisk(t, func(s *Store) { s.releaseReserve() }) })
+}
+
+func startOnAFullDisk(t *testing.T, before func(*Store)) {
 	r, _ := smallDisk(t)
 	q, _ := r.open(1)
 	next := r.fillUp(q, 10_000)
+	before(r.s)
 	r.stop()
 	filler, err := r.fs.Create("filler")
 	if err != nil {

@@ -219,7 +219,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		return err
 	}
 	if m.Exchange == "" && len(cc)+len(bcc) == 0 {
-		if q := v.queues[m.RoutingKey]; q != nil && !state.IsHoldingQueue(q.Name) {
+		if q := v.queues[m.RoutingKey]; q != nil && leadsTo(m.Exchange, q.Name) {
 			each(q)
 		}
 		return nil
@@ -229,6 +229,12 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		more = slices.DeleteFunc(more, IsBridgeQueue)
 	}
 	return v.route(m, more, s, each)
+}
+
+// leadsTo says whether routing from an exchange may end in a queue. Only its exchange puts messages into a holding queue. The subscribers
+// behind MQTT's queue go by a message's key, for which the default exchange asks no topic permission.
+func leadsTo(exchange, queue string) bool {
+	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
 }
 
 // IsBridgeQueue says whether a name has the form of a shovel's or link's queue. A long one may be cut before its arrow.
@@ -257,7 +263,7 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 		}
 	}
 	for _, name := range names {
-		if q := v.queues[name]; q != nil && !state.IsHoldingQueue(name) { // only its exchange puts messages there
+		if q := v.queues[name]; q != nil && leadsTo(m.Exchange, name) {
 			each(q)
 		}
 	}

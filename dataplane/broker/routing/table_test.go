@@ -261,3 +261,17 @@ func TestDeletedQueueIsNotFoundByName(t *testing.T) {
 		t.Errorf("routed to %q", got)
 	}
 }
+
+func TestOnlyBindingsLeadToTheQueueOfMQTTSubscribers(t *testing.T) {
+	const name = state.FanOutPrefix + "a.1.1"
+	table, m := follow(t)
+	queue(m, name)
+	bind(t, m, "amq.topic", "dev.#", name, nil)
+	copied := properties(t, amqp.Properties{Headers: amqp.Table{"BCC": []any{name}}})
+	if got := routed(t, table, "", "dev.cmd", copied) + routed(t, table, "", name, nil); got != "" {
+		t.Errorf("the default exchange leads to %s", got)
+	}
+	if got := routed(t, table, "amq.topic", "dev.cmd", nil); got != name {
+		t.Errorf("its binding leads to %q", got)
+	}
+}

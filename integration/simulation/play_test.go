@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
 )
 
 // plot is what is asked of a history. The seed chooses the rest.
@@ -261,6 +263,7 @@ func (s *stage) storm() {
 		undo := f.Do(n, s.rng)
 		if f.Traits&Destructive != 0 && slices.Contains(s.policies, fewer) {
 			time.Sleep(time.Second) // if the other copy left before its promotion, the queue would wait for an operator
+			s.awaitMissed(n)
 		}
 		s.weather.changed, s.weather.faults = time.Now(), append(s.weather.faults, struck{f.Name, n, time.Now()})
 		switch mend := func() { s.c.Note("mend " + what); undo() }; {
@@ -295,6 +298,15 @@ func (s *stage) storm() {
 		mend()
 	}
 	s.weather = weather{changed: time.Now()}
+}
+
+// awaitMissed returns when the metadata know of a node's end. Until then new queues get their masters there.
+func (s *stage) awaitMissed(n *Node) {
+	s.c.Eventually(recovery, n.Name()+" is declared down", func() bool {
+		cluster, err := answer(s.c.Nodes[0], time.Second, admin.ClusterStatus, admin.None{}) // it is never the brittle one
+		counts := func(m info.Node) bool { return m.Name == n.Name() && m.Running() }
+		return n.runs() || err == nil && !slices.ContainsFunc(cluster.Nodes, counts)
+	})
 }
 
 // foresee is prelude with a forecast for the fault. Its outcome can be told from that of others only in a settled cluster.

@@ -163,13 +163,15 @@ func (r *request) putPermission() (any, error) {
 
 func (r *request) deletePermission() (any, error) {
 	_, ok, err := r.findPermission()
-	if err == nil && !ok {
-		err = notFound()
-	}
 	if err != nil {
 		return nil, err
 	}
-	return done, admin.ClearPermissions.Do(r.Context(), r.node(), info.Permission{User: r.path["user"], VHost: r.path["vhost"]})
+	// Scripts take 404 for the success of an earlier attempt, so it waits for all nodes, too.
+	err = admin.ClearPermissions.Do(r.Context(), r.node(), info.Permission{User: r.path["user"], VHost: r.path["vhost"]})
+	if !ok && (err == nil || admin.CodeOf(err) == admin.CodeNoSuchUser) {
+		return nil, notFound()
+	}
+	return done, err
 }
 
 // topicPermissions returns those of the path's user in the path's virtual host, one for each exchange.

@@ -93,5 +93,8 @@ func (a *adapter) closeConnections(ctx context.Context, q admin.CloseQuery) (uin
 		return closed, admin.Errorf(admin.CodeUnavailable, "node %s did not answer, so the connection may still be open; ask that node",
 			q.PID.Node)
 	}
-	return closed, nil
+	if slices.Contains(nodes, a.cfg.Node) {
+		return closed, nil
+	}
+	return closed, a.n.AwaitPauses(ctx)
 }

@@ -115,3 +115,17 @@ func TestRestoreKeepsWhatIsSetMeanwhile(t *testing.T) {
 		must(t, b.node.Connect().Close())
 	})
 }
+
+func TestStagedClosingConnectionsWaitsForACutOffNode(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, away, _ := c.roles()
+		c.fill(away, "alone", 1)
+		ch := away.channel()
+		defer c.cut(away.touches)()
+		_, err := answer(leader, time.Minute, admin.CloseConnections, admin.CloseQuery{User: "guest", Reason: "gone"})
+		must(t, err)
+		if _, got, _ := ch.Get("alone", true); got {
+			t.Error("the user still gets a message")
+		}
+	})
+}

@@ -22,14 +22,24 @@ func (p *Proposer) AwaitRoutes(ctx context.Context) { p.awaitServing(ctx, p.cfg.
 // a moment, also after it was declared down. It would confirm and drop the messages for a binding that it does not know.
 func (p *Proposer) awaitServing(ctx context.Context, index uint64) {
 	p.await(ctx, index)
-	if !p.servesWithout(index) {
+	p.waitWhile(ctx, func() bool { return p.servesWithout(index) })
+}
+
+// AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients.
+func (p *Proposer) AwaitPauses(ctx context.Context) error {
+	p.waitWhile(ctx, func() bool { return p.anyServes(func(n *state.Node) bool { return !n.Status.Up() }) })
+	return ctx.Err()
+}
+
+func (p *Proposer) waitWhile(ctx context.Context, serves func() bool) {
+	if !serves() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
 	look := time.NewTicker(routeLook)
 	defer look.Stop()
-	for p.servesWithout(index) {
+	for serves() {
 		select {
 		case <-look.C:
 		case <-ctx.Done():
@@ -40,10 +50,15 @@ func (p *Proposer) awaitServing(ctx context.Context, index uint64) {
 
 // servesWithout reports whether another node may have clients, and is not known to have applied an entry.
 func (p *Proposer) servesWithout(index uint64) bool {
+	return p.anyServes(func(n *state.Node) bool { return p.appliedBy(n.Name) < index })
+}
+
+// anyServes reports whether one of the chosen other nodes may have clients.
+func (p *Proposer) anyServes(chosen func(*state.Node) bool) bool {
 	var nodes []*state.Node
 	p.View(func(s *state.State) { nodes = slices.Clone(s.Nodes()) })
 	return slices.ContainsFunc(nodes, func(n *state.Node) bool {
-		return n.Name != p.cfg.Self && p.appliedBy(n.Name) < index && p.cfg.Nodes.MayServe(n)
+		return n.Name != p.cfg.Self && chosen(n) && p.cfg.Nodes.MayServe(n)
 	})
 }
 

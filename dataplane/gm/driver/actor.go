@@ -436,6 +436,12 @@ func (a *Actor) reopen(id link.PeerID) {
 	a.letIn(id)
 }
 
+func (a *Actor) reopenAll() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.shut = nil
+}
+
 // postResetDone lets ring frames in again, behind the event.
 func (a *Actor) postResetDone(m *Member, id link.PeerID) {
 	a.mu.Lock()

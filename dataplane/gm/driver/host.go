@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -157,13 +158,15 @@ func (h *Host) register(m *Member) error {
 	return nil
 }
 
-func (h *Host) unregister(m *Member) {
+// unregister returns the peers that the member owes an answer.
+func (h *Host) unregister(m *Member) []link.PeerID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.members[m.id] == m {
 		delete(h.members, m.id)
 		h.noteLeft(m.id)
 	}
+	return m.unanswered
 }
 
 // noteLeft remembers that a member of the group left. What was on its way to it, a neighbour's Resume among it, may be meant
@@ -292,6 +295,9 @@ func (h *Host) resetFrame(from link.PeerID, body []byte) {
 	h.mu.Lock()
 	m := h.members[group]
 	if m != nil {
+		if !slices.Contains(m.unanswered, from) {
+			m.unanswered = append(m.unanswered, from)
+		}
 		_ = m.actor.post(event{kind: evPeerReset, member: m, from: from}, false)
 	} else {
 		// Nothing was started at this end; what came before is not to be mixed with what comes now.
@@ -299,10 +305,21 @@ func (h *Host) resetFrame(from link.PeerID, body []byte) {
 	}
 	h.mu.Unlock()
 	if m == nil {
-		if _, err := h.links.Queue(from, link.Flow{Queue: group, Lane: Lane}, KindResetDone, body); err == nil {
-			h.links.Flush(from)
-		}
+		h.answerReset(from, group)
 	}
+}
+
+// answerReset answers for a group that has no member here.
+func (h *Host) answerReset(to link.PeerID, group uint64) {
+	if _, err := h.links.Queue(to, link.Flow{Queue: group, Lane: Lane}, KindResetDone, binary.AppendUvarint(nil, group)); err == nil {
+		h.links.Flush(to)
+	}
+}
+
+func (h *Host) noteAnswered(m *Member, peer link.PeerID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m.unanswered = slices.DeleteFunc(m.unanswered, func(id link.PeerID) bool { return id == peer })
 }
 
 func (h *Host) resetDoneFrame(from link.PeerID, body []byte) {

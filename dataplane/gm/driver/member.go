@@ -25,6 +25,8 @@ type Member struct {
 	left  bool
 	late  bool // the host will post evLate
 	parts [][]byte
+	// unanswered are the peers that have asked to start afresh, and keep their link down until the answer. Guarded by Host.mu.
+	unanswered []link.PeerID
 }
 
 // memberLink is what the group was told of the link to one node, and the frames that are to go there.
@@ -124,8 +126,11 @@ func (m *Member) Leave() {
 		}
 	}
 	m.left = true
-	m.host.unregister(m)
+	for _, peer := range m.host.unregister(m) {
+		m.host.answerReset(peer, m.id)
+	}
 	if m.actor.member == m {
+		m.actor.reopenAll() // the answers that it waits for may find no member
 		m.actor.member = nil
 	}
 }
@@ -303,6 +308,9 @@ func (m *Member) submit(l *memberLink) {
 	room := 0
 	for i := range l.queue {
 		f := &l.queue[i]
+		if f.kind == KindResetDone {
+			m.host.noteAnswered(m, l.id)
+		}
 		m.parts = append(append(m.parts[:0], m.head, f.frame), f.rest...)
 		var err error
 		if room, err = m.host.links.Queue(l.id, flow, f.kind, m.parts...); err != nil {

@@ -151,6 +151,9 @@ func (r *Replica) Assign(a Assignment) error {
 	if err := r.reconcile(); err != nil {
 		return err
 	}
+	if err := r.endRetrievals(func(m gm.Member) bool { return !holds(a.View, m) }); err != nil {
+		return err
+	}
 	r.appoint(prev)
 	return r.settle()
 }

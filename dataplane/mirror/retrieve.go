@@ -71,11 +71,38 @@ func (r *Replica) askBack(m gm.Member) {
 	if v == nil || v.asked {
 		return
 	}
-	v.asked = true
+	v.asked, v.rest = true, united(v.rest)
 	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: v.rest[:min(len(v.rest), maxRanges)]}
 	if !r.env.SendSync(m, w.encode(), nil) {
 		delete(r.retrievals, m) // it offers them again when it is back
 	}
+}
+
+// united sorts ranges and joins those that overlap. A position is noted when its loss is found, and again when the mirror offers it. An answer
+// that ended between the two would be asked for without end.
+func united(rs []backingqueue.Range) (out []backingqueue.Range) {
+	slices.SortFunc(rs, func(a, b backingqueue.Range) int { return cmp.Compare(a.First, b.First) })
+	for _, r := range rs {
+		if n := len(out); n > 0 && r.First <= out[n-1].Last {
+			out[n-1].Last = max(out[n-1].Last, r.Last)
+		} else {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// endRetrievals ends those from mirrors that will not answer.
+func (r *Replica) endRetrievals(gone func(gm.Member) bool) error {
+	for m, v := range r.retrievals {
+		if !gone(m) {
+			continue
+		}
+		if err := r.endRetrieval(m, v); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // giveFound answers a Want, as a mirror.
@@ -137,7 +164,6 @@ func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 		r.askBack(from)
 	} else if len(v.later) > 0 {
 		v.rest, v.later = v.later, nil
-		slices.SortFunc(v.rest, func(a, b backingqueue.Range) int { return cmp.Compare(a.First, b.First) })
 		r.askBack(from)
 	}
 	if v.asked && r.retrievals[from] == v {

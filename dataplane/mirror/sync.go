@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/message/wire"
 )
@@ -275,13 +276,8 @@ func (r *Replica) SyncTick() error {
 
 // LinkDown says that the link to an incarnation of a node has ended, and what was under way to it is lost.
 func (r *Replica) LinkDown(node string, incarnation uint64) error {
-	for m, v := range r.retrievals {
-		if m.Node != node || m.Incarnation != incarnation {
-			continue
-		}
-		if err := r.endRetrieval(m, v); err != nil {
-			return err
-		}
+	if err := r.endRetrievals(func(m gm.Member) bool { return m.Node == node && m.Incarnation == incarnation }); err != nil {
+		return err
 	}
 	if r.run == nil {
 		return nil

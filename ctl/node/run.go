@@ -88,11 +88,43 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
+// startPatience is how long a node that is told to stop may go on opening its files.
+const startPatience = 30 * time.Second
+
+// startNode is broker.Start for a disk that may hang. A start that is given up ends with the process, as in a crash.
+func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error) {
+	var n *broker.Node
+	started, givenUp := make(chan error), make(chan struct{})
+	go func() {
+		var err error
+		n, err = broker.Start(settings)
+		select {
+		case started <- err:
+		case <-givenUp:
+			if err == nil {
+				_ = n.Run(ctx) // ctx has ended, so this only closes it
+			}
+		}
+	}()
+	select {
+	case err := <-started:
+		return n, err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-started:
+		return n, err
+	case <-time.After(startPatience):
+		close(givenUp)
+		return nil, fmt.Errorf("the node has not opened its files %s after it was told to stop: exiting without closing them", startPatience)
+	}
+}
+
 func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *adapter,
 	definitions []admin.Definition,
 ) (broker.Next, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness
-	n, err := broker.Start(*settings)
+	n, err := startNode(ctx, *settings)
 	if err != nil {
 		return broker.NextNothing, err
 	}

@@ -162,7 +162,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-detecting.Done():
 		}
 	})
-	err := n.incarnate(ctx)
+	err := n.incarnate(ctx, &background)
 	stopDetecting()
 	return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
 		background.Wait()
@@ -172,7 +172,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 // incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault
 // that comes back does not keep the cluster busy with this node.
-func (n *Node) incarnate(ctx context.Context) error {
+func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error {
 	pause := 100 * time.Millisecond
 	for again := false; ; again = true {
 		inc := newIncarnation(n, again)
@@ -207,15 +207,24 @@ func (n *Node) incarnate(ctx context.Context) error {
 			return nil
 		}
 		pause = min(2*pause, 10*time.Second)
-		if !storage.IsDisk(err) {
-			err = n.renew()
-		}
-		if err != nil {
-			n.storage.Recover(ctx, err, func() int64 { return alarms.BodiesBytes(n.Alarms.MemoryLimit()) }, n.renew)
-		}
-		if ctx.Err() != nil {
+		renewing, renewed := context.WithCancel(ctx)
+		background.Go(func() { // a stop must not wait here for a disk that hangs
+			defer renewed()
+			n.renewAfter(ctx, err)
+		})
+		if <-renewing.Done(); ctx.Err() != nil {
 			return nil
 		}
+	}
+}
+
+// renewAfter takes a new incarnation as soon as the disk lets it, unless ctx ends. err has ended the last one.
+func (n *Node) renewAfter(ctx context.Context, err error) {
+	if !storage.IsDisk(err) {
+		err = n.renew()
+	}
+	if err != nil {
+		n.storage.Recover(ctx, err, func() int64 { return alarms.BodiesBytes(n.Alarms.MemoryLimit()) }, n.renew)
 	}
 }
 

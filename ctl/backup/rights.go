@@ -44,9 +44,9 @@ func (r *restoration) planRights(all, present, absent []catalog.Object) {
 	case whole && catalog.KeepsDefaultUser(r.wanted, present):
 		r.note("this cluster has the user guest with its default password, and the backup has no such user; " +
 			"rabbitmqctl delete_user guest removes it")
-	case !whole && r.Queue == "" && catalog.KeepsDefaultUser(r.wanted, present) && !catalog.KeepsDefaultUser(nil, all):
-		r.note("this cluster has the user guest with its default password, unlike the backup; it stays as it is, since " +
-			"the restored virtual hosts give it no permission; rabbitmqctl change_password or delete_user ends that")
+	case !whole && r.Queue == "" && catalog.KeepsDefaultUser(r.wanted, present) && !catalog.HasDefaultAdministrator(all):
+		r.note("this cluster has the user guest with its default password, and the backup has no such administrator; " +
+			"it stays as it is, since the restored virtual hosts give it no permission; rabbitmqctl change_password or delete_user ends that")
 	case surplus && !r.revokes:
 		r.note("guest has all permissions in vhost '/' here, and none in the backup; " +
 			"rabbitmqctl clear_permissions guest removes them")

@@ -129,3 +129,14 @@ func TestStagedClosingConnectionsWaitsForACutOffNode(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreOfOneVHostNamesGuestThatWasNoAdministrator(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		must(t, n.importDefinitions(`{"users":[{"name":"guest","password":"guest","tags":[]}]}`))
+		must(t, order(n, admin.ClearPermissions, info.Permission{User: "guest", VHost: "/"}))
+		b.create()
+		b.node = serving(t, 2, 1).Nodes[0]
+		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{VHosts: []string{"/"}}}).Notes, "no such administrator")
+	})
+}

@@ -221,6 +221,11 @@ func KeepsDefaultUser(wanted, present []Object) bool {
 	return ok && put.User.CheckPassword(defaultUser)
 }
 
+// HasDefaultAdministrator reports whether guest is among the objects as a new cluster has it.
+func HasDefaultAdministrator(all []Object) bool {
+	return slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && isDefault(o) })
+}
+
 // SurplusPermission reports whether guest has the permission in "/" that every new cluster gives it, although the
 // wanted objects lack it, and have that virtual host or are a whole cluster's. known says whether the backup, all, has
 // the user at all.

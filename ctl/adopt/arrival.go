@@ -3,10 +3,8 @@ package adopt
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"warren/dataplane/amqp"
 	"warren/metadata/policy"
@@ -162,7 +160,10 @@ const unknownSize = 1 << 62
 // It may have changed its policies since the move began, and a forced move has not looked at them. there are its queues;
 // nil if they have to be listed.
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
-	source = except(source, func(q queue) bool { t := c.ledger.tally(q.Name); return t.moved == t.checked })
+	source = except(source, func(q queue) bool {
+		t := c.ledger.tally(q.Name)
+		return t.moved == t.checked && (!t.sharded || c.sweeping)
+	})
 	if len(source) == 0 {
 		return nil
 	}
@@ -211,6 +212,9 @@ func (c *carrier) checkArrival(p passage) {
 		now = most
 	} else if !countable { // a queue that is just full may have dropped some
 		most = load{held + 1, (held + 1) * size}
+		if t.sharded { // also of its siblings' messages, which did not have its limit at the source
+			now = most
+		}
 	}
 	if threats := p.threats(now, most); len(threats) > 0 {
 		c.ledger.update(t.Name, func(t *tally) {
@@ -218,48 +222,6 @@ func (c *carrier) checkArrival(p passage) {
 			t.threats = strings.Join(threats, ", ")
 		})
 	}
-}
-
-// noteShortfall names the queues that hold less at the destination than was sent to them. That fails the move, unless the messages
-// may have expired or met a limit, as they would have at the source.
-func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
-	_ = eachQueue(ctx, c.to, queues, func(l *looker, name string) error { // the account names what does not answer
-		moved := c.ledger.tally(name).moved
-		if hashes, _ := c.shards.hashesOf(name); moved == 0 || len(hashes) > 0 {
-			return nil
-		}
-		q, err := l.look(name)
-		c.ledger.update(name, func(t *tally) { t.unchecked = err != nil || q.Consumers > 0 })
-		if err != nil || q.Consumers > 0 {
-			return err
-		}
-		missing := moved - min(moved, uint64(q.Messages))
-		c.ledger.update(name, func(t *tally) {
-			uncounted := t.Type == quorum && q.Messages == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
-			expired := !t.firstExpiry.IsZero() && time.Until(t.firstExpiry) < time.Second
-			if !expired && !t.wouldDrop(2*moved) && !uncounted {
-				t.missing = missing
-			}
-			t.shortfall = missing
-		})
-		return nil
-	})
-}
-
-// shortfalls has the notes about the last counts at the destination.
-func (l *Ledger) shortfalls() (notes []string) {
-	all := slices.Sorted(maps.Keys(l.queues))
-	short := pick(all, func(name string) (string, bool) {
-		return fmt.Sprintf("%s (%d)", name, l.queues[name].shortfall), l.queues[name].shortfall > 0
-	})
-	if len(short) > 0 {
-		notes = append(notes, "messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: "+
-			some(short))
-	}
-	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
-		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers: "+some(unchecked))
-	}
-	return notes
 }
 
 // loss says what the destination's limits have done to a queue's messages, or can do; "" if nothing.

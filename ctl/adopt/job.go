@@ -206,11 +206,13 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (next parameter.Adoption, err error) {
 	from, to := j.sides(r)
 	queues := names(t.Queues, queue.moves)
+	c.noteSharded(queues)
 	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole {
 		if _, err := c.weigh(ctx, from); err != nil {
 			return next, err
 		}
 	}
+	c.avoidLimitedNewcomers(t.Queues, r.Withheld)
 	left := int64(cutMessages)
 	if r.Phase == parameter.Cutting {
 		left = 0

@@ -54,6 +54,7 @@ type tally struct {
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
 	shortfall          uint64      // the same, for whatever reason
+	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own
 	unchecked          bool        // the destination could not be counted
 	firstExpiry        time.Time   // when the first of the moved messages can expire; zero: none can
 	threats            string      // the destination's limits that drop its messages

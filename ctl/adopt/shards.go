@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -95,6 +96,27 @@ func (s shards) withSiblings(queues, candidates []string) []string {
 		return !slices.ContainsFunc(s.feeders[object{kindQueue, name}], func(x string) bool { return used[x] })
 	})
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(queues, siblings))))
+}
+
+// avoidLimitedNewcomers keeps a backlog out of a hash exchange to which a queue with a limit has been bound since the risks were weighed.
+// The siblings of a long queue that were there before are withheld with it.
+func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
+	limited := func(q queue) bool {
+		return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
+	}
+	candidates := names(queues, func(q queue) bool { return limited(q) || limited(c.ledger.tally(q.Name).queue) })
+	for _, name := range c.shards.withSiblings(withheld, candidates) {
+		if _, known := slices.BinarySearch(withheld, name); known {
+			continue
+		}
+		for _, x := range c.shards.feeders[object{kindQueue, name}] {
+			if c.shards.hashes[x] {
+				c.shards.hashes[x] = false
+				c.ledger.note(fmt.Sprintf("queue '%s' was bound to the hash exchange '%s' during the move, and has a limit. So the remaining "+
+					"messages behind that exchange have stayed in their queues, and those of one key may be in several", name, x))
+			}
+		}
+	}
 }
 
 // disordered are the hash exchanges, sorted, whose waiting messages stay in the queues that they are in.

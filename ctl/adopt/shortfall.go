@@ -1,0 +1,87 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// noteSharded remembers which of the queues are behind hash exchanges now.
+func (c *carrier) noteSharded(queues []string) {
+	for _, name := range queues {
+		if hashes, _ := c.shards.hashesOf(name); len(hashes) > 0 {
+			c.ledger.update(name, func(t *tally) { t.sharded = true })
+		}
+	}
+}
+
+// noteShortfall names the queues that hold less at the destination than was sent to them. That fails the move, unless the messages
+// may have expired or met a limit, as they would have at the source. Queues behind hash exchanges are counted together.
+func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
+	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
+	sharded := names(c.ledger.queuesListed(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
+	held := c.countArrived(ctx, slices.Concat(alone, sharded))
+	for _, name := range alone {
+		c.compareArrived(held, name)
+	}
+	c.compareArrived(held, sharded...)
+}
+
+// countArrived returns the lengths at the destination, of those queues that can be counted.
+func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]uint64 {
+	var mu sync.Mutex
+	held := map[string]uint64{}
+	_ = eachQueue(ctx, c.to, queues, func(l *looker, name string) error { // the account names what does not answer
+		q, err := l.look(name)
+		if t := c.ledger.update(name, func(t *tally) { t.unchecked = err != nil || q.Consumers > 0 }); !t.unchecked {
+			mu.Lock()
+			defer mu.Unlock()
+			held[name] = uint64(q.Messages)
+		}
+		return err
+	})
+	return held
+}
+
+// compareArrived charges what some queues lack together to those of them that hold less than they had.
+func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
+	var surplus uint64
+	for _, name := range together {
+		n, counted := held[name]
+		if !counted {
+			return
+		}
+		surplus += n - min(n, c.ledger.tally(name).moved)
+	}
+	for _, name := range together {
+		c.ledger.update(name, func(t *tally) {
+			lacks := t.moved - min(t.moved, held[name])
+			elsewhere := min(lacks, surplus)
+			t.shortfall, surplus = lacks-elsewhere, surplus-elsewhere
+			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
+			expired := !t.firstExpiry.IsZero() && time.Until(t.firstExpiry) < time.Second
+			if !expired && !t.wouldDrop(2*t.moved) && !uncounted {
+				t.missing = t.shortfall
+			}
+		})
+	}
+}
+
+// shortfalls has the notes about the last counts at the destination.
+func (l *Ledger) shortfalls() (notes []string) {
+	all := slices.Sorted(maps.Keys(l.queues))
+	short := pick(all, func(name string) (string, bool) {
+		return fmt.Sprintf("%s (%d)", name, l.queues[name].shortfall), l.queues[name].shortfall > 0
+	})
+	if len(short) > 0 {
+		notes = append(notes, "messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: "+
+			some(short))
+	}
+	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
+		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers: "+some(unchecked))
+	}
+	return notes
+}

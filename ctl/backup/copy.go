@@ -204,7 +204,8 @@ type part struct {
 // copy reads what the directory lacks of the queues that were surveyed, and returns about how many bytes that were.
 func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
-	if err := each(ctx, readers, queues, c.reuse); err != nil {
+	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
+	if err := each(ctx, readers, queues, reuse); err != nil {
 		return 0, err
 	}
 	var parts []part

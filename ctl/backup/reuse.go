@@ -65,20 +65,17 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 
 // reuse gives a queue that was surveyed for the first time those of its earlier blocks that still hold its messages. A cluster that
 // was started from old disks gives the same epochs and positions again, so blocks of another term are first compared with the queue.
-func (c *creation) reuse(ctx context.Context, q *source) error {
+func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 	if q.earlier == nil {
 		return nil
 	}
 	for term, blocks := range q.earlier {
 		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.isUnfit)
-		if term != q.Term && len(blocks) > 0 {
-			same, fault := c.sameHistory(ctx, q, blocks[len(blocks)-1])
-			if fault != nil {
+		if term != q.Term {
+			var fault error
+			if blocks, fault = c.unchanged(ctx, q, blocks, throttled); fault != nil {
 				q.fail(fault)
 				return ctx.Err()
-			}
-			if !same {
-				blocks = nil
 			}
 		}
 		q.blocks = current(append(q.blocks, blocks...), &q.survey)
@@ -107,18 +104,31 @@ func (c *creation) damageNotes() (notes []string) {
 	return notes
 }
 
-// sameHistory reports whether the queue holds the last message of a block at the same position.
-func (c *creation) sameHistory(ctx context.Context, q *source, b archive.Block) (bool, error) {
-	last := snapshot.Between(b.Positions.Last(), b.Positions.Last()+1)
-	live, err := c.read(ctx, q, last)
-	if err != nil {
-		return false, err
+// unchanged returns the blocks whose messages the queue holds at the same positions. No sample can tell: two histories may both end with
+// the same message, such as a heartbeat.
+func (c *creation) unchanged(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
+	for _, b := range blocks {
+		var theirs []byte
+		for left := b.Positions; len(left) > 0; {
+			live, err := c.read(ctx, q, left)
+			if err == nil && throttled {
+				err = c.meter.throttle(ctx, len(live.Data))
+			}
+			if err != nil {
+				return nil, err
+			}
+			theirs, left = appendMessages(theirs, live.Data, live.Positions), left.Without(snapshot.Between(0, live.Next))
+		}
+		stored, _ := c.dir.Read(b, nil) // a damaged block equals nothing
+		if theirs != nil && bytes.Equal(theirs, appendMessages(nil, stored, b.Positions)) {
+			same = append(same, b)
+		}
 	}
-	stored, _ := c.dir.Read(b, nil) // a damaged block equals nothing
-	encoded := func(data []byte) (one []byte) {
-		_ = snapshot.Decode(data, last, func(_ uint64, m message.Message) { one = message.Append(nil, &m) })
-		return one
-	}
-	ours := encoded(stored)
-	return ours != nil && bytes.Equal(ours, encoded(live.Data)), nil
+	return same, nil
+}
+
+// appendMessages adds some messages of a block to out, as far as they can be decoded.
+func appendMessages(out, block []byte, positions snapshot.Set) []byte {
+	_ = snapshot.Decode(block, positions, func(_ uint64, m message.Message) { out = message.Append(out, &m) })
+	return out
 }

@@ -141,9 +141,10 @@ func TestBackupAfterGoingBackInTime(t *testing.T) {
 			n.Start()
 			n.sees("q", "runs", func(q info.Queue) bool { return q.State != "down" })
 			publish(t, n.channel(), "q", from, from+3)
+			publish(t, n.channel(), "q", 99, 100) // both histories end alike
 			b.create()
 			b.restore(backup.RestoreOptions{IfNotEmpty: backup.Replace})
-			n.holdsNumbers("q", from, from+3)
+			n.holdsNumbers("q", from, from+3, 99, 100)
 			must(t, n.Stop())
 		}
 	})

@@ -334,7 +334,8 @@ func (r *restoration) accountForLetters(q *destination, line RestoredQueue) {
 	if line.Unrouted == 0 {
 		return
 	}
-	if state.IsTable(q.Name.Name) { // no loss: MQTT promises nothing for a topic without subscribers
+	// MQTT promises nothing for a topic without subscribers. But those of a table that is restored alone may only be missing still.
+	if state.IsTable(q.Name.Name) && r.Queue == "" {
 		r.note("%d wills or messages with QoS 2 of %s have found no subscriber", line.Unrouted, q.Name)
 		return
 	}

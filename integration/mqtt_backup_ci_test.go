@@ -102,3 +102,24 @@ func TestMQTTInBackups(t *testing.T) {
 	devicesGoOn(t, at, sentAs)
 	devicesGoOn(t, coldAt, sentAs)
 }
+
+func TestAppendKeepsBothMessagesOfAPacketIdentifier(t *testing.T) {
+	t.Parallel()
+	p := &backupPage{t: t, root: t.TempDir()}
+	hold := func(at, body string) *gadget {
+		return gadgetAt(t, at, "writer", packet.V5, nil).
+			ask(&packet.Packet{Type: packet.Publish, ID: 9, QoS: 2, Topic: "a", Payload: []byte(body)}, packet.PubRec)
+	}
+	c, at := startWithMQTT(t, 1)
+	gadgetAt(t, at, "reader", packet.V5, nil).on(packet.Filter{Text: "a", QoS: 1}).leave()
+	hold(at, "old")
+	p.shell(c, "warren backup create -n rabbit@host1 /backup/b", 0)
+
+	fresh, at := startWithMQTT(t, 1)
+	writer := hold(at, "new")
+	p.shell(fresh, "warren backup restore -n rabbit@new1 /backup/b --if-not-empty append", 0)
+	reader := gadgetAt(t, at, "reader", packet.V5, nil).resumed()
+	reader.gets("old")
+	writer.ask(&packet.Packet{Type: packet.PubRel, ID: 9}, packet.PubComp)
+	reader.gets("new")
+}

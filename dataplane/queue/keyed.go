@@ -43,6 +43,8 @@ const (
 	Release Change = 4
 	// End removes the row and its children, and releases those that are held.
 	End Change = 5
+	// Send has the message leave as a released one does, and changes no row.
+	Send Change = 6
 )
 
 // KeySeparator ends the part of a key that names its parent.
@@ -176,10 +178,12 @@ func (p *Process) change(seq uint64, m *message.Message) {
 	key, change := p.opt.Keys.Of(m)
 	old, _ := t.byKey.Get(key)
 	switch {
+	case change == Send:
+		p.sendRows([]*row{{key: strings.Clone(key), seq: seq, size: rowSize(m)}}, 0)
 	case old != nil && p.restoreOf(seq) != nil && p.restoreOf(seq) != p.restoreOf(old.seq): // a backup is older than any row
 		t.spend(seq)
 	case change == Put || change == Hold:
-		t.drop(old)
+		p.displace(old, seq)
 		r := &row{key: strings.Clone(key), seq: seq, size: rowSize(m), held: change == Hold}
 		t.byKey.Set(r.key, r)
 		t.bytes += r.size
@@ -250,6 +254,14 @@ func (p *Process) endChildren(key string) (held []*row) {
 
 // releaseRows makes letters of held rows, because of the message at a position, or 0.
 func (p *Process) releaseRows(held []*row, because uint64) {
+	for _, r := range held {
+		p.rows.unlist(r)
+	}
+	p.sendRows(held, because)
+}
+
+// sendRows is releaseRows for rows that are not listed.
+func (p *Process) sendRows(held []*row, because uint64) {
 	t := p.rows
 	if len(held) == 0 {
 		t.spend(because)
@@ -260,7 +272,6 @@ func (p *Process) releaseRows(held []*row, because uint64) {
 	t.leaving[owner]++
 	for _, r := range held {
 		c.seqs = append(c.seqs, r.release)
-		t.unlist(r)
 		t.causes[r.seq] = c
 		p.addDeadLetter(r.seq, pendingLetter{reason: ReasonExpired, size: r.size})
 	}
@@ -291,8 +302,7 @@ const restoreRecheck = 500
 // mayGetChildren reports whether a row has come from a restore that may still bring children, which must end with it. A key
 // without a separator is taken to have none.
 func (p *Process) mayGetChildren(r *row) bool {
-	of := p.restoreOf(r.seq)
-	return of != nil && of.holds && strings.Contains(r.key, KeySeparator)
+	return p.awaitsRestore(r) && strings.Contains(r.key, KeySeparator)
 }
 
 // expireRows ends or releases the rows that are due, and notes when the next one will be.

@@ -78,9 +78,13 @@ func (p *Process) BeginRestore(id backingqueue.OriginID, purge, hold bool) error
 func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Restoring) (taken int, err error) {
 	p.lastUse, p.expiredUnused = p.now+restoreLease, false
 	p.fail("continue a restore", p.b.AttachOrigin(id, first))
+	p.readAllRows()
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && p.active(); taken++ {
 		m, number := messages[taken], first+uint64(taken)
+		if m.Message, err = p.restoredChange(id, m.Message); err != nil {
+			return taken, err
+		}
 		if p.opt.Log != nil && m.Message.Expiry != 0 {
 			p.keepPosition(m.Position)
 			p.stampTime(&m.Message, min(m.Message.Expiry, p.now))
@@ -114,8 +118,7 @@ func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Res
 	if len(delivered) > 0 && p.active() {
 		p.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
 	}
-	for p.readRows() { // now, while the restore is open and a table can tell its changes from others
-	}
+	p.readAllRows() // now, while the restore is open and a table can tell its changes from others
 	return taken, p.err
 }
 

@@ -43,6 +43,15 @@ func (Sessions) Of(m *message.Message) (string, queue.Change) {
 	return string(mark[headLength:]), queue.Change(mark[1])
 }
 
+// AsSend implements queue.HoldingKeys.
+func (s Sessions) AsSend(hold message.Message) (message.Message, error) {
+	key, _ := s.Of(&hold)
+	mark, _ := amqp.Header(hold.Properties, header).([]byte)
+	return Wrap(Change{Key: key, Kind: queue.Send, Retained: isRetained(mark), Message: hold})
+}
+
+func isRetained(mark []byte) bool { return len(mark) >= headLength && mark[2]&flagRetained != 0 }
+
 // Change is a change of a row in the table of sessions.
 type Change struct {
 	Key  string
@@ -93,5 +102,5 @@ func Unwrap(stored *message.Message, now int64) (m message.Message, retained boo
 	}
 	m.Persistent = p.DeliveryMode == 2
 	m.Properties, err = amqp.AppendProperties(nil, p)
-	return m, len(mark) >= headLength && mark[2]&flagRetained != 0, err
+	return m, isRetained(mark), err
 }

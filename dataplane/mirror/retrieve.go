@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -71,25 +70,13 @@ func (r *Replica) askBack(m gm.Member) {
 	if v == nil || v.asked {
 		return
 	}
-	v.asked, v.rest = true, united(v.rest)
+	// A position is noted when its loss is found, and again when the mirror offers it. An answer that ended between the two would be
+	// asked for without end.
+	v.asked, v.rest = true, backingqueue.Union(v.rest)
 	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: v.rest[:min(len(v.rest), maxRanges)]}
 	if !r.env.SendSync(m, w.encode(), nil) {
 		delete(r.retrievals, m) // it offers them again when it is back
 	}
-}
-
-// united sorts ranges and joins those that overlap. A position is noted when its loss is found, and again when the mirror offers it. An answer
-// that ended between the two would be asked for without end.
-func united(rs []backingqueue.Range) (out []backingqueue.Range) {
-	slices.SortFunc(rs, func(a, b backingqueue.Range) int { return cmp.Compare(a.First, b.First) })
-	for _, r := range rs {
-		if n := len(out); n > 0 && r.First <= out[n-1].Last {
-			out[n-1].Last = max(out[n-1].Last, r.Last)
-		} else {
-			out = append(out, r)
-		}
-	}
-	return out
 }
 
 // endRetrievals ends those from mirrors that will not answer.

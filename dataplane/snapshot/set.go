@@ -1,12 +1,10 @@
 package snapshot
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -29,25 +27,12 @@ func Between(first, end uint64) Set {
 }
 
 // Union is the set of all positions in the runs, which may be in any order.
-func Union(runs ...[]backingqueue.Range) (s Set) {
-	all := slices.Concat(runs...)
-	slices.SortFunc(all, func(a, b backingqueue.Range) int { return cmp.Compare(a.First, b.First) })
-	for _, r := range all {
-		s.add(r)
-	}
-	return s
-}
+func Union(runs ...[]backingqueue.Range) Set { return backingqueue.Union(runs...) }
 
 // Add adds a position above all others.
 func (s *Set) Add(position uint64) { s.add(backingqueue.Range{First: position, Last: position}) }
 
-func (s *Set) add(r backingqueue.Range) {
-	if n := len(*s); n > 0 && r.First <= (*s)[n-1].Last+1 {
-		(*s)[n-1].Last = max((*s)[n-1].Last, r.Last)
-	} else {
-		*s = append(*s, r)
-	}
-}
+func (s *Set) add(r backingqueue.Range) { *s = backingqueue.JoinRanges(*s, r) }
 
 // Count is the number of positions.
 func (s Set) Count() (n uint64) {

@@ -185,7 +185,7 @@ func (q *queue) copyJournal(g *moving) error {
 	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
 		it, _ := q.idx.get(seq)
 		if it.delivered {
-			delivered = merge(delivered, []backingqueue.Range{{First: seq, Last: seq}})
+			delivered = backingqueue.JoinRanges(delivered, backingqueue.Range{First: seq, Last: seq})
 		}
 		if it.file == 0 || it.file&segmentBits != 0 {
 			continue

@@ -396,7 +396,7 @@ func (x *index) persistentRuns(most int) (rs []backingqueue.Range, ok bool) {
 	for _, r := range x.dir {
 		for bit := r.c.persistent.next(0); bit < chunkSpan; {
 			end := r.c.persistent.nextClear(bit)
-			rs = merge(rs, []backingqueue.Range{{First: r.base + uint64(bit), Last: r.base + uint64(end-1)}})
+			rs = backingqueue.JoinRanges(rs, backingqueue.Range{First: r.base + uint64(bit), Last: r.base + uint64(end-1)})
 			if len(rs) > most {
 				return nil, false
 			}

@@ -74,7 +74,7 @@ func (q *queue) lostRanges() (rs []backingqueue.Range) {
 	}
 	for it := q.lost.Iterator(); it.HasNext(); {
 		seq := it.Next()
-		rs = merge(rs, []backingqueue.Range{{First: seq, Last: seq}})
+		rs = backingqueue.JoinRanges(rs, backingqueue.Range{First: seq, Last: seq})
 	}
 	return rs
 }

@@ -160,7 +160,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 // restate adds what the segments of a queue hold and the queue does not: a damaged file may have said so.
 func (m *mover) restate(q *queue) {
 	q.mu.Lock()
-	rs := q.stillSo(record.TypeRemove, joined(q.segs.Spans(0)))
+	rs := q.stillSo(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
 	q.mu.Unlock()
 	m.add(q, moved{control: &control{record.TypeRemove, rs}})
 }
@@ -259,7 +259,7 @@ func (m *mover) size() (n int64) {
 func (g *moving) write(appended func(bytes int)) error {
 	for it := range g.all {
 		if it.control != nil && it.control.kind == record.TypeRemove {
-			g.removed = merge(g.removed, it.control.ranges)
+			g.removed = backingqueue.JoinRanges(g.removed, it.control.ranges...)
 			continue
 		}
 		if err := g.flushRemoved(); err != nil {
@@ -284,18 +284,6 @@ func (g *moving) write(appended func(bytes int)) error {
 	return g.q.segs.Commit()
 }
 
-// merge adds ranges, joining what touches the last one.
-func merge(rs, more []backingqueue.Range) []backingqueue.Range {
-	for _, r := range more {
-		if n := len(rs); n > 0 && r.First >= rs[n-1].First && r.First-1 <= rs[n-1].Last {
-			rs[n-1].Last = max(rs[n-1].Last, r.Last)
-			continue
-		}
-		rs = append(rs, r)
-	}
-	return rs
-}
-
 func (g *moving) flushRemoved() error {
 	rs := g.removed
 	if len(rs) == 0 {
@@ -308,7 +296,7 @@ func (g *moving) flushRemoved() error {
 // control writes the part of the ranges that concerns what the segments hold, if there is any.
 func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
 	const most = 4096 // ranges of one record
-	rs = clip(rs, joined(g.q.segs.Spans(0)))
+	rs = clip(rs, backingqueue.JoinRanges(nil, g.q.segs.Spans(0)...))
 	for len(rs) > 0 {
 		n := min(len(rs), most)
 		if err := g.q.segs.Control(record.AppendRanges(record.Head(nil, t, g.q.id, 0), rs[:n])); err != nil {
@@ -317,19 +305,6 @@ func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
 		rs = rs[n:]
 	}
 	return nil
-}
-
-// joined is spans, which mostly ascend, with neighbours that overlap made one.
-func joined(spans []backingqueue.Range) []backingqueue.Range {
-	var out []backingqueue.Range
-	for _, s := range spans {
-		if n := len(out); n > 0 && s.First >= out[n-1].First && s.First-1 <= out[n-1].Last {
-			out[n-1].Last = max(out[n-1].Last, s.Last)
-			continue
-		}
-		out = append(out, s)
-	}
-	return out
 }
 
 // settleStep is for how many entries the queue's lock is held once: its owner wants it meanwhile.

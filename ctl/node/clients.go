@@ -96,5 +96,8 @@ func (a *adapter) closeConnections(ctx context.Context, q admin.CloseQuery) (uin
 	if slices.Contains(nodes, a.cfg.Node) {
 		return closed, nil
 	}
-	return closed, a.n.AwaitPauses(ctx)
+	if err := a.n.AwaitPauses(ctx); err != nil {
+		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %v; try again", closed, err)
+	}
+	return closed, nil
 }

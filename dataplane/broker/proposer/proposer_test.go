@@ -25,6 +25,7 @@ type cluster struct {
 	calls   []string
 	handler link.CallHandler
 	waited  uint64
+	serving bool
 }
 
 func (c *cluster) WaitApplied(_ context.Context, index uint64) error {
@@ -41,7 +42,7 @@ func (c *cluster) PeerApplied(node string) uint64 {
 
 func (c *cluster) Reachable(node string) bool { return node != "d" }
 
-func (c *cluster) MayServe(*state.Node) bool { return false }
+func (c *cluster) MayServe(*state.Node) bool { return c.serving }
 
 func (c *cluster) HandleCall(method string, h link.CallHandler) {
 	if method == callApplied {
@@ -217,4 +218,16 @@ func TestUnansweredChangeIsNotCalledFailed(t *testing.T) {
 	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "may still take effect") {
 		t.Error(err)
 	}
+}
+
+func TestAwaitPausesFailsWhileADownNodeMayServe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := newProposer(t, t.Context, "b", "c")
+		c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
+		for _, c.serving = range []bool{true, false} {
+			if err := p.AwaitPauses(t.Context()); (err != nil) != c.serving {
+				t.Errorf("the node may serve: %v; the wait returns %v", c.serving, err)
+			}
+		}
+	})
 }

@@ -2,6 +2,7 @@ package proposer
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -25,10 +26,13 @@ func (p *Proposer) awaitServing(ctx context.Context, index uint64) {
 	p.waitWhile(ctx, func() bool { return p.servesWithout(index) })
 }
 
-// AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients.
+// AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients. It fails if that takes too long.
 func (p *Proposer) AwaitPauses(ctx context.Context) error {
-	p.waitWhile(ctx, func() bool { return p.anyServes(func(n *state.Node) bool { return !n.Status.Up() }) })
-	return ctx.Err()
+	serves := func() bool { return p.anyServes(func(n *state.Node) bool { return !n.Status.Up() }) }
+	if p.waitWhile(ctx, serves); serves() {
+		return errors.New("a node that was declared down may still have clients")
+	}
+	return nil
 }
 
 func (p *Proposer) waitWhile(ctx context.Context, serves func() bool) {

@@ -52,6 +52,9 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 	for _, name := range together {
 		n, counted := held[name]
 		if !counted {
+			for _, sibling := range together {
+				c.ledger.update(sibling, func(t *tally) { t.unchecked = true })
+			}
 			return
 		}
 		surplus += n - min(n, c.ledger.tally(name).moved)
@@ -81,7 +84,8 @@ func (l *Ledger) shortfalls() (notes []string) {
 			some(short))
 	}
 	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
-		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers: "+some(unchecked))
+		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers, "+
+			"or are counted together with such a queue behind a hash exchange: "+some(unchecked))
 	}
 	return notes
 }

@@ -181,6 +181,12 @@ func TestTransport(t *testing.T) {
 	}
 }
 
+func TestNameThatIsNotUTF8IsRefused(t *testing.T) {
+	if text, err := (body{}).with(map[string]any{"name": "\xff"}); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+		t.Errorf("got %s, %v", text, err)
+	}
+}
+
 func TestTokensOnly(t *testing.T) {
 	a := newAPI(t, func(c *Config) { c.TokensOnly = true })
 	if w := ask(a, "GET", "/api/whoami", "administrator", ""); w.Code != 401 || !strings.Contains(w.Body.String(), "access tokens only") {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"warren/ctl/admin"
 	"warren/metadata/bounds"
@@ -104,6 +105,9 @@ func (b body) with(entries map[string]any) (string, error) {
 		all[k] = v
 	}
 	for k, v := range entries {
+		if name, isText := v.(string); isText && !utf8.ValidString(name) { // JSON would make one name of all such
+			return "", badRequest("the %s %q is not UTF-8; encode the path as UTF-8", k, name)
+		}
 		// Go's decoder also takes "VHost" and "vhoſt" for vhost: such a key would replace what the path says.
 		maps.DeleteFunc(all, func(other string, _ any) bool { return strings.EqualFold(other, k) })
 		all[k] = v

@@ -238,3 +238,20 @@ func (t *tally) loss() string {
 	}
 	return ""
 }
+
+// displaced names those of a destination's streams whose retention can remove messages that only they have, to make room for the copy.
+// With retention in the source, the next move would take those for messages that it has removed.
+func (s *Service) displaced(ctx context.Context, vhost string, all []passage) []string {
+	retains := func(q queue) bool { _, age := q.maxAge(); return age != "" || q.has("max-length-bytes") }
+	limited := pick(all, func(p passage) (string, bool) {
+		return p.to.Name, p.to.isStream() && !p.to.absent && (retains(p.from) || retains(p.to))
+	})
+	if len(limited) == 0 {
+		return nil
+	}
+	left, err := s.leftInStreams(ctx, vhost, limited)
+	if err != nil {
+		return []string{fmt.Sprintf("perhaps %s (%v)", some(limited), err)}
+	}
+	return left
+}

@@ -66,14 +66,37 @@ func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) 
 	if len(distinct) < len(head) {
 		return 0, false
 	}
+	if offset, found = r.find(head[0]); !found || !whole {
+		return offset, found
+	}
+	there := r.at(offset)
+	return offset, len(there) >= len(head) && agree(there, head)
+}
+
+// find returns the offset of the first message that is equal to one of the other stream.
+func (r *markReader) find(other mark) (offset int64, found bool) {
 	r.seek(0)
 	for m, ok := r.pop(); ok; m, ok = r.pop() {
-		if m.fingerprint == head[0].fingerprint {
-			there := r.at(m.offset)
-			return m.offset, !whole || len(there) >= len(head) && agree(there, head)
+		if m.fingerprint == other.fingerprint {
+			return m.offset, true
 		}
 	}
 	return 0, false
+}
+
+// proves reports whether a head that was located at an offset is more than a coincidence, such as a heartbeat that recurs. A short one
+// must be at its own offset, and either end the stream or not occur earlier.
+func (r *markReader) proves(head []mark, offset int64) bool {
+	switch {
+	case len(head) >= headLength:
+		return true
+	case offset != head[0].offset:
+		return false
+	case len(r.at(offset)) <= len(head):
+		return true
+	}
+	earliest, _ := r.find(head[0])
+	return earliest == offset
 }
 
 // agree reports whether two runs have the same messages, as far as both go.
@@ -128,6 +151,9 @@ func compare(source, destination *markReader) difference {
 	}
 	if theirs[0].offset > 0 { // its retention has removed messages, which must not come back
 		if offset, found := source.locate(theirs, true); found {
+			if offset > first && !source.proves(theirs, offset) {
+				return lacksFrom(first) // also those that it has, or its retention might remove them for older ones
+			}
 			d := subtract(source, offset, destination, 0)
 			d.outdated = offset - first
 			return d

@@ -37,7 +37,11 @@ func TestStreamsAreComparedByTheirMessages(t *testing.T) {
 		{"removed messages do not stand for equal ones", ".....xxx", "xxx", "xxx"},
 		{"equal messages at their offsets", "..xxxx", "xxxx", "xx"},
 		{"the destination has lost its head", "abcdef", "..cd", "ef"},
-		{"and has other offsets", "abfghi", ".....fg", "hi"},
+		{"and has other offsets", "abfghijklmnopqrstuvw", ".....fghijklmnopqrstu", "vw"},
+		{"a short head at other offsets outdates nothing", "abfghi", ".....fg", "abfghi"},
+		{"nor does a heartbeat", "....abcTz", ".T", "abcTz"},
+		{"not even at its offset", "aTbTcTz", "...T", "aTbTcTz"},
+		{"unless it ends the stream", "aTbT", "...T", ""},
 		{"one equal message does not outdate those before it", "abf", ".....fg", "ab"},
 	} {
 		d := compare(readerOf(row.source), readerOf(row.destination))

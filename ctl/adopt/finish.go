@@ -116,20 +116,25 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 	})
 }
 
-// streamsCopied has the mover count again. It knows where its copy ended, or else compares the streams.
 func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
-	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
-	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
-		if time.Now().After(end) || !pause(ctx, glance) {
-			return fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
-		}
-		account, err = s.Account(ctx, vhost)
-	}
-	left := pick(account.Queues, func(q info.QueueAccount) (string, bool) {
-		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
-	})
+	left, err := s.leftInStreams(ctx, vhost, streams)
 	if len(left) > 0 {
 		return fmt.Errorf("messages that the other cluster lacks are left in the streams %s; copy them with a shovel", some(left))
 	}
 	return err
+}
+
+// leftInStreams names the streams that have messages which the home lacks. It has the mover count again, which knows where its copy
+// ended, or else compares the streams.
+func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []string) ([]string, error) {
+	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
+	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
+		if time.Now().After(end) || !pause(ctx, glance) {
+			return nil, fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
+		}
+		account, err = s.Account(ctx, vhost)
+	}
+	return pick(account.Queues, func(q info.QueueAccount) (string, bool) {
+		return fmt.Sprintf("%s (%d)", q.Queue, q.Left), q.Left > 0 && slices.Contains(streams, q.Queue)
+	}), err
 }

@@ -51,6 +51,8 @@ type estate struct {
 	mqttPorts []string
 	// tables are Warren's tables of MQTT that may have rows, on the way back.
 	tables []string
+	// displaced are the limited streams that have messages of their own in the other cluster.
+	displaced []string
 	// there are its queues as the other cluster will have them.
 	there []queue
 	back  bool
@@ -105,6 +107,7 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
+	add("limits", "retention can remove messages that these streams have only in the other cluster; copy them with a shovel", e.displaced)
 	e.letterFindings(add, shards, ahead)
 	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),

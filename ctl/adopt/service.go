@@ -294,6 +294,9 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if err == nil {
 		e.topology, err = e.topology.towards(ctx, other)
 	}
+	if err == nil && !slices.Contains(c.Accept, "limits") {
+		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
+	}
 	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {
 		return report, err
 	}

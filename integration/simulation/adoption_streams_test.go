@@ -160,3 +160,24 @@ func TestStagedStreamDoesNotGoBackIntoAQueue(t *testing.T) {
 		old.shows("q", rabbit.Table{"x-stream-offset": "first"}, "a")
 	})
 }
+
+func TestStagedMoveSparesWhatOnlyALimitedStreamOfTheDestinationHas(t *testing.T) {
+	for key, limit := range map[string]any{"x-max-length-bytes": 1000, "x-max-age": "1h"} {
+		t.Run(key, func(t *testing.T) {
+			stageOn(t, 1, func(t *testing.T, c *Cluster) {
+				n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+				declareQueue(t, old.channel(), "q", rabbit.Table{"x-queue-type": "stream", key: limit})
+				old.store("a")
+				c.adopt()
+				for range 3 {
+					c.moveStreams()
+				}
+				old.store("late")
+				err := n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"streams"}})
+				says(t, []string{fmt.Sprint(err)}, "q (1) (--accept limits)")
+				must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"streams", "limits"}}))
+				c.awaitHome()
+			})
+		})
+	}
+}

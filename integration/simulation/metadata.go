@@ -56,20 +56,17 @@ func openMetadata(p *process, dir string) (raftstore.Disk, error) {
 	}
 	d := p.on.disk
 	_, err := vfs.ReadFile(files, name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if err := errors.Join(vfs.WriteFile(files, name, []byte("metadata")), files.SyncDir(dir)); err != nil {
-			return nil, fmt.Errorf("open metadata: %w", err)
-		}
+	if errors.Is(err, fs.ErrNotExist) { // the content goes first, or a kill would leave the new file with that of a removed one
 		d.mu.Lock()
-		defer d.mu.Unlock()
 		d.metadata[dir] = &metadata{values: map[string][]byte{}}
-	case err != nil:
-		return nil, fmt.Errorf("open metadata: %w", err)
-	default:
-		d.mu.Lock()
-		defer d.mu.Unlock()
+		d.mu.Unlock()
+		err = errors.Join(vfs.WriteFile(files, name, []byte("metadata")), files.SyncDir(dir))
 	}
+	if err != nil {
+		return nil, fmt.Errorf("open metadata: %w", err)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	stored := d.metadata[dir]
 	return &metadataDisk{p: p, disk: stored, own: stored.clone()}, nil
 }

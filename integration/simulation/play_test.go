@@ -304,7 +304,9 @@ func (s *stage) storm() {
 func (s *stage) awaitMissed(n *Node) {
 	s.c.Eventually(recovery, n.Name()+" is declared down", func() bool {
 		cluster, err := answer(s.c.Nodes[0], time.Second, admin.ClusterStatus, admin.None{}) // it is never the brittle one
-		counts := func(m info.Node) bool { return m.Name == n.Name() && m.Running() }
+		counts := func(m info.Node) bool {
+			return m.Name == n.Name() && (m.Running() || m.Status == admin.StatusUnreachable)
+		}
 		return n.runs() || err == nil && !slices.ContainsFunc(cluster.Nodes, counts)
 	})
 }

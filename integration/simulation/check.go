@@ -71,6 +71,7 @@ type judge struct {
 	acked     map[place]int    // by which session
 	held      map[place]int    // by which session
 	seen      map[place]bool
+	repeated  map[place]bool // its last delivery had the mark
 	untold    map[place]bool // see diedWith
 	crashes   []time.Duration
 	marked    map[place]bool   // delivered as a repeat, at any time
@@ -95,6 +96,7 @@ func (t *Topology) Judge(events []Event) []string {
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
 		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{}, untold: map[place]bool{},
+		repeated: map[place]bool{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
@@ -207,6 +209,9 @@ func (j *judge) diedWith(e *Event) bool {
 	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= lastTrip })
 }
 
+// waking is how long a node that was suspended takes to find that it was declared down.
+const waking = time.Second
+
 // once checks that a repeated delivery has a cause and its mark.
 func (j *judge) once(e *Event, at place) {
 	if first := !e.Redelivered && !j.unmarked[at]; first {
@@ -216,6 +221,11 @@ func (j *judge) once(e *Event, at place) {
 			return
 		}
 	}
+	// So can a repetition. The later one has its mark then, and the node closes its connections as soon as it wakes.
+	if end, over := j.lost[e.Session]; over && end <= e.At+waking && e.Redelivered && j.repeated[at] {
+		return
+	}
+	j.repeated[at] = e.Redelivered
 	if by, ok := j.acked[at]; ok && j.connected(by, e) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
 	}

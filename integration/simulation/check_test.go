@@ -216,6 +216,19 @@ func TestFirstDeliveryMayBeOvertakenOnADyingConnection(t *testing.T) {
 	}
 }
 
+func TestRepetitionMayBeOvertakenOnlyOnAConnectionThatEndsAtOnce(t *testing.T) {
+	m := Message{"p0.1", 1}
+	for end, want := range map[time.Duration]int{waking: 0, waking + 1: 1} {
+		wrong := topology.Judge([]Event{
+			{Kind: Published, Message: m}, again(on(Delivered, m, "single", 2), 0), on(Acked, m, "single", 2),
+			again(on(Delivered, m, "single", 1), 0), {Kind: Lost, Session: 1, At: end},
+		})
+		if len(wrong) != want {
+			t.Errorf("the connection ends after %s: %q", end, wrong)
+		}
+	}
+}
+
 func TestOnlyADeliveryAtACrashMayLackItsMark(t *testing.T) {
 	m := Message{"p0.1", 1}
 	for crash, want := range map[time.Duration]int{lastTrip: 0, lastTrip + 1: 1} {

@@ -92,14 +92,7 @@ func (e estate) findings() (all []finding) {
 			hashed = load{hashed.messages + q.Messages, hashed.bytes + q.Bytes}
 		}
 	}
-	if e.back {
-		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, if the move is interrupted, "+
-			"and where RabbitMQ begins a segment",
-			queues(queue.isStream))
-	} else {
-		add("streams", "RabbitMQ keeps up to a segment more than these streams' max-length-bytes, and Warren removes that at once",
-			queues(func(q queue) bool { return q.isStream() && q.has("max-length-bytes") }))
-	}
+	e.streamFindings(add)
 	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
 			return (q.expires() || q.wouldDrop(2*q.Messages)) && slices.Contains(ahead, q.Name) ||
@@ -107,7 +100,6 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
-	add("limits", "retention can remove messages that these streams have only in the other cluster; copy them with a shovel", e.displaced)
 	e.letterFindings(add, shards, ahead)
 	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
@@ -144,6 +136,18 @@ func (e estate) findings() (all []finding) {
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
 	return all
+}
+
+func (e estate) streamFindings(add func(risk, text string, about []string)) {
+	if e.back {
+		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, if the move is interrupted, "+
+			"and where RabbitMQ begins a segment",
+			names(e.queues, queue.isStream))
+	} else {
+		add("streams", "RabbitMQ keeps up to a segment more than these streams' max-length-bytes, and Warren removes that at once",
+			names(e.queues, func(q queue) bool { return q.isStream() && q.has("max-length-bytes") }))
+	}
+	add("limits", "retention can remove messages that these streams have only in the other cluster; copy them with a shovel", e.displaced)
 }
 
 func (e estate) linkFindings(add func(risk, text string, about []string)) {

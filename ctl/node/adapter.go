@@ -75,7 +75,8 @@ func refusal(err error) error {
 			return admin.Errorf(admin.CodeNotFound, "%s", exception.Text)
 		}
 		return admin.Errorf(admin.CodeRefused, "%s", exception.Text)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, broker.ErrNotUp), errors.As(err, new(*proposer.LaggingError)):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, broker.ErrNotUp),
+		errors.As(err, new(*proposer.LaggingError)):
 		return admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	return err

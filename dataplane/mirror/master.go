@@ -290,6 +290,10 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	if taken, _ := r.known(s, number); taken != queue.TakenNew {
 		return taken, nil
 	}
+	// No later confirm covers a dead letter's number, so its repeat can be judged anew. Thousands of them would not fit into the meta.
+	if queue.IsLetter(id) && !queue.IsRestore(id) {
+		return queue.TakenNew, nil
+	}
 	w := waiting{}
 	if r.ring != nil {
 		if w.number, err = r.bulk(encodeRefused(s.Ref, number), nil); err != nil {

@@ -144,7 +144,9 @@ func (m *meta) forgetRefusals() {
 	}
 	rs := m.refused[most]
 	m.losses[most] = max(m.losses[most], rs[0].Last)
-	m.refused[most] = slices.Delete(rs, 0, 1)
+	if m.refused[most] = slices.Delete(rs, 0, 1); len(rs) == 1 {
+		delete(m.refused, most)
+	}
 }
 
 func (m *meta) isRefused(ref, number uint64) bool {

@@ -100,6 +100,20 @@ func (r *Replica) close(s *originState) error {
 	return nil
 }
 
+// assumeUnstoredLosses marks the origins for which the stored meta may have had no room. Else a repeat of what was refused or lost
+// would be confirmed.
+func (r *Replica) assumeUnstoredLosses() {
+	if len(r.meta.losses) < maxLosses {
+		return
+	}
+	lowest := slices.Min(slices.Collect(maps.Keys(r.meta.losses)))
+	for ref, s := range r.origin.byRef {
+		if ref < lowest && s.Number > 0 {
+			r.meta.losses[ref] = s.Number
+		}
+	}
+}
+
 // forgetClosed drops what the disk still says of origins that were closed since.
 func (r *Replica) forgetClosed() {
 	maps.DeleteFunc(r.meta.losses, func(ref, _ uint64) bool { return r.origin.byRef[ref] == nil })

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
 )
 
 type metaMeter struct {
@@ -39,5 +40,22 @@ func TestOriginsAfterALossCostLittleEach(t *testing.T) {
 	g.must(err)
 	if m := again.meta; len(m.losses) != 1 || m.losses[origins] != 1 || m.nextRef < 2*origins {
 		t.Errorf("after a restart, %d origins have losses, and the next ref is %d", len(m.losses), m.nextRef)
+	}
+}
+
+func TestNoRefusalIsConfirmedAfterARestart(t *testing.T) {
+	const origins = maxRefused + maxLosses + 100
+	g := newRig(t, mA, nil)
+	for ref := uint64(1); ref <= origins; ref++ {
+		g.must(g.rep.open(ref, 1, backingqueue.OriginID{Node: "a", Channel: ref}))
+		g.rep.meta.refuse(ref, 1)
+	}
+	g.must(g.rep.saveMeta())
+	again, err := New(g.rep.cfg)
+	g.must(err)
+	for ref := uint64(1); ref <= origins; ref++ {
+		if taken, _ := again.known(again.origin.byRef[ref], 1); taken != queue.TakenRefused && taken != queue.TakenLost {
+			t.Fatalf("the repeat of origin %d is taken as %v", ref, taken)
+		}
 	}
 }

@@ -98,6 +98,7 @@ func New(c Config) (*Replica, error) {
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More
 	r.next = max(1, r.q.Stats().NextSeq)
 	r.origin.load(r.returns.load(r.q.Origins()))
+	r.assumeUnstoredLosses()
 	r.forgetClosed()
 	r.storedRef = m.nextRef
 	return r, nil

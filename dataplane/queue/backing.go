@@ -31,7 +31,7 @@ const (
 type Backing interface {
 	// Publish takes the next message of an attached origin.
 	Publish(origin backingqueue.OriginID, e backingqueue.Entry) (Taken, uint64, error)
-	// Refuse takes the next number of the origin without a message (reject-publish, too few in sync).
+	// Refuse takes the next number of the origin without a message (reject-publish, too few in sync). That of a dead letter may stay free.
 	Refuse(origin backingqueue.OriginID, number uint64) (Taken, error)
 	// AttachOrigin: the channel's node still keeps publishes from lowest on (or will send lowest next).
 	AttachOrigin(origin backingqueue.OriginID, lowest uint64) error

@@ -84,10 +84,10 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 		return true
 	}
 	o := n.refs[item.Ref]
-	if o == nil || o.node != n { // confirmed while its repeat waited here, and then closed; or a letter that moved
-		if o == nil {
-			p.credit(n, nil, item)
-		}
+	if o == nil { // confirmed while its repeat waited here, and then closed
+		p.credit(n, nil, item)
+	}
+	if o == nil || o.node != n || IsLetter(o.id) && item.Ref != o.ref { // or a letter whose later attempt gets the answer
 		return true
 	}
 	ruling := accept

@@ -44,7 +44,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 			first = append(first, d)
 		}
 	}
-	c.importAll(first)
+	c.importAll(c.withoutAmbiguousRights(first))
 	for _, d := range topology {
 		if err := c.declare(d); err != nil {
 			c.lost = append(c.lost, fmt.Sprintf("an entry of %q cannot be read: %v", d.Section, err))

@@ -54,3 +54,18 @@ func TestAdoptionOverlooksNothing(t *testing.T) {
 	old.Ctl(1, "set_policy", "-p", "later", "short", "^q$", `{"max-length":2}`)
 	adopt(false, "may have dropped some", "back", "--vhost", "later", "--force")
 }
+
+func TestShovelSwitchesBeforeTheVHostThatItUses(t *testing.T) {
+	t.Parallel()
+	old, c := cluster.Start(t, 1), cluster.Start(t, 1)
+	old.Ctl(1, "add_vhost", "z")
+	old.Ctl(1, "set_permissions", "-p", "z", "guest", ".*", ".*", ".*")
+	old.Ctl(1, "set_parameter", "-p", "z", "shovel", "crossing",
+		`{"src-uri":"amqp:///z","src-queue":"out","dest-uri":"amqp:///%2f","dest-exchange":"amq.fanout"}`)
+	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1))
+	refused := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--vhost", "/", "--ignore-clients")
+	mentions(t, refused.Stderr, "crossing of vhost 'z' (--accept links)")
+	mentions(t, c.Ctl(1, "adopt", "switch"), "stands still until vhost '/' has switched")
+	c.Ctl(1, "adopt", "back")
+	mentions(t, old.Ctl(1, "list_parameters", "-p", "z"), "crossing")
+}

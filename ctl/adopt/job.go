@@ -313,10 +313,11 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 // has handed the links over.
 func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) error {
 	c.sweeping = true
-	for {
+	for waiting := []string(nil); ; {
 		began := time.Now()
 		awaited, done := j.ledger.open(r.version)
-		if awaited && r.Handover {
+		waited := waiting
+		if waiting = j.waitingLinks(r); r.Handover && (awaited || !slices.Equal(waiting, waited)) {
 			if all, err := j.handOver(ctx, r); all || err != nil {
 				return err
 			}

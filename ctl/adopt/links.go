@@ -22,15 +22,20 @@ type link struct {
 	Value           json.RawMessage
 }
 
-func (o old) links(ctx context.Context) (all []link, err error) {
+func (o old) links(ctx context.Context) ([]link, error) {
+	all, err := o.linksByVHost(ctx)
+	return all[o.vhost], err
+}
+
+func (o old) linksByVHost(ctx context.Context) (map[string][]link, error) {
 	var listed []struct {
 		link
 		VHost string
 	}
-	err = o.get(ctx, "parameters", &listed)
+	all, err := map[string][]link{}, o.get(ctx, "parameters", &listed)
 	for _, p := range listed {
-		if p.VHost == o.vhost && slices.Contains(parameter.Components(), p.Component) {
-			all = append(all, p.link)
+		if slices.Contains(parameter.Components(), p.Component) {
+			all[p.VHost] = append(all[p.VHost], p.link)
 		}
 	}
 	return all, err
@@ -105,15 +110,9 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 
 // prospectOf says when a link runs in Warren. It cannot use a virtual host that the old cluster still serves.
 func (j *job) prospectOf(l link) string {
-	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // the import has checked them
-	for _, u := range uris {
-		if !u.Local || !u.HasVHost || u.VHost == j.vhost {
-			continue
-		}
-		var exists bool
-		j.View(func(s *state.State) { _, exists = s.Vhost(u.VHost) })
-		if r, err := j.record(u.VHost); !exists || err == nil && !r.Here {
-			return fmt.Sprintf("stands still until vhost '%s' has switched, too", u.VHost)
+	for _, vhost := range l.otherVHosts(j.vhost) {
+		if r, err := j.record(vhost); !j.knowsVHost(vhost) || err == nil && !r.Here {
+			return fmt.Sprintf("stands still until vhost '%s' has switched, too", vhost)
 		}
 	}
 	return "runs in Warren if it can connect from there: look at its status"
@@ -132,6 +131,10 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	}
 	var set []link
 	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
+		if awaited := j.awaitedBy(l, r.vhost); len(awaited) > 0 {
+			j.ledger.note(fmt.Sprintf("%s '%s' stands still until vhost '%s' has gone back, too", l.Component, l.Name, awaited[0]))
+			continue
+		}
 		l, start := j.resumed(ctx, r, l)
 		if start != nil {
 			j.ledger.note(fmt.Sprintf("shovel '%s' has x-stream-offset %v in the old cluster, so that it skips nothing. "+
@@ -166,7 +169,8 @@ func (j *job) handOver(ctx context.Context, r record) (done bool, err error) {
 		err = j.takeLinks(ctx, r)
 		return err == nil, err
 	}
+	waiting := j.waitingLinks(r) // first: their virtual hosts may go back meanwhile
 	faults, err := j.returnLinks(ctx, r)
 	j.ledger.locked(func() { j.ledger.faults = faults })
-	return err == nil && len(faults) == 0, err
+	return err == nil && len(faults)+len(waiting)+len(j.waitingLinks(r)) == 0, err
 }

@@ -43,6 +43,10 @@ type estate struct {
 	links     []link
 	// streamShovels are the names of those links that may read a stream.
 	streamShovels []string
+	// stranded are the names of those that use a virtual host which cannot go back with them.
+	stranded []string
+	// visitors are the links of other virtual hosts that would go on using this one in the old cluster.
+	visitors []string
 	// forgetful: Warren cannot note that a shovel has run before.
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
@@ -161,6 +165,10 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 			name := textOf(c.Properties, "connection_name")
 			return name, unnamed && strings.HasPrefix(name, "Shovel ") && !c.belongsTo(e.links)
 		}))
+	add("links", "these shovels or upstreams use a virtual host that is not being adopted, and would use its namesake in the old cluster",
+		e.stranded)
+	add("links", "these shovels or upstreams go on using the old cluster, which drops what only a newer binding matches; switch their "+
+		"virtual hosts first", e.visitors)
 	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 }
 

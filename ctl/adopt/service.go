@@ -146,6 +146,7 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 	r := record{Adoption: a, vhost: p.Vhost}
 	runner, err := admin.AdoptionOfNode.Ask(ctx, s.Node(p.Runner.Node), admin.AdoptionVersion{VHost: p.Vhost})
 	out := Describe(p, a, runner)
+	out.Uses = s.usedBy(p.Vhost)
 	if census {
 		ours, errHere := takeStock(ctx, s.here(r))
 		theirs, errOld := takeStock(ctx, s.old(r))
@@ -285,6 +286,11 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	}
 	e, err := survey(ctx, home, has)
 	e.forgetful = !s.enabled(state.FeatureRelease3)
+	if c.Back {
+		e.stranded = s.strandedLinks(r.vhost)
+	} else if err == nil {
+		e.visitors, err = s.old(r).visitors(ctx)
+	}
 	if e.back = c.Back; err == nil {
 		e.types, err = other.exchangeTypes(ctx)
 	}

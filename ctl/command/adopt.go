@@ -173,12 +173,18 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			return err
 		}
 	}
+	if c.args[0] == "switch" {
+		all = usersFirst(all)
+	}
 	var incomplete []string
+	var arrived []admin.AdoptionChange
 	for _, a := range all {
 		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
 		change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
 		if c.args[0] != "finish" {
-			err = moveAdoption(ctx, c, node, change)
+			if err = moveAdoption(ctx, c, node, change); err == nil && a.VHost != all[len(all)-1].VHost {
+				arrived = append(arrived, change)
+			}
 		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
 			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
 			if a.Home != info.HomeWarren {
@@ -189,6 +195,11 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
 		} else if err != nil {
 			return err
+		}
+	}
+	for _, change := range arrived {
+		if err := recount(ctx, node, change); err != nil {
+			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", change.VHost, err))
 		}
 	}
 	if c.args[0] == "switch" && c.text["vhost"] == "" { // last: a virtual host can be made while the others move
@@ -203,6 +214,29 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			strings.Join(incomplete, "\n"))
 	}
 	return c.done()
+}
+
+// usersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old
+// cluster before their other end does.
+func usersFirst(all []info.Adoption) (ordered []info.Adoption) {
+	placed := map[string]bool{}
+	var place func(a info.Adoption)
+	place = func(a info.Adoption) {
+		if placed[a.VHost] {
+			return
+		}
+		placed[a.VHost] = true
+		for _, user := range all {
+			if slices.Contains(user.Uses, a.VHost) {
+				place(user)
+			}
+		}
+		ordered = append(ordered, a)
+	}
+	for _, a := range all {
+		place(a)
+	}
+	return ordered
 }
 
 // moveAdoption begins a move, or finds it under way, and prints its progress until it has ended.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
 )
 
 // accountPatience is how long the account of a move is waited for while the mover fails and moves nothing.
@@ -18,21 +21,47 @@ var errIncomplete = errors.New("not everything has arrived")
 
 // accountFor waits until the mover has counted every queue after a move, and prints what has become of its messages.
 func accountFor(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
+	account, err := awaitAccount(ctx, node, change.VHost)
+	if err != nil {
+		return err
+	}
+	if !account.Accounts {
+		c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
+		return nil
+	}
+	return c.sayAccount(account, change)
+}
+
+// recount is for a virtual host that has moved before others. Their shovels may have published to it since, and its own may have waited for them.
+func recount(ctx context.Context, node Client, change admin.AdoptionChange) error {
+	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
+	if err != nil || len(all) == 0 { // it was deleted
+		return err
+	}
+	if all[0].Phase != string(parameter.Settled) || (all[0].Home == info.HomeOld) != change.Back {
+		return errors.New("somebody has moved it again")
+	}
+	if _, err := admin.MoveAdoption.Ask(ctx, node, change); err != nil {
+		return err
+	}
+	account, err := awaitAccount(ctx, node, change.VHost)
+	return cmp.Or(err, judgeAccount(account, change))
+}
+
+// awaitAccount returns the account when it is complete, or if the mover keeps none.
+func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdoption, error) {
 	var moved uint64
 	for healthy := time.Now(); ; {
-		account, err := admin.AdoptionAccount.Ask(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
+		account, err := admin.AdoptionAccount.Ask(ctx, node, admin.AdoptionQuery{VHost: vhost})
 		switch {
 		case err != nil:
-			return errorf(exitUnavailable, "%v. Run the command again, on any node, to see whether everything has arrived", err)
-		case !account.Accounts:
-			c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
-			return nil
-		case account.Complete:
-			return c.sayAccount(account, change)
+			return account, errorf(exitUnavailable, "%v. Run the command again, on any node, to see whether everything has arrived", err)
+		case !account.Accounts, account.Complete:
+			return account, nil
 		case account.Problem == "" || account.Moved != moved:
 			healthy, moved = time.Now(), account.Moved
 		case time.Since(healthy) > accountPatience:
-			return fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
+			return account, fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
 		}
 		select {
 		case <-time.After(time.Second / 10):
@@ -42,7 +71,7 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 }
 
 func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
-	const row, mostFaults = "  %9v %9v %9v  %s", 10
+	const row = "  %9v %9v %9v  %s"
 	var found, moved, left uint64
 	c.say(row, "found", "moved", "left", "queue")
 	for _, q := range account.Queues {
@@ -60,6 +89,11 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 	for _, note := range account.Notes {
 		c.say("note: %s", note)
 	}
+	return judgeAccount(account, change)
+}
+
+func judgeAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
+	const mostFaults = 10
 	if faults := faultsOf(account, change); len(faults) > 0 {
 		return fmt.Errorf("%w:\n  %s", errIncomplete, strings.Join(faults[:min(len(faults), mostFaults)], "\n  "))
 	}

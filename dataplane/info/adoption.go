@@ -16,6 +16,8 @@ type Adoption struct {
 	Problem string `json:"problem"`
 	Old     Census `json:"old"`
 	Warren  Census `json:"warren"`
+	// Uses are the other virtual hosts that its shovels and upstreams use.
+	Uses []string `json:"uses_vhosts,omitempty"`
 }
 
 // Homes of an Adoption.

@@ -1,0 +1,69 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// A link can cross into another virtual host of its cluster. It must not run in the old cluster while Warren serves that one: the old
+// cluster lacks the newer bindings, and would confirm and drop the messages.
+
+// otherVHosts are the virtual hosts of its own cluster that a link uses, but for the one that it is defined in.
+func (l link) otherVHosts(own string) []string {
+	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // one that cannot be read names none
+	return pick(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.Local && u.HasVHost && u.VHost != own })
+}
+
+// awaitedBy names the virtual hosts that have to go back before a link does.
+func (s *Service) awaitedBy(l link, own string) []string {
+	return except(l.otherVHosts(own), func(vhost string) bool {
+		r, err := s.record(vhost)
+		return err != nil || !r.Here
+	})
+}
+
+// waitingLinks names the links that have not followed their virtual host back yet, because they await another.
+func (s *Service) waitingLinks(r record) []string {
+	if r.Here || !r.Handover {
+		return nil
+	}
+	return pick(s.links(r.vhost), func(l link) (string, bool) { return l.Name, len(s.awaitedBy(l, r.vhost)) > 0 })
+}
+
+// strandedLinks names the links that use a virtual host of Warren which is not being adopted, and so cannot go back.
+func (s *Service) strandedLinks(own string) []string {
+	stays := func(vhost string) bool {
+		_, err := s.record(vhost)
+		return errors.Is(err, errNotAdopted) && s.knowsVHost(vhost)
+	}
+	return pick(s.links(own), func(l link) (string, bool) { return l.Name, slices.ContainsFunc(l.otherVHosts(own), stays) })
+}
+
+func (s *Service) knowsVHost(name string) (exists bool) {
+	s.View(func(st *state.State) { _, exists = st.Vhost(name) })
+	return exists
+}
+
+// usedBy names the other virtual hosts that the links of one use.
+func (s *Service) usedBy(own string) (all []string) {
+	for _, l := range s.links(own) {
+		all = append(all, l.otherVHosts(own)...)
+	}
+	return all
+}
+
+// visitors names the links of the old cluster's other virtual hosts that use this one.
+func (o old) visitors(ctx context.Context) (all []string, _ error) {
+	byVHost, err := o.linksByVHost(ctx)
+	for vhost, links := range byVHost {
+		all = append(all, pick(links, func(l link) (string, bool) {
+			return fmt.Sprintf("%s of vhost '%s'", l.Name, vhost), slices.Contains(l.otherVHosts(vhost), o.vhost)
+		})...)
+	}
+	return all, err
+}

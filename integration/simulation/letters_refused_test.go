@@ -25,7 +25,9 @@ func TestStagedRefusedLettersOutliveCrashes(t *testing.T) {
 		}
 		must(t, ch.Publish("", "full", false, false, rabbit.Publishing{})) // so that the node has its session with the target
 		time.Sleep(time.Second)
-		delay := func(by time.Duration) { c.net.set(to.Machine.Name, from.Machine.Name, func(p *Path) { p.Latency = by }) }
+		delay := func(by time.Duration) {
+			c.net.set(to.Machine.Name, from.Machine.Name, func(p *Path) { p.Latency = by })
+		}
 		delay(2 * time.Second)
 		time.Sleep(1500 * time.Millisecond)
 		from.Kill()

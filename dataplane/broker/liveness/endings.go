@@ -29,14 +29,16 @@ type pulse struct {
 
 // kindOf takes a reset after a missed heartbeat for a timeout. The peer was cut off, and died before the network healed: what it sent
 // meanwhile is gone. An orderly end of the stream comes after all that the peer's socket had taken. But if the peer died just as the network
-// healed, more may have waited in its process.
-func (e *endings) kindOf(node string, c link.Cause) link.CauseKind {
+// healed, more may have waited in its process. So it may if its heartbeats came but have not answered this node's for as long as quiet: a
+// link whose bytes are not acknowledged lets nothing else pass.
+func (e *endings) kindOf(node string, c link.Cause, quiet time.Duration) link.CauseKind {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	cutOff := c.Silence >= e.missed && !errors.Is(c.Err, io.EOF)
 	catchingUp := time.Since(e.pulses[node].resumed) < e.missed
+	deaf := quiet >= e.missed && c.Silence < e.missed
 	delete(e.pulses, node)
-	if c.Kind == link.CauseLost && (cutOff || catchingUp) {
+	if c.Kind == link.CauseLost && (cutOff || catchingUp || deaf) {
 		return link.CauseTimeout
 	}
 	return c.Kind

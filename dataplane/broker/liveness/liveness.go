@@ -36,6 +36,7 @@ type Detector interface {
 	HandleAskEnded(ctx context.Context, of state.Place) bool
 	LinkEnded(node string, incarnation uint64)
 	ProcessEnded(node string, incarnation uint64)
+	Quiet(node string) time.Duration
 }
 
 // Config of Peers.
@@ -142,7 +143,7 @@ func (p *Peers) LinkUp(peer link.PeerID) {
 // LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	p.lifelines.Disconnect(peer.Node)
-	p.endings.linkDown(peer, p.endings.kindOf(peer.Node, cause))
+	p.endings.linkDown(peer, p.endings.kindOf(peer.Node, cause, p.detector.Quiet(peer.Node)))
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
 		p.detector.LinkEnded(peer.Node, peer.Incarnation)
 	}

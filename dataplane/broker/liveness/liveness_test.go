@@ -38,6 +38,8 @@ func (n *node) HandleHeartbeat(from string, payload []byte) {
 func (n *node) HandleReport(of state.Place) {
 	n.told <- fmt.Sprintf("link to %s/%d ended", of.Node, of.Incarnation)
 }
+func (n *node) Quiet(string) time.Duration { return 0 }
+
 func (n *node) LinkEnded(node string, incarnation uint64) {
 	n.told <- fmt.Sprintf("own link to %s/%d ended", node, incarnation)
 }

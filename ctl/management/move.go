@@ -131,6 +131,9 @@ func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string, 
 	if to == "" || to == r.path["name"] {
 		return false, nil
 	}
+	if deaths, _ := p.Header("x-death"); originOf(amqp.Table{"x-death": deaths}) == to {
+		p.SetHeader(amqp.SentBack, to)
+	}
 	p.DeleteHeader("CC") // it was routed to these queues when it was published
 	if p.Text(amqp.PropUserID) != r.user.Name && !r.principal.User().MayImpersonate() {
 		p.Delete(amqp.PropUserID) // a node refuses those of others

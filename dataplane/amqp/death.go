@@ -33,7 +33,9 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	if p.Headers == nil || p.Present&PropHeaders == 0 {
 		p.Headers = Table{}
 	}
-	keys := []any{m.RoutingKey}
+	out := *m
+	out.RoutingKey = restoreKeys(m, p.Headers, d.Queue)
+	keys := []any{out.RoutingKey}
 	if cc, ok := p.Headers["CC"].([]any); ok {
 		for _, key := range cc {
 			if _, ok := key.(string); ok {
@@ -51,7 +53,6 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		}
 	}
 	countDeath(p.Headers, entry)
-	out := *m
 	out.Exchange, out.Expiry = d.Exchange, 0
 	if d.HasKey {
 		out.RoutingKey = d.Key

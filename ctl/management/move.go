@@ -36,7 +36,7 @@ type moved struct {
 	Stayed int `json:"stayed"`
 }
 
-// move moves the oldest messages of a queue to another one, or, if none is named, each dead letter back to the queue that it came from. A
+// move moves the next messages of a queue to another one, or, if none is named, each dead letter back to the queue that it came from. A
 // message leaves the queue when the other one has confirmed it. If the node fails in between, it is in both.
 func (r *request) move() (any, error) {
 	b, err := r.body()

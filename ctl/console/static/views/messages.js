@@ -7,7 +7,7 @@ import { bytes, count, plural } from '../lib/format.js';
 import { asText, isTable, parse } from '../lib/json.js';
 import { badge, button, empty, facts, inside, link, panel } from '../lib/parts.js';
 import { to } from '../lib/view.js';
-import { askToMove, movement } from './moving.js';
+import { askToMove, movement, orderOf } from './moving.js';
 import { readObject } from './queues.js';
 
 const shown = 10;
@@ -52,10 +52,10 @@ const askOffset = (value, look) => dialog({
   run: ({ offset }) => look(Number(offset)),
 });
 
-// takeOut removes the oldest messages, such as one that no consumer can handle.
+// takeOut removes the messages that a consumer would get next, such as one that no consumer can handle.
 const takeOut = ({ queue: q, at }, removed) => dialog({
-  title: `Remove the oldest messages of ${q.name}?`, action: 'Remove', danger: true, done: (n) => `${plural('message', n)} removed`,
-  text: 'They are gone from all copies. Messages that a client has are not touched.',
+  title: `Remove the next messages of ${q.name}?`, action: 'Remove', danger: true, done: (n) => `${plural('message', n)} removed`,
+  text: `${orderOf(q)} They are gone from all copies. Messages that a client has are not touched.`,
   fields: () => field('How many', 'count', { type: 'number', min: 1, max: mostRemoved, value: 1, required: true }),
   run: async ({ count: n }) => {
     const gone = await api.post(at + '/get', { count: Number(n), ackmode: 'ack_requeue_false', encoding: 'auto', truncate: 1 });

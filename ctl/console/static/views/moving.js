@@ -13,7 +13,7 @@ const pace = 1000; // ms between requests
 export function askToMove(view, { queue: q, at }, dead) {
   dialog({
     title: `Move messages out of ${q.name}`, action: 'Move',
-    text: 'The oldest go first. Each leaves this queue when the other one has confirmed it. Keep this page open until it is done.',
+    text: `${orderOf(q)} Each leaves this queue when the other one has confirmed it. Keep this page open until it is done.`,
     fields: () => h('div', { class: 'fields' },
       field('To the queue', 'to', { required: !dead, whole: true, placeholder: dead ? 'where each dead letter came from' : '' }),
       field('How many', 'total', { type: 'number', min: 1, value: q.messages_ready }),
@@ -59,4 +59,11 @@ export function movement(view) {
   return h('div', { class: 'notice progress', role: 'status' }, mark(move.ended ? 'off' : 'busy'), meter(move.done / Math.max(1, move.total)),
     h('span', {}, `${count(move.done)} of ${plural('message', move.total)} moved${move.to ? ` to ${move.to}` : ''}. `, move.ended),
     move.ended ? button('Close', close, 'plain') : button('Stop', stop, 'plain danger'));
+}
+
+// orderOf says which messages leave a queue first. The list shows them by age, but they are taken as a consumer would get them.
+export function orderOf(q) {
+  const unlike = 'These need not be the first in the list: ';
+  if (q.type === 'quorum') return `${unlike}they go in the order of delivery, in which a redelivered message can be last.`;
+  return q.arguments?.['x-max-priority'] ? `${unlike}those of the highest priority go first.` : 'The oldest go first.';
 }

@@ -76,8 +76,24 @@ func (p passage) threats(now, most load) (all []string) {
 	if p.from.Durable && !p.to.Durable || p.to.AutoDelete || p.to.Exclusive {
 		all = append(all, "a temporary queue of that name")
 	}
-	if p.from.has(deadLetterKey) && !p.to.has(deadLetterKey) {
-		all = append(all, "no "+deadLetterKey)
+	return append(all, p.threatsToLetters()...)
+}
+
+// threatsToLetters names the destination's settings by which dead letters take another way, which may lead nowhere.
+func (p passage) threatsToLetters() (all []string) {
+	if !p.from.has(deadLetterKey) {
+		return nil
+	}
+	if !p.to.has(deadLetterKey) {
+		return []string{"no " + deadLetterKey}
+	}
+	for _, key := range []string{deadLetterKey, "dead-letter-routing-key"} {
+		if p.from.has(key) != p.to.has(key) || p.from.setting(key) != p.to.setting(key) {
+			all = append(all, "another "+key)
+		}
+	}
+	if p.from.keepsDeadLetters() && !p.to.keepsDeadLetters() {
+		all = append(all, "another dead-letter-strategy")
 	}
 	return all
 }

@@ -52,3 +52,41 @@ func fullPolicy(length int) string {
 	return fmt.Sprintf(`{"policies":[{"vhost":"/","name":"full","pattern":"^full$","apply-to":"queues",
 		"definition":{"max-length":%d,"overflow":"reject-publish"}}]}`, length)
 }
+
+// The source keeps the letter for its full target. The other one has taken it and lost it, so it nacks the repeat until it forgets the letter.
+func TestStagedLetterThatItsTargetHasLostIsSentAnew(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, from, to := c.roles()
+		must(t, to.importDefinitions(fullPolicy(0)))
+		ch := to.channel()
+		for _, target := range []string{"q", "full"} {
+			declareQueue(t, ch, target, nil)
+			must(t, ch.QueueBind(target, "", "amq.fanout", false, nil))
+		}
+		declareQueue(t, from.channel(), "source", rabbit.Table{
+			"x-queue-type": "quorum", "x-quorum-initial-group-size": 1, "x-message-ttl": 0, "x-dead-letter-exchange": "amq.fanout",
+			"x-dead-letter-strategy": "at-least-once", "x-overflow": "reject-publish",
+		})
+		holds := func(messages int) {
+			c.Eventually(recovery, fmt.Sprint("the target's length is ", messages), func() bool {
+				q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+				return err == nil && q.Messages == messages
+			})
+		}
+		must(t, ch.Publish("", "source", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte("the letter")}))
+		holds(1)
+		must(t, to.importDefinitions(`{"policies":[{"vhost":"/","name":"q","pattern":"^q$",
+			"definition":{"ha-mode":"all","ha-sync-mode":"manual","ha-promote-on-failure":"always"}}]}`))
+		time.Sleep(2 * time.Second) // for the mirrors to join, without the letter
+		to.Kill()
+		ch = from.channel()
+		holds(0)
+		to.Start()
+		must(t, to.Connect().Close())
+		must(t, from.Stop())
+		from.Start()
+		ch = to.channel()
+		holds(1)
+		to.delivers("the letter")
+	})
+}

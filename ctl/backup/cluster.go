@@ -64,11 +64,12 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 }
 
 // awaitMembers describes the cluster once it has a node. A new one answers before its first node has registered, and
-// there would be nobody to send requests to.
+// there would be nobody to send requests to. It also sits out an election.
 func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, error) {
-	for {
+	for began := time.Now(); ; {
 		info, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
-		if err != nil || len(info.Addresses) > 0 {
+		mayPass := errors.As(err, new(*admin.Error)) && !final(err) && time.Since(began) < callTimeout
+		if err != nil && !mayPass || len(info.Addresses) > 0 {
 			return info, err
 		}
 		if err := pause(ctx, retryPause); err != nil {

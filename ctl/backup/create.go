@@ -99,15 +99,7 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	if b.Catalog == nil {
 		c.notes = append(c.notes, "the nodes are older than version 0.3, so the backup has only what export_definitions writes")
 	}
-	for _, id := range cluster.info.Unfinished {
-		c.notes = append(c.notes, fmt.Sprintf("the restore of backup %q into this cluster is not finished, so this backup "+
-			"has only what has come back so far; keep that one", id))
-	}
-	for _, vhost := range cluster.info.Away {
-		if b.Covers(vhost) {
-			c.notes = append(c.notes, fmt.Sprintf("vhost %q is being adopted, and this backup lacks the messages that are in the old cluster", vhost))
-		}
-	}
+	c.notes = append(c.notes, b.Caveats...)
 	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
 	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
 		if err := c.record(ctx, b); err != nil {
@@ -115,6 +107,19 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		}
 	}
 	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+}
+
+func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
+	for _, id := range of.Unfinished {
+		all = append(all, fmt.Sprintf("the restore of backup %q into this cluster is not finished, so this backup "+
+			"has only what has come back so far; keep that one", id))
+	}
+	for _, vhost := range of.Away {
+		if b.Covers(vhost) {
+			all = append(all, fmt.Sprintf("vhost %q is being adopted, and this backup lacks the messages that are in the old cluster", vhost))
+		}
+	}
+	return all
 }
 
 // run copies until little is left, and then takes the cut. After a fault it does so again, with the blocks that it has.
@@ -225,7 +230,7 @@ func (c *creation) judge(cut bool) (faults bool) {
 func (c *creation) describe(b *archive.Backup) {
 	b.Finished = time.Now().UTC().Truncate(time.Second)
 	byName := func(a, b *source) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
-	b.Queues = []archive.Queue{}
+	b.Queues, b.Caveats = []archive.Queue{}, caveats(b, c.cluster.info)
 	for _, q := range slices.SortedFunc(maps.Values(c.queues), byName) {
 		name := archive.Name{VHost: q.VHost, Name: q.Name}
 		if reason := q.missing(); reason != "" {

@@ -90,6 +90,9 @@ func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
 		r.out.Notes = []string{fmt.Sprintf("the unfinished restore began with backup %s; --id %s begins another with the newest",
 			r.out.Backup.ID, newest)}
 	}
+	for _, caveat := range r.out.Backup.Caveats {
+		r.out.Notes = append(r.out.Notes, fmt.Sprintf("backup %s was made with this note: %s", r.out.Backup.ID, caveat))
+	}
 	r.run.Backup = r.out.Backup.ID
 	return nil
 }

@@ -217,6 +217,10 @@ func TestStagedMessagesOfTheOldClusterAreNotRestoredOverOrCalledPurged(t *testin
 		says(t, []string{fmt.Sprint(err)}, "purge the queue there")
 		says(t, b.create().Notes, "lacks the messages that are in the old cluster")
 		old.holdsNumbers("q", 0, 2)
+		must(t, order(n, admin.FinishAdoption, admin.AdoptionChange{VHost: "/", Force: true}))
+		restored, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+		must(t, err)
+		says(t, restored.Notes, "lacks the messages that are in the old cluster")
 	})
 }
 

@@ -247,3 +247,14 @@ func TestRestoreOfOneQueueGivesAdvice(t *testing.T) {
 		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}}).Notes, "--id "+full+" chooses an earlier backup with 3")
 	})
 }
+
+func TestStagedBackupBeginsWhileThereIsNoLeader(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, n, _ := c.roles()
+		c.fill(n, "q", 3)
+		time.AfterFunc(8*time.Second, c.cut(n.touches))
+		if got := (tool{node: n, dir: t.TempDir()}).create().Messages(); got != 3 {
+			t.Errorf("the backup has %d messages", got)
+		}
+	})
+}

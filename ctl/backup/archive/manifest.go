@@ -40,6 +40,8 @@ type Backup struct {
 	Predecessors []string `json:"predecessors,omitempty"`
 	// DefaultType is the default_queue_type in the configuration of a node, if that was known to have one.
 	DefaultType string `json:"default_queue_type,omitempty"`
+	// Caveats say which messages were not in the cluster although an operator may expect them there.
+	Caveats []string `json:"caveats,omitempty"`
 	// Verified has a stamp for each data file. Commit fills it in.
 	Verified map[string]Stamp `json:"verified,omitempty"`
 }

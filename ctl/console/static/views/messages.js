@@ -77,7 +77,7 @@ function message(m, i, vhost) {
   const others = Object.entries(headers ?? {}).filter(([k]) => k !== 'x-death' || deaths.length === 0);
   return h('details', { class: 'message', key: m.position, open: i === 0 },
     h('summary', {}, h('code', {}, m.payload.slice(0, 120) || '(empty)'),
-      h('span', { class: 'chips' }, m.unacknowledged && badge('busy', 'a client has it'), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', 'dead letter'), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
+      h('span', { class: 'chips' }, m.unacknowledged && badge('busy', 'unacknowledged'), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', 'dead letter'), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
     facts([
       ...deaths.map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`]]),
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
@@ -115,7 +115,7 @@ export function publish({ queue, exchange }, published) {
       const { routed } = await api.post(api.path`exchanges/${vhost}/${name}/publish`, {
         routing_key: queue?.name ?? v.routing_key, properties, payload: v.payload, payload_encoding: 'string',
       });
-      if (!routed) throw Object.assign(new Error('No queue is bound for this routing key, so that the message was dropped.'), { status: 200 });
+      if (!routed) throw Object.assign(new Error('The message was not confirmed: no queue is bound for this routing key, or one is full or down.'), { status: 200 });
       published();
     },
     done: 'The message is published and confirmed',

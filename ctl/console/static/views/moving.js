@@ -13,7 +13,7 @@ const pace = 1000; // ms between requests
 export function askToMove(view, { queue: q, at }, dead) {
   dialog({
     title: `Move messages out of ${q.name}`, action: 'Move',
-    text: `${orderOf(q)} Each leaves this queue when the other one has confirmed it. Keep this page open until it is done.`,
+    text: `${orderOf(q)} Each leaves this queue when the other one has confirmed it. That queue's limits apply, and can drop it or older messages. Keep this page open until it is done.`,
     fields: () => h('div', { class: 'fields' },
       field('To the queue', 'to', { required: !dead, whole: true, placeholder: dead ? 'where each dead letter came from' : '' }),
       field('How many', 'total', { type: 'number', min: 1, value: q.messages_ready }),
@@ -30,7 +30,7 @@ export function askToMove(view, { queue: q, at }, dead) {
 async function step(move, at) {
   const { moved, stayed } = await api.post(at + '/move', { count: Math.min(move.rate, move.total - move.done, mostAtOnce), to: move.to });
   move.done += moved;
-  if (moved === 0) move.ended = stayed > 0 ? 'The next messages have no queue to go to.' : 'The queue is empty.';
+  if (moved === 0) move.ended = stayed > 0 ? 'The next messages have no queue to go to, or it refuses them.' : 'No more messages are ready.';
   else if (move.done >= move.total) move.ended = 'Done.';
 }
 

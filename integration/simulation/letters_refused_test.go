@@ -6,6 +6,8 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/info"
 )
 
 // Both nodes crash when the target has refused thousands of letters, and their sources have not heard of it.
@@ -77,7 +79,7 @@ func TestStagedLetterThatItsTargetHasLostIsSentAnew(t *testing.T) {
 		holds(1)
 		must(t, to.importDefinitions(`{"policies":[{"vhost":"/","name":"q","pattern":"^q$",
 			"definition":{"ha-mode":"all","ha-sync-mode":"manual","ha-promote-on-failure":"always"}}]}`))
-		time.Sleep(2 * time.Second) // for the mirrors to join, without the letter
+		to.sees("q", "the mirrors have joined, without the letter", func(q info.Queue) bool { return len(q.Mirrors) == 2 })
 		to.Kill()
 		ch = from.channel()
 		holds(0)

@@ -10,9 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
 
@@ -136,6 +138,22 @@ func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
 	}
 	if state.IsSessionQueue(a.queue.Name) {
 		dateIfExpiring(l.Properties, p)
+	}
+	if a.queue.isStream() {
+		renameUnfitFilter(p)
+	}
+}
+
+// longestFilter is the length in bytes up to which RabbitMQ takes a header for text.
+const longestFilter = 4096
+
+// renameUnfitFilter moves a filter value to another header if it is no text. RabbitMQ 3.13.7 crashes the channel that publishes one.
+func renameUnfitFilter(p *amqp.PropertyEditor) {
+	value, has := p.Header(stream.FilterHeader)
+	text, isString := value.(string)
+	if has && (!isString || len(text) > longestFilter || !utf8.ValidString(text) || strings.ContainsRune(text, 0)) {
+		p.SetHeader("x-original-stream-filter-value", value)
+		p.DeleteHeader(stream.FilterHeader)
 	}
 }
 

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"strings"
 	"testing"
 
 	"warren/dataplane/amqp"
@@ -50,6 +51,23 @@ func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
 			p, err := amqp.DecodeProperties(to.address(&d).Properties)
 			if bt.Check(t, err); p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
 				t.Errorf("%+v goes back as %+v", tc, p)
+			}
+		}
+	})
+}
+
+func TestOnlyTextGoesBackAsAFilterValue(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		to := c.carrier(false).addresser("s")
+		to.queue = queue{Name: "s", Type: "stream"}
+		for value, kept := range map[any]bool{"é": true, int64(7): false, "\xff": false, "a\x00": false, strings.Repeat("a", 4097): false} {
+			var d amqp.Received
+			properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-stream-filter-value": value}})
+			bt.Check(t, err)
+			d.RoutingKey, d.Properties = "s", properties
+			p, err := amqp.DecodeProperties(to.address(&d).Properties)
+			if bt.Check(t, err); p.Headers["x-stream-filter-value"] == value != kept || p.Headers["x-original-stream-filter-value"] == value == kept {
+				t.Errorf("%.9v goes back as %.40v", value, p.Headers)
 			}
 		}
 	})

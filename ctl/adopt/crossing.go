@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -66,4 +67,39 @@ func (o old) visitors(ctx context.Context) (all []string, _ error) {
 		})...)
 	}
 	return all, err
+}
+
+// noVisitorsApart refuses to finish a virtual host while a link uses it whose own one is in the other cluster, or moving. Without the
+// record, that link would take the abandoned namesake for the real one.
+func (s *Service) noVisitorsApart(r record) error {
+	var vhosts []*state.Vhost
+	s.View(func(st *state.State) { vhosts = st.Vhosts() })
+	apart := pick(vhosts, func(v *state.Vhost) (string, bool) {
+		other, err := s.record(v.Name)
+		together := err != nil && r.Here || err == nil && other.Here == r.Here && other.Phase == parameter.Settled
+		return v.Name, !together && slices.Contains(s.usedBy(v.Name), r.vhost)
+	})
+	if len(apart) > 0 {
+		return fmt.Errorf("shovels or upstreams of the virtual hosts %s use it from the other cluster: bring both into one cluster, "+
+			"or clear those links in Warren", some(apart))
+	}
+	return nil
+}
+
+// tiedLinks names the links that reach the old cluster by one of the record's addresses, and so go on doing that from Warren.
+func (r record) tiedLinks(links []link) []string {
+	endpoint := func(u parameter.URI) string {
+		if host := strings.ToLower(u.Host); host != "127.0.0.1" && host != "::1" {
+			return host + " " + u.Port
+		}
+		return "localhost " + u.Port
+	}
+	nodes := pick(r.URIs, func(text string) (string, bool) {
+		u, err := parameter.ParseURI(text)
+		return endpoint(u), err == nil
+	})
+	return pick(links, func(l link) (string, bool) {
+		uris, _ := parameter.Addresses(l.Component, string(l.Value)) // one that cannot be read names none
+		return l.Name, slices.ContainsFunc(uris, func(u parameter.URI) bool { return slices.Contains(nodes, endpoint(u)) })
+	})
 }

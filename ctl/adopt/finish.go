@@ -50,18 +50,11 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if waiting := s.waitingLinks(r); len(waiting) > 0 {
 		return fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting))
 	}
-	if r.Here {
-		if err := s.old(r).oneCluster(ctx); err != nil {
-			return err
-		}
-		if err := s.old(r).allRun(ctx); err != nil {
-			return err
-		}
-		if _, err := s.noClients(ctx, r, ignoreClients); err != nil {
-			return err
-		}
-	} else if theirs, err := takeStock(ctx, s.old(r)); err != nil || theirs.Passed > 0 {
-		return cmp.Or(err, fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed))
+	if err := s.noVisitorsApart(r); err != nil {
+		return err
+	}
+	if err := s.noClientsLeft(ctx, r, ignoreClients); err != nil {
+		return err
 	}
 	_, other := s.sides(r)
 	if warren, isHere := other.(here); isHere {
@@ -87,6 +80,32 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 		return s.streamsCopied(ctx, r.vhost, streams)
 	}
 	return nil
+}
+
+// noClientsLeft makes sure that no client can still reach the cluster that is not the home.
+func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) error {
+	if !r.Here {
+		theirs, err := takeStock(ctx, s.old(r))
+		if err == nil && theirs.Passed > 0 {
+			err = fmt.Errorf("clients that Warren passes through to the old cluster: %d. Switch, or point them back", theirs.Passed)
+		}
+		return err
+	}
+	if err := s.old(r).oneCluster(ctx); err != nil {
+		return err
+	}
+	if err := s.old(r).allRun(ctx); err != nil {
+		return err
+	}
+	theirs, err := s.noClients(ctx, r, ignore)
+	if err == nil && !ignore && theirs.Passed > 0 && pause(ctx, statisticsLag) { // the switch may have only just closed them
+		theirs, err = s.noClients(ctx, r, ignore)
+	}
+	if err == nil && !ignore && theirs.Passed > 0 {
+		err = fmt.Errorf("clients that a node of Warren still passes through, because it has missed the switch: %d. Bring that node back, "+
+			"or close their connections in the old cluster", theirs.Passed)
+	}
+	return err
 }
 
 // queuesEmpty makes sure that a side's queues have neither messages nor consumers.

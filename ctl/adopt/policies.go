@@ -74,7 +74,8 @@ func (p policies) apply(all []queue, anyOfEqual bool) []queue {
 	return all
 }
 
-func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
+// ranked returns a function that finds the policies of which an object gets one.
+func ranked(all []listedPolicy, anyOfEqual bool) func(name string, fits func(listedPolicy) bool) []listedPolicy {
 	all = slices.SortedFunc(slices.Values(all), func(a, b listedPolicy) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
 	})
@@ -82,16 +83,25 @@ func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
 	for i, l := range all {
 		matchers[i], _ = policy.StoredMatcher(l.Pattern) // matches takes nil
 	}
-	return func(q queue) (definition info.Arguments) {
-		var chosen []listedPolicy
+	return func(name string, fits func(listedPolicy) bool) (chosen []listedPolicy) {
 		for i, l := range all {
 			if len(chosen) > 0 && (!anyOfEqual || l.Priority < chosen[0].Priority) {
 				break
 			}
-			if l.fits(q) && matches(matchers[i], q.Name) {
+			if fits(l) && matches(matchers[i], name) {
 				chosen = append(chosen, l)
-				definition = append(definition, l.Definition...)
 			}
+		}
+		return chosen
+	}
+}
+
+func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
+	choose := ranked(all, anyOfEqual)
+	return func(q queue) (definition info.Arguments) {
+		chosen := choose(q.Name, func(l listedPolicy) bool { return l.fits(q) })
+		for _, l := range chosen {
+			definition = append(definition, l.Definition...)
 		}
 		if len(chosen) > 1 {
 			return worstOf(definition, q)

@@ -47,6 +47,10 @@ type estate struct {
 	stranded []string
 	// visitors are the links of other virtual hosts that would go on using this one in the old cluster.
 	visitors []string
+	// tied are the names of its links that name a node of the old cluster, before a switch.
+	tied []string
+	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
+	losingAlternate []string
 	// forgetful: Warren cannot note that a shovel has run before.
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
@@ -104,6 +108,8 @@ func (e estate) findings() (all []finding) {
 		}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
+	add("limits", "the other cluster's policies take the alternate exchange from these exchanges, which can then drop what no binding matches; "+
+		"change them there", e.losingAlternate)
 	e.letterFindings(add, shards, ahead)
 	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
@@ -169,6 +175,8 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 		e.stranded)
 	add("links", "these shovels or upstreams go on using the old cluster, which drops what only a newer binding matches; switch their "+
 		"virtual hosts first", e.visitors)
+	add("links", "these shovels or upstreams name a node of the old cluster, so they miss Warren's messages and newer bindings; "+
+		"give them a URI without a host, such as amqp://", e.tied)
 	add("stream-shovels", e.fateOfStreamShovels(), e.streamShovels)
 }
 

@@ -289,6 +289,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if c.Back {
 		e.stranded = s.strandedLinks(r.vhost)
 	} else if err == nil {
+		e.tied = r.tiedLinks(e.links)
 		e.visitors, err = s.old(r).visitors(ctx)
 	}
 	if e.back = c.Back; err == nil {
@@ -301,6 +302,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 		e.topology, err = e.topology.towards(ctx, other)
 	}
 	if err == nil && !slices.Contains(c.Accept, "limits") {
+		e.losingAlternate, err = losingAlternate(ctx, home, other, e.topology.Exchanges, r)
 		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
 	}
 	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {

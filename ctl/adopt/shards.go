@@ -29,7 +29,7 @@ func (t topology) shards() shards {
 		if s.internal[x.Name] = x.Internal; x.Type == exchange.ConsistentHash || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
 			s.hashes[x.Name] = x.Type == exchange.ConsistentHash && !t.diverting[x.Name]
 		}
-		if alternate := textOf(x.Arguments, "alternate-exchange"); alternate != "" {
+		if alternate := textOf(x.Arguments, alternateKey); alternate != "" {
 			feed(x.Name, object{"exchange", alternate})
 		}
 	}

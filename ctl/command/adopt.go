@@ -174,7 +174,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	if c.args[0] == "switch" {
-		all = usersFirst(all)
+		all = linkOwnersFirst(all)
 	}
 	var incomplete []string
 	var arrived []admin.AdoptionChange
@@ -187,7 +187,12 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			}
 		} else if err = admin.FinishAdoption.Do(ctx, node, change); err == nil {
 			c.say("vhost '%s': finished; the two clusters are independent now", a.VHost)
-			if a.Home != info.HomeWarren {
+			switch {
+			case a.Phase != string(parameter.Settled):
+				c.say("vhost '%s': its move was broken off, so both clusters can hold some of its messages; join them with a shovel", a.VHost)
+			case a.Home != info.HomeWarren && change.Force:
+				c.say("vhost '%s': the old cluster was its home; nobody has checked whether messages or clients are left in Warren", a.VHost)
+			case a.Home != info.HomeWarren:
 				c.say("vhost '%s': it has not moved to Warren; its messages and clients stay in the old cluster", a.VHost)
 			}
 		}
@@ -216,9 +221,9 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	return c.done()
 }
 
-// usersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old
+// linkOwnersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old
 // cluster before their other end does.
-func usersFirst(all []info.Adoption) (ordered []info.Adoption) {
+func linkOwnersFirst(all []info.Adoption) (ordered []info.Adoption) {
 	placed := map[string]bool{}
 	var place func(a info.Adoption)
 	place = func(a info.Adoption) {
@@ -226,9 +231,9 @@ func usersFirst(all []info.Adoption) (ordered []info.Adoption) {
 			return
 		}
 		placed[a.VHost] = true
-		for _, user := range all {
-			if slices.Contains(user.Uses, a.VHost) {
-				place(user)
+		for _, owner := range all {
+			if slices.Contains(owner.Uses, a.VHost) {
+				place(owner)
 			}
 		}
 		ordered = append(ordered, a)

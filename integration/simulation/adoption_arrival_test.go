@@ -10,6 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/amqp"
 	"warren/dataplane/info"
 )
 
@@ -143,5 +144,34 @@ func TestStagedStatusNamesQueuesThatItCannotCount(t *testing.T) {
 			says(t, []string{fmt.Sprint(all)}, "did not answer: alone")
 			return err
 		}))
+	})
+}
+
+func TestStagedMoveNamesAnExchangeThatLosesItsAlternate(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		const policy = `{"policies":[{"vhost":"/","name":"ae","pattern":"^x$","apply-to":"exchanges","definition":{"alternate-exchange":"amq.fanout"}}]}`
+		n, back := c.Nodes[0], admin.AdoptionChange{VHost: "/", Back: true}
+		must(t, n.importDefinitions(policy))
+		says(t, []string{fmt.Sprint(n.askToMove(back))}, "x (--accept limits)")
+		must(t, old.importDefinitions(policy))
+		_, err := n.settleVHost(back)
+		must(t, err)
+		must(t, n.importDefinitions(`{"policies":[{"vhost":"/","name":"ha","pattern":".","priority":1,"definition":{"ha-mode":"all"}}]}`))
+		says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{}))}, "x (--accept limits)")
+	})
+}
+
+func TestStagedFinishWaitsForTheClientsOfANodeThatMissedTheSwitch(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		passed, err := old.dialWith(rabbit.Table{amqp.ViaProperty: "192.0.2.1:1234"})
+		must(t, err)
+		finish := func() error {
+			return c.Nodes[0].askWithin(recovery, func(ctx context.Context, a admin.Node) error {
+				return admin.FinishAdoption.Do(ctx, a, admin.AdoptionChange{VHost: "/"})
+			})
+		}
+		says(t, []string{fmt.Sprint(finish())}, "has missed the switch")
+		must(t, passed.Close())
+		must(t, finish())
 	})
 }

@@ -74,3 +74,25 @@ func TestStagedShovelIntoAFinishedVHostIsARisk(t *testing.T) {
 		says(t, []string{fmt.Sprint(err)}, "s (--accept links)")
 	})
 }
+
+func TestStagedVHostIsNotFinishedApartFromAShovelThatUsesIt(t *testing.T) {
+	for _, back := range []string{"a", "/"} {
+		withCrossingShovel(t, func(t *testing.T, n, _ *Node) {
+			_, err := n.settleVHost(admin.AdoptionChange{VHost: back, Back: true, IgnoreClients: true})
+			must(t, err)
+			finish := admin.AdoptionChange{VHost: "/"}
+			says(t, []string{fmt.Sprint(order(n, admin.FinishAdoption, finish))}, "use it from the other cluster")
+			_, err = n.settleVHost(admin.AdoptionChange{VHost: back})
+			must(t, err)
+			must(t, order(n, admin.FinishAdoption, finish))
+		})
+	}
+}
+
+func TestStagedShovelThatNamesAnOldNodeIsARisk(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		c.moveStreams()
+		old.putTransfer("shovel", "s", `{"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp://`+old.Machine.Name+`","dest-exchange":"x"}`)
+		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{}))}, "name a node of the old cluster")
+	})
+}

@@ -231,9 +231,11 @@ func (n *Node) PowerOn() {
 }
 
 // Dial connects a client to the node. The caller closes the connection.
-func (n *Node) Dial() (*rabbit.Connection, error) {
+func (n *Node) Dial() (*rabbit.Connection, error) { return n.dialWith(nil) }
+
+func (n *Node) dialWith(properties rabbit.Table) (*rabbit.Connection, error) {
 	return rabbit.DialConfig(fmt.Sprintf("amqp://guest:guest@%s:5672/", n.Machine.Name), rabbit.Config{
-		Heartbeat: 10 * time.Second, Locale: "en_US",
+		Heartbeat: 10 * time.Second, Locale: "en_US", Properties: properties,
 		Dial: func(network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()

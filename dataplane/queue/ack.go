@@ -83,6 +83,9 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 		c.unacked--
 		p.activate(c)
 	}
+	if p.set.Majority && !p.inUse() {
+		p.used()
+	}
 	if m.Outcome == protocol.Requeued {
 		if m.Unseen && !u.carried {
 			p.withdrawAttempt(seq)

@@ -82,7 +82,7 @@ func (p *Process) Wake() int64 {
 		return 0
 	}
 	at := p.ready.bias.wake(p.nextExpiry)
-	if e := p.set.Expires; e.Set && p.consumers.count == 0 && (at == 0 || p.lastUse+e.Value < at) {
+	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.lastUse+e.Value < at) {
 		at = p.lastUse + e.Value
 	}
 	if p.lettersUntil > p.now && (at == 0 || p.lettersUntil < at) {
@@ -103,10 +103,13 @@ const retryExpiry = 100
 // used restarts the queue's own time to live.
 func (p *Process) used() { p.lastUse, p.expiredUnused, p.expiringBelow = p.now, false, 0 }
 
+// inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its consumer.
+func (p *Process) inUse() bool { return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 }
+
 // unused tells that nobody has used the queue for so long that it expires.
 func (p *Process) unused() {
 	e := p.set.Expires
-	if !e.Set || p.consumers.count > 0 || p.now < p.lastUse+e.Value {
+	if !e.Set || p.inUse() || p.now < p.lastUse+e.Value {
 		return
 	}
 	if p.expiryAwaitsLetters() {

@@ -180,3 +180,27 @@ func TestOpenLDAPBindPatternAndCertificates(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenLDAPThatAnswersAndLetsNobodyIn(t *testing.T) {
+	t.Parallel()
+	files := newAuthority(t, "directory").issue("slapd")
+	port, _ := startSlapd(t, files)
+	for name, keys := range map[string]string{
+		"without TLS": "auth_ldap.user_dn_pattern = cn=${username},dc=test\n",
+		"missing base": "auth_ldap.use_starttls = true\nauth_ldap.ssl_options.cacertfile = " + files.CA +
+			"\nauth_ldap.dn_lookup_attribute = uid\nauth_ldap.dn_lookup_base = ou=missing,dc=test\n" +
+			"auth_ldap.dn_lookup_bind.user_dn = cn=broker,dc=test\nauth_ldap.dn_lookup_bind.password = of the broker\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := cluster.PrepareHosts(t, 1)
+			h.SetConfig(1, "auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = "+port+"\n"+keys)
+			h.Launch(1)
+			cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+			httpAPI(t, h.Cluster, 1, "GET", "whoami", "")
+			cluster.Eventually(t, hang, "is-in-service fails", func() bool {
+				status, _ := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+				return status == http.StatusServiceUnavailable
+			})
+		})
+	}
+}

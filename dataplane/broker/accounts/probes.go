@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -19,7 +20,7 @@ import (
 // How each kind of service is tried without a client.
 
 const (
-	// probeUser is the name in the questions that an HTTP service is asked on trial.
+	// probeUser is the name in the questions that a service is asked on trial.
 	probeUser = "warren-health-check"
 	// failureCounts is how long a failed login speaks against an HTTP service that has never given a proper answer.
 	failureCounts = time.Minute
@@ -50,7 +51,8 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 		return AllUsers, err
 	}
 	var own []config.LDAPBind
-	if d.cfg.LookupAttribute != "" && (clients.failing || !d.tried) {
+	looksUp := d.cfg.LookupAttribute != "" && (clients.failing || !d.tried)
+	if looksUp {
 		own = append(own, d.cfg.LookupBind)
 	}
 	if clients.failing && refusesBind(clients.failure) { // otherwise the queries may never need it
@@ -68,7 +70,44 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 			return AllUsers, err
 		}
 	}
+	if looksUp && !d.cfg.LookupBind.AsUser() {
+		if err := s.lookUpOnTrial(); err != nil {
+			return AllUsers, err
+		}
+	}
+	if clients.failing && refusesPasswords(clients.failure) {
+		if err := s.bindUser(d.nameOnTrial(), rand.Text()); refusesPasswords(err) {
+			return AllUsers, err
+		}
+	}
 	return Nobody, nil
+}
+
+// lookUpOnTrial fails if no user can be looked up. Some directories answer a search for a stranger with an error, so the base decides.
+func (s *ldapSession) lookUpOnTrial() error {
+	_, err := s.lookUp(s, s.cfg.LookupBind, userVariables(probeUser, ""))
+	if err == nil {
+		return nil
+	}
+	if _, unread := s.search(s.cfg.LookupBind, s.cfg.LookupBase, ldap.ScopeBaseObject, "(objectClass=*)", noAttributes); unread == nil {
+		return nil
+	}
+	return err
+}
+
+// nameOnTrial is a name for a bind that is like those of the users, and belongs to nobody.
+func (d *directory) nameOnTrial() string {
+	if d.cfg.LookupAttribute != "" && !d.cfg.LookupBind.AsUser() {
+		return "cn=" + probeUser + "," + d.cfg.LookupBase
+	}
+	return userVariables(probeUser, "").fillDN(cmp.Or(d.cfg.BindPattern, d.cfg.DNPattern))
+}
+
+// refusesPasswords says whether a directory takes nobody's password over this kind of connection.
+func refusesPasswords(err error) bool {
+	var answer *ldap.Error
+	return errors.As(err, &answer) && ldap.IsErrorAnyOf(answer,
+		ldap.LDAPResultConfidentialityRequired, ldap.LDAPResultStrongAuthRequired, ldap.LDAPResultAuthMethodNotSupported)
 }
 
 // reach connects to the first server that answers.

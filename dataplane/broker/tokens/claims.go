@@ -131,7 +131,7 @@ func at(v any, path []string) []any {
 func words(v any) (out []string) {
 	switch v := v.(type) {
 	case string:
-		return strings.Fields(v)
+		return strings.FieldsFunc(v, func(r rune) bool { return r == ' ' }) // other white space may be part of one scope
 	case []any:
 		for _, e := range v {
 			if s, ok := e.(string); ok {

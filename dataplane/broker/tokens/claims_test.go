@@ -52,6 +52,7 @@ func TestWhatGrants(t *testing.T) {
 		`{"name":"r.read:*/*"}`:                         false,
 		`{"scope":"read:*/* other.r.read:*/*"}`:         false,
 		`{"scope":"r.tag:administrator"}`:               false,
+		`{"scope":"x\tr.read:*/*"}`:                     false,
 		`{"scope":"staff"}`:                             false, // aliases do not chain
 		`{"scope":"r.read:v/x r.read:w/q r.write:v/q"}`: false, // scopes do not mix
 	} {

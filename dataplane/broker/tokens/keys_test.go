@@ -245,3 +245,10 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 	v.keys.cfg.JWKS, v.keys.cfg.Issuer = "", "https://issuer"
 	verify(t, v, token, "names no jwks_uri with https")
 }
+
+func TestIssuerWithoutKeysIsUnusable(t *testing.T) {
+	v := asking(func(w http.ResponseWriter, _ *http.Request) { offer(w) })
+	if usable, some, err := v.Probe(t.Context()); usable || some || err == nil {
+		t.Errorf("usable %t, some %t, error %v", usable, some, err)
+	}
+}

@@ -367,3 +367,16 @@ func TestLettersDelayNobody(t *testing.T) {
 	r.stable()
 	r.want("b1 confirmed 7-8", "removedLetter 1", "removedLetter 1", "letter m3 3", "letter m4 3")
 }
+
+func TestOnlyOtherSettingsCountAsAUse(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.at(1000)
+	r.set(queue.Settings{Expires: limit(500)})
+	for _, now := range []int64{1200, 1400} {
+		r.at(now)
+		r.set(queue.Settings{Expires: limit(500), MaxLength: limit(9)})
+	}
+	if got := r.proc.Wake(); got != 1700 {
+		t.Fatalf("wakes at %d", got)
+	}
+}

@@ -46,7 +46,7 @@ type Settings struct {
 
 // Configure changes the settings; what follows from it happens at the next Flush.
 func (p *Process) Configure(s Settings) {
-	if s.Expires != p.set.Expires {
+	if s != p.set { // as in RabbitMQ, another policy counts as a use
 		p.used()
 	}
 	p.set = s

@@ -119,3 +119,35 @@ func TestAdoptRabbitMQStream(t *testing.T) {
 	base, _ := strconv.Atoi(peerPort)
 	adoptStream(t, fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d", base+1), fmt.Sprintf("http://127.0.0.1:%d", base+11), true)
 }
+
+// RabbitMQ counts a stream's messages only every few seconds.
+func TestAdoptRabbitMQStreamByAShovel(t *testing.T) {
+	startPeer(t, peerScript)
+	base, _ := strconv.Atoi(peerPort)
+	c, old := cluster.Start(t, 1), fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d", base+1)
+	const messages = 30
+	onChannel(t, old, func(ch *amqp.Channel) error {
+		_, err := ch.QueueDeclare("log", true, false, false, false, amqp.Table{"x-queue-type": "stream"})
+		err = firstOf(err, ch.Confirm(false))
+		for i := 0; err == nil && i < messages; i++ {
+			var d *amqp.DeferredConfirmation
+			if d, err = ch.PublishWithDeferredConfirm("", "log", false, false, amqp.Publishing{}); err == nil && !d.Wait() {
+				t.Fatal("a publish was nacked")
+			}
+		}
+		return err
+	})
+	c.Ctl(1, "set_parameter", "shovel", "s", `{"src-uri":"`+old+`","src-queue":"log","src-consumer-args":{"x-stream-offset":"first"},
+		"src-delete-after":"queue-length","dest-uri":"amqp://","dest-queue":"copy"}`)
+	cluster.Eventually(t, hang, "the shovel is done", func() bool {
+		status, _ := httpAPI(t, c, 1, "GET", "parameters/shovel/%2F/s", "")
+		return status == 404
+	})
+	onChannel(t, c.URI(1), func(ch *amqp.Channel) error {
+		q, err := ch.QueueDeclarePassive("copy", true, false, false, false, nil)
+		if q.Messages != messages {
+			t.Errorf("%d messages were copied", q.Messages)
+		}
+		return err
+	})
+}

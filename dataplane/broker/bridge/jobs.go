@@ -294,7 +294,7 @@ func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
 	if moved, lost := now.progress.read().Moved, now.progress.readDrops(); lost.count > 0 {
 		log.Warn("shovel is done, and has dropped messages", "messages", moved, "error", lost.reason())
 	} else {
-		log.Info("all messages moved", "messages", moved)
+		log.Info("counted messages moved", "messages", moved)
 	}
 	now.progress.change(func(s *Status) { s.State, s.Reason = Terminated, "done" })
 	for {

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"warren/dataplane/amqp"
 )
 
 // revocations are the closings and checks that changes of the metadata have begun, and that are not finished yet.
@@ -56,7 +58,9 @@ func (s *Server) UserDeleted(user string) {
 
 // VhostDeleted closes the connections of a virtual host that is gone; it does not wait.
 func (s *Server) VhostDeleted(vhost string) {
-	s.closeAside(Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"})
+	which := Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"}
+	s.closeAside(which)
+	s.revoke(func() { s.closeUnlisted(which.Reason, func(c amqp.ConnectionInfo) bool { return c.VHost == vhost }) })
 }
 
 func (s *Server) closeAside(which Selection) {
@@ -75,10 +79,15 @@ func (s *Server) endLogins(which Selection) {
 	} else {
 		s.cfg.Accounts.EndLogins(which.User)
 	}
+	s.closeUnlisted(which.Reason, func(c amqp.ConnectionInfo) bool { return which.selectsUser(c.User) && c.User.Ended() })
+}
+
+// closeUnlisted also reaches the connections that CloseSelected does not see, such as those of shovels.
+func (s *Server) closeUnlisted(reason string, selects func(amqp.ConnectionInfo) bool) {
 	v := s.current()
 	for _, c := range s.open.list() {
-		if info := c.Info(); v != nil && which.selectsUser(info.User) && info.User.Ended() {
-			v.amqp.CloseConnection(info.ID, which.Reason)
+		if info := c.Info(); v != nil && selects(info) {
+			v.amqp.CloseConnection(info.ID, reason)
 		}
 	}
 }

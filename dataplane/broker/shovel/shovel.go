@@ -207,9 +207,17 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	if err != nil {
 		return s.atSource(err)
 	}
+	isStream, err := s.isStream(q.Name)
+	start := s.ConsumerArgs[stream.OffsetHeader]
+	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
+	if readsBacklog && !s.count.known && !amqp.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
+		q.Messages, err = s.streamLength(ctx, q.Name)
+	}
+	if err != nil {
+		return s.atSource(err)
+	}
 	s.count.learn(q)
 	args := bridge.Table(s.ConsumerArgs)
-	isStream, err := s.isStream(q.Name)
 	if isStream {
 		args, err = s.enterStream(ctx, q.Name)
 	}
@@ -221,13 +229,26 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	}
 	flow := s.flow(ctx, in, q.Name)
 	flow.Arguments, flow.CaughtUp = args, isStream && s.cursor.caughtUp
-	if start := s.ConsumerArgs[stream.OffsetHeader]; isStream && s.WholeQueue && start != nil && start != "next" {
+	if readsBacklog {
 		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
 	}
 	if err := flow.Run(ctx); err != nil {
 		return err
 	}
 	return s.awaitLacking(ctx, q.Name)
+}
+
+// streamLength counts a stream by its offsets, which include RabbitMQ's own records.
+func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) {
+	end, err := s.from.StreamEnd(ctx, name, emptyStreamDoubt)
+	if err != nil || end == 0 {
+		return 0, err
+	}
+	first, err := s.from.StreamStart(ctx, name, "first", end)
+	if first == end { // it is slow, and too large a count ends at the stream's end
+		first = 0
+	}
+	return uint32(min(end-first, math.MaxUint32)), err
 }
 
 // flow leads from a queue at the source to the destination.

@@ -14,22 +14,29 @@ import (
 
 const alternateKey = "alternate-exchange"
 
-// losingAlternate names the exchanges whose alternate exchange will be none or another in the other cluster.
-func losingAlternate(ctx context.Context, home, other side, exchanges []info.Exchange, r record) ([]string, error) {
+// compareAlternates finds the alternate exchanges, and the exchanges that will have none or another in the other cluster.
+func (e *estate) compareAlternates(ctx context.Context, home, other side, r record) error {
 	now, err := home.policies(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	then, err := other.policies(ctx)
+	if err != nil {
+		return err
+	}
 	if !r.Here {
 		then = then.refreshed(now, r.Imported)
 	}
 	before, after := now.alternates(!r.Here), then.alternates(r.Here)
-	return pick(exchanges, func(x info.Exchange) (string, bool) {
-		was := before(x)
-		lost := func(name string) bool { return name == "" || !slices.Contains(was, name) }
-		return x.Name, cmp.Or(was...) != "" && slices.ContainsFunc(after(x), lost)
-	}), err
+	e.alternates = map[string][]string{}
+	for _, x := range e.topology.Exchanges {
+		was := except(before(x), func(name string) bool { return name == "" })
+		e.alternates[x.Name] = was
+		if len(was) > 0 && slices.ContainsFunc(after(x), func(name string) bool { return !slices.Contains(was, name) }) {
+			e.losingAlternate = append(e.losingAlternate, x.Name)
+		}
+	}
+	return nil
 }
 
 // alternates says which alternate exchanges an exchange may get; "" stands for none. anyOfEqual is as for apply.

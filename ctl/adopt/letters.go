@@ -20,6 +20,11 @@ func (e estate) letterRoutes(s shards) map[object][]object {
 			next[object{kindExchange, x}] = append(next[object{kindExchange, x}], to)
 		}
 	}
+	for x, alternates := range e.alternates {
+		for _, to := range alternates {
+			next[object{kindExchange, x}] = append(next[object{kindExchange, x}], object{kindExchange, to})
+		}
+	}
 	for _, q := range e.queues {
 		if x := q.setting(deadLetterKey); x != "" {
 			next[object{kindQueue, q.Name}] = []object{{kindExchange, x}}
@@ -32,7 +37,7 @@ func (e estate) letterRoutes(s shards) map[object][]object {
 
 func (e estate) letterFindings(add func(risk, text string, about []string), s shards, ahead []string) {
 	add("limits", "these queues can get the dead letters of long queues while their consumers are still in the other cluster, and drop them by "+
-		"length or age; raise their limits, unless no message expires during the move", e.endangeredTargets(s, ahead))
+		"length or age; raise their limits in both clusters, unless no message expires during the move", e.endangeredTargets(s, ahead))
 }
 
 // endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
@@ -48,7 +53,12 @@ func (e estate) endangeredTargets(s shards, ahead []string) []string {
 			}
 		}
 	}
-	return names(e.queues, func(q queue) bool {
+	targets := slices.Clone(e.queues)
+	for _, p := range passages(e.queues, e.there) { // the limits of both clusters apply
+		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
+		targets = append(targets, p.to)
+	}
+	return names(targets, func(q queue) bool {
 		letters, reached := incoming[object{kindQueue, q.Name}]
 		below := func(key string, most uint64) bool { n, limited := q.limit(key); return limited && uint64(n) < most }
 		return reached && (below("max-length", q.Messages+2*letters.messages) || below("max-length-bytes", q.Bytes+2*letters.bytes) ||

@@ -23,6 +23,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 const (
@@ -263,6 +264,13 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 }
 
 func (o old) declare(ctx context.Context, t topology) error {
+	t.Queues = slices.Clone(t.Queues)
+	for i, q := range t.Queues {
+		if textOf(q.Arguments, state.ArgQueueType) == "" { // or it would get the old cluster's default type, and that type's policies
+			classic := info.Argument{Name: state.ArgQueueType, Value: info.Value{Kind: info.KindLongStr, Text: state.Classic.String()}}
+			t.Queues[i].Arguments = append(slices.Clip(q.Arguments), classic)
+		}
+	}
 	body, err := json.Marshal(t)
 	if err != nil {
 		return fmt.Errorf("encode definitions for the old cluster: %w", err)

@@ -49,6 +49,8 @@ type estate struct {
 	visitors []string
 	// tied are the names of its links that name a node of the old cluster, before a switch.
 	tied []string
+	// alternates are the alternate exchanges that each exchange may have, also by a policy.
+	alternates map[string][]string
 	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
 	losingAlternate []string
 	// forgetful: Warren cannot note that a shovel has run before.

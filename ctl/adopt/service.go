@@ -302,7 +302,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 		e.topology, err = e.topology.towards(ctx, other)
 	}
 	if err == nil && !slices.Contains(c.Accept, "limits") {
-		e.losingAlternate, err = losingAlternate(ctx, home, other, e.topology.Exchanges, r)
+		err = e.compareAlternates(ctx, home, other, r)
 		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
 	}
 	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {

@@ -215,7 +215,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	if len(incomplete) > 0 {
-		return errorf(exitUnavailable, "%s\nRemove the cause, and run the command again. What is left then follows behind newer messages",
+		return errorf(exitUnavailable, "%s\nRemove the cause, and run the command again. What is left, unlike what was dropped, then follows behind newer messages",
 			strings.Join(incomplete, "\n"))
 	}
 	return c.done()

@@ -175,3 +175,26 @@ func TestStagedFinishWaitsForTheClientsOfANodeThatMissedTheSwitch(t *testing.T) 
 		must(t, finish())
 	})
 }
+
+func TestStagedClassicQueueGoesBackAsOne(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		must(t, old.defaultToQuorum("/"))
+		declareQueue(t, ch, "new", nil)
+		c.moveStreams()
+		declareQueue(t, old.channel(), "new", rabbit.Table{"x-queue-type": "classic"})
+	})
+}
+
+func TestStagedWayBackNamesTheOldClustersLimitOfADeadLetterTarget(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		c.fill(n, "long", 1500)
+		must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+		for _, side := range []*Node{n, old} {
+			must(t, side.importDefinitions(`{"policies":[{"vhost":"/","name":"p","pattern":"^long$","definition":{"dead-letter-exchange":"x"}},
+				{"vhost":"/","name":"ae","pattern":"^x$","definition":{"alternate-exchange":"amq.fanout"}}]}`))
+		}
+		old.putPolicy("limit", "^q$", 1, `{"max-length":1100}`)
+		says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{Back: true}))}, "during the move: q (--accept limits)")
+	})
+}

@@ -31,7 +31,7 @@ export function messagesOf(view, { queue: q, at }) {
   const isStream = q.type === 'stream';
   // A stream's oldest offset rises as retention removes messages.
   const first = isStream && messages?.length > 0 ? messages[0].position - 1 : from;
-  const range = () => (isStream ? `offsets ${count(first)}–${count(first + messages.length - 1)}` : `${count(from + 1)}–${count(from + messages.length)} of ${count(q.messages)}`);
+  const range = () => (isStream ? `offsets ${count(first)}–${count(first + messages.length - 1)}` : `${count(from + 1)}–${count(from + messages.length)}${q.messages_dlx > 0 ? '' : ` of ${count(q.messages)}`}`);
   const removable = !isStream && q.messages_ready > 0;
   const pages = [
     button('‹', () => look(Math.max(0, first - shown)), 'plain', { disabled: from === 0 || first > from, 'aria-label': 'Older messages' }),

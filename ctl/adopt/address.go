@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,15 @@ const (
 	// message in the store of its virtual host instead of its own files.
 	sharedStoreSize = 4096
 )
+
+// moverSuffix is the rest of the name of an inlet or a probe.
+var moverSuffix = regexp.MustCompile(`^([0-9a-f]{24}(\.federated)?|probe\.[A-Z2-7]{26,})$`)
+
+// ofMover reports whether a mover has declared an exchange. An application may use the prefix, too.
+func ofMover(exchange string) bool {
+	suffix, has := strings.CutPrefix(exchange, inletPrefix)
+	return has && moverSuffix.MatchString(suffix)
+}
 
 // addresser says how the messages of one queue are published in the other cluster (adoption.md, Moving messages).
 type addresser struct {
@@ -99,7 +109,7 @@ func (a *addresser) address(d *amqp.Received) bridge.Letter {
 	if count, counted := p.Header("x-delivery-count"); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader("x-delivery-count")
 	}
-	if strings.HasPrefix(l.Exchange, inletPrefix) && !strings.HasSuffix(l.Exchange, foreignHeader) {
+	if ofMover(l.Exchange) && !strings.HasSuffix(l.Exchange, foreignHeader) {
 		if own, _ := p.Header(originalExchange); own != nil {
 			l.Exchange = fmt.Sprint(own)
 			p.DeleteHeader(originalExchange)
@@ -169,7 +179,7 @@ func dateIfExpiring(properties []byte, p *amqp.PropertyEditor) {
 // prepare sets Warren's channel to a letter's hash exchange, or declares its inlet in the old cluster.
 func (a *addresser) prepare(ch *amqp.OutboundChannel, l *bridge.Letter) (err error) {
 	switch {
-	case !a.to.URI.Local && strings.HasPrefix(l.Exchange, inletPrefix) && !a.inlets[l.Exchange]:
+	case !a.to.URI.Local && ofMover(l.Exchange) && !a.inlets[l.Exchange]:
 		err = ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
 		if err == nil && l.Via != "" {
 			err = ch.ExchangeBind(amqp.Binding{Source: l.Exchange, Destination: l.Via})

@@ -203,6 +203,11 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 
 // Start answers admin.StartAdoption. A virtual host that has left the old cluster only gets the new addresses and options.
 func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
+	err = repeatIfStale(func() (err error) { report, err = s.start(ctx, q); return err })
+	return report, err
+}
+
+func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
 	a := parameter.Adoption{URIs: q.URIs, MapNodes: q.MapNodes, Skip: q.SkipUnsupported, Phase: parameter.Settled}
 	if a.Management, err = managementOf(q.URIs, q.Management); err != nil {
 		return report, err

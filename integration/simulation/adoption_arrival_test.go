@@ -198,3 +198,11 @@ func TestStagedWayBackNamesTheOldClustersLimitOfADeadLetterTarget(t *testing.T) 
 		says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{Back: true}))}, "during the move: q (--accept limits)")
 	})
 }
+
+func TestStagedExchangeWithTheMoversPrefixMoves(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		must(t, ch.ExchangeDeclare("warren.adopt.mine", "fanout", true, false, false, false, nil))
+		c.moveStreams()
+		must(t, old.channel().ExchangeDeclarePassive("warren.adopt.mine", "fanout", true, false, false, false, nil))
+	})
+}

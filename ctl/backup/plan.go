@@ -72,6 +72,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	}
 	r.planKeeps()
 	r.tellOfHolds()
+	r.tellOfRivals()
 	r.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil

@@ -33,6 +33,14 @@ func (r *restoration) continueTwin(t catalog.Twin, positioned bool) error {
 	return err
 }
 
+// tellOfRivals warns those who restore a copy beside a cluster that still runs.
+func (r *restoration) tellOfRivals() {
+	if !r.rehearsal && r.out.Backup.Cluster != r.cluster.info.ID && slices.ContainsFunc(r.late, catalog.ReachesOut) {
+		r.tell("the restored shovels and federation links use the same queues at other brokers as those of cluster %q; "+
+			"if that still runs, each cluster gets only a part of the messages", r.out.Backup.ClusterName)
+	}
+}
+
 // planSites gives the twins their queues back. A shovel or link empties and deletes the queue that is named after its
 // cluster's present name, and would leave any other behind.
 func (r *restoration) planSites() error {

@@ -39,18 +39,19 @@ func TestStagedIdleShovelNoticesThatItsDestinationsVHostIsDeleted(t *testing.T) 
 		n := c.Nodes[0]
 		must(t, n.importDefinitions(`{"vhosts":[{"name":"v"}]}`))
 		n.putTransfer("shovel", "s", `{"src-uri":"amqp://","src-queue":"q","dest-uri":"amqp:///v","dest-queue":"q"}`)
-		becomes := func(state string) {
-			c.Eventually(mending, "the shovel is "+state, func() (is bool) {
-				must(t, n.Ask(func(ctx context.Context, a admin.Node) error {
-					all, err := admin.ShovelsOfNode.All(ctx, a, admin.None{})
-					is = len(all) == 1 && all[0].State == state
-					return err
-				}))
-				return is
-			})
-		}
-		becomes("running")
+		n.shovelBecomes("running")
 		must(t, order(n, admin.DeleteVHost, admin.Named{Name: "v"}))
-		becomes("terminated")
+		n.shovelBecomes("terminated")
+	})
+}
+
+func (n *Node) shovelBecomes(state string) {
+	n.c.Eventually(mending, "the shovel is "+state, func() (is bool) {
+		must(n.c.t, n.Ask(func(ctx context.Context, a admin.Node) error {
+			all, err := admin.ShovelsOfNode.All(ctx, a, admin.None{})
+			is = len(all) == 1 && all[0].State == state
+			return err
+		}))
+		return is
 	})
 }

@@ -179,3 +179,13 @@ func Superseded(wanted, present []Object, resumed bool) []Object {
 		return o.Kind != Binding || !bound[[2]string{o.VHost, o.Name}] && !slices.ContainsFunc(edited, owns)
 	})
 }
+
+// ReachesOut reports whether an object is a shovel or an upstream that names a host.
+func ReachesOut(o Object) bool {
+	set, ok := command[*state.SetParameter](o)
+	if !ok {
+		return false
+	}
+	uris, _ := parameter.Addresses(set.Component, set.Value) // one that cannot be read names none
+	return slices.ContainsFunc(uris, func(u parameter.URI) bool { return !u.Local })
+}

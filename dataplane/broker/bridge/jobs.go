@@ -73,6 +73,7 @@ type Progress struct {
 	drops  drops
 	// unbound is why the source exchange sends the job nothing; nil if it does.
 	unbound error
+	shared  error // not nil while somebody else reads the job's queue
 }
 
 // Unwatched is the progress of work that has no status and no log.
@@ -128,6 +129,8 @@ func (p *Progress) read() Status {
 	case s.State != Running:
 	case p.unbound != nil:
 		s.State, s.Reason = Blocked, "the source exchange is gone, or its queue cannot be bound: "+p.unbound.Error()
+	case p.shared != nil:
+		s.State, s.Reason = Blocked, "only a part of the messages arrives: "+p.shared.Error()
 	case p.drops.shown():
 		s.State, s.Reason = Blocked, p.drops.reason()
 	}

@@ -29,6 +29,8 @@ type Rebinder struct {
 	renewed time.Time
 	logged  string
 	unbound bool // Progress says so
+	// rivalsSeen is how many looks in a row have found another consumer.
+	rivalsSeen int
 }
 
 // Due reports whether it is time to make so many bindings again.
@@ -111,6 +113,7 @@ func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 // Close closes the second connection. Whoever binds next finds out anew what is missing.
 func (r *Rebinder) Close() {
 	r.Bound()
+	r.forgetRivals()
 	r.closeAside()
 }
 

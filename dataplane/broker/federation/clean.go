@@ -73,7 +73,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return err
 	}
 	if !now.wanted {
-		return l.delete(queues)
+		return l.delete(ctx, queues)
 	}
 	if err := l.up.MayRemove(); err != nil {
 		return err
@@ -102,9 +102,9 @@ func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue 
 	return false, nil
 }
 
-func (l *cleaner) delete(queues []string) error {
+func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
-		if err := l.up.DeleteQueue(name); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
 			return err
 		}
 	}

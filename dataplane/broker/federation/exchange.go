@@ -118,6 +118,9 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 		}
 		if again.Due(len(b.bound)) {
 			again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
+			var links int // several upstreams may lead to one broker
+			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })
+			again.FindRivals(ctx, b.name, max(links, 1))
 		}
 	}
 }

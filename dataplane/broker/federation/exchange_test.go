@@ -311,3 +311,16 @@ func TestNotesOfSessionsAreNotBoundAtTheUpstream(t *testing.T) {
 		})
 	})
 }
+
+func TestAnotherReaderOfTheQueueIsShown(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Bind("q", "x", "#")
+		here.federate("x", "")
+		_, leave := up.consume(bufferName, 1)
+		bt.Pass(3 * retry)
+		here.is("blocked", "has another consumer")
+		leave()
+		bt.Pass(2 * retry)
+		here.is("running", "")
+	})
+}

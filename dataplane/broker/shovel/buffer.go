@@ -146,6 +146,9 @@ func (s *shovel) rebinder() *bridge.Rebinder {
 func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
 	if want := bindingOf(s.Source, b.name); s.mayLack(want, again) {
 		again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return ch.QueueBind(want, false) })
+		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
+			again.FindRivals(ctx, b.name, 1)
+		}
 	} else if s.from.URI.Local {
 		again.Bound()
 	}

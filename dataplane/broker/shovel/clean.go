@@ -66,7 +66,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 // and a buffer that it does not find there is emptied and deleted.
 func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name string, now *parameter.End) error {
 	if now == nil {
-		return c.DeleteQueue(name)
+		return c.DeleteUnshared(ctx, name)
 	}
 	if _, err := c.Inspect(name); err != nil {
 		return err

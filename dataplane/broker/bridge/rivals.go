@@ -1,0 +1,56 @@
+package bridge
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// A job's queue at another broker is named after its cluster. So a cluster of the same name, or a restored copy of this one, reads the
+// same queue, and each gets only a part of the messages.
+
+// leavingTime is how long a broker may still count a consumer whose connection has closed.
+const leavingTime = time.Second
+
+func sharedError(queue string) error {
+	return fmt.Errorf("queue '%s' has another consumer, such as a cluster of the same name or a restored copy", queue)
+}
+
+// FindRivals shows in the job's state whether its queue has more consumers than this cluster's own. One look is no proof, since a job
+// starts a new consumer before it cancels the last.
+func (r *Rebinder) FindRivals(ctx context.Context, queue string, own int) {
+	c, err := r.connection(ctx)
+	if err != nil {
+		return // Rebind reports it
+	}
+	switch q, err := c.Inspect(queue); {
+	case err != nil:
+	case int(q.Consumers) <= own:
+		r.forgetRivals()
+	default:
+		if r.rivalsSeen++; r.rivalsSeen == 2 {
+			r.Progress.Warn("shovel or link gets only a part of its messages", sharedError(queue))
+			r.Progress.change(func(*Status) { r.Progress.shared = sharedError(queue) })
+		}
+	}
+}
+
+func (r *Rebinder) forgetRivals() {
+	if r.rivalsSeen >= 2 {
+		r.Progress.change(func(*Status) { r.Progress.shared = nil })
+	}
+	r.rivalsSeen = 0
+}
+
+// DeleteUnshared is DeleteQueue for a job that has ended. It fails while somebody else reads the queue at another broker.
+func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
+	for end := time.Now().Add(leavingTime); !c.URI.Local; {
+		if q, err := c.Inspect(queue); err != nil || q.Consumers == 0 { // one that is down can still be deleted
+			break
+		}
+		if time.Now().After(end) || !pause(ctx, leavingTime/10, nil) {
+			return sharedError(queue)
+		}
+	}
+	return c.DeleteQueue(queue)
+}

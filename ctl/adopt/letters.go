@@ -40,10 +40,10 @@ func (e estate) letterFindings(add func(risk, text string, about []string), s sh
 		"length or age; raise their limits in both clusters, unless no message expires during the move", e.endangeredTargets(s, ahead))
 }
 
-// endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
-func (e estate) endangeredTargets(s shards, ahead []string) []string {
+// lettersFrom says how much each queue and exchange can get if all messages of some queues die.
+func (e estate) lettersFrom(s shards, dying []queue) map[object]load {
 	next, incoming := e.letterRoutes(s), map[object]load{}
-	for _, q := range except(e.queues, func(q queue) bool { return !slices.Contains(ahead, q.Name) }) {
+	for _, q := range dying {
 		source := object{kindQueue, q.Name}
 		seen := map[object]bool{source: true}
 		for pending := slices.Clone(next[source]); len(pending) > 0; pending = pending[1:] {
@@ -53,6 +53,12 @@ func (e estate) endangeredTargets(s shards, ahead []string) []string {
 			}
 		}
 	}
+	return incoming
+}
+
+// endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
+func (e estate) endangeredTargets(s shards, ahead []string) []string {
+	incoming := e.lettersFrom(s, except(e.queues, func(q queue) bool { return !slices.Contains(ahead, q.Name) }))
 	targets := slices.Clone(e.queues)
 	for _, p := range passages(e.queues, e.there) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes

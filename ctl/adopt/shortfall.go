@@ -24,10 +24,28 @@ func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
 	sharded := names(c.ledger.queuesListed(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
 	held := c.countArrived(ctx, slices.Concat(alone, sharded))
+	c.noteLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
 	}
 	c.compareArrived(held, sharded...)
+}
+
+// noteLetters marks the queues whose length proves nothing, because the dead letters of others may stand in for their own messages.
+func (c *carrier) noteLetters(held map[string]uint64) {
+	e := estate{stock: stock{queues: c.ledger.queuesListed()}}
+	var died []queue
+	for _, q := range e.queues {
+		if moved := c.ledger.tally(q.Name).moved; moved > held[q.Name] {
+			q.Messages = moved - held[q.Name]
+			died = append(died, q)
+		}
+	}
+	incoming := e.lettersFrom(c.shards, died)
+	for name, length := range held {
+		letters := incoming[object{kindQueue, name}].messages
+		c.ledger.update(name, func(t *tally) { t.mixed = letters > 0 && length < t.moved+letters })
+	}
 }
 
 // countArrived returns the lengths at the destination, of those queues that can be counted.
@@ -66,7 +84,7 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			t.shortfall, surplus = lacks-elsewhere, surplus-elsewhere
 			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
 			expired := !t.firstExpiry.IsZero() && time.Until(t.firstExpiry) < time.Second
-			if !expired && !t.wouldDrop(2*t.moved) && !uncounted {
+			if !expired && !t.wouldDrop(2*t.moved) && !uncounted && (!t.mixed || t.shortfall > t.missing) {
 				t.missing = t.shortfall
 			}
 		})
@@ -86,6 +104,10 @@ func (l *Ledger) shortfalls() (notes []string) {
 	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
 		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers, "+
 			"or are counted together with such a queue behind a hash exchange: "+some(unchecked))
+	}
+	if mixed := except(all, func(name string) bool { return !l.queues[name].mixed }); len(mixed) > 0 {
+		notes = append(notes, "these queues could not be counted at the destination, because dead letters may have taken the place of "+
+			"lost messages; check them if a node there has failed: "+some(mixed))
 	}
 	return notes
 }

@@ -128,7 +128,8 @@ async function foresee(kind, v, replaces) {
   const some = matches.queues.slice(0, 8).map((q) => q.name).join(', ');
   return notice(first || passedOver.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, passedOver,
     matches.count === 0 ? 'No queue would have this policy now.' : h('strong', {}, `${plural('queue', matches.count)} would have this policy.`), ' ',
-    changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'));
+    changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'),
+    matches.count > 0 && h('small', { class: 'quiet block' }, `A queue has one ${kinds[kind].one} at a time, and loses all keys of the one before.`));
 }
 
 const bodyOf = (v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(v) });

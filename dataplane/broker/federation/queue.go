@@ -154,6 +154,10 @@ func (l *link) enqueue(d *amqp.Received) bridge.Letter {
 		p.SetHeader("x-original-exchange", d.Exchange)
 		p.SetHeader("x-original-routing-key", d.RoutingKey)
 	}
+	if keys, has := p.Header("CC"); has { // the upstream has routed it by those already
+		p.SetHeader("x-original-cc", keys)
+		p.DeleteHeader("CC")
+	}
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
 	i := slices.IndexFunc(visits, func(v any) bool {

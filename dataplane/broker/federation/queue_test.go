@@ -178,3 +178,16 @@ func TestUpstreamRefusesTheQueue(t *testing.T) {
 		here.is(bridge.Terminated, "upstream: declare queue 'amq.reserved'")
 	})
 }
+
+func TestCopiesAreNotRoutedAgain(t *testing.T) {
+	withSites(t, func(t *testing.T, here, up *site) {
+		here.Declare("other", nil)
+		here.federate("q", "")
+		deliveries, _ := here.consume("q", 0)
+		up.Do(func(ch *amqp.Channel) error {
+			return ch.Publish("", "q", false, false, amqp.Publishing{Body: []byte("a"), Headers: amqp.Table{"CC": []any{"other"}}})
+		})
+		bt.Says(t, (<-deliveries).Headers, "x-original-cc:[other]")
+		here.Holds("other", "")
+	})
+}

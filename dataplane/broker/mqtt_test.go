@@ -219,6 +219,18 @@ func TestMQTTPassesOverKeysThatAreNoTopics(t *testing.T) {
 	})
 }
 
+func TestMQTTDeliversWhatIsSentToAQueueWhoseNameIsNoTopic(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		d, link := n[0].device(hello{id: "a+b"}).on("s/#", 1), n[0].client()
+		for topic, headers := range map[string]rabbit.Table{"s/t": {"x-original-routing-key": "s.t"}, "mqtt-subscription-a_bqos1": nil} {
+			check(t, link.Publish("", "mqtt-subscription-a+bqos1", false, false, rabbit.Publishing{Headers: headers, Body: []byte("m")}))
+			if got := d.gets("m")[0].Topic; got != topic {
+				t.Errorf("the topic is %q, want %q", got, topic)
+			}
+		}
+	})
+}
+
 func TestMQTTKeepsToTheClientsLimits(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d := n[0].device(hello{more: packet.Properties{

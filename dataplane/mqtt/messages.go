@@ -3,6 +3,7 @@ package mqtt
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -218,4 +219,14 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 		out = append(out, packet.Property{ID: packet.MessageExpiry, Number: uint32(left)})
 	}
 	return out
+}
+
+// withTopic is for a message that a link, a shovel or an operator has sent to a queue whose name is no topic. A link notes the original one.
+func withTopic(m message.Message) *message.Message {
+	if original, _ := amqp.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
+		m.RoutingKey = original
+	} else {
+		m.RoutingKey = strings.ReplaceAll(strings.ReplaceAll(m.RoutingKey, "+", "_"), "#", "_")
+	}
+	return &m
 }

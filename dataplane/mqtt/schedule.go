@@ -132,6 +132,9 @@ func (o *outbox) prepareRetained() {
 }
 
 func (o *outbox) prepareArrival(a arrival) {
+	if a.from != nil && a.message.RoutingKey == a.from.queue && !isTopic(a.from.queue) {
+		a.message = withTopic(*a.message)
+	}
 	out := outgoing{arrival: a, extras: extrasOf(a.message)}
 	var wanted bool
 	out.terms, wanted = o.subscriptions.termsOf(a.message, a.from, out.extras.publisher == o.conn.id)

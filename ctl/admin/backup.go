@@ -132,6 +132,8 @@ type BackupReached struct {
 	// that expire or exceed the origin's limit.
 	ByAll     []int `msgpack:"by_all"`
 	ByLetters []int `msgpack:"by_letters"`
+	// Copies says, by the place of an origin, on how many ways one message can arrive, if there are several.
+	Copies map[int]int `msgpack:"copies"`
 }
 
 // BackupQueue is a durable queue, and where it can be read.

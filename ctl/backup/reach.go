@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
+	"warren/dataplane/queue"
 )
 
 // What a restore brings can move on to other queues, and push their messages over a limit. No backup has those.
@@ -131,9 +132,10 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 		rules[nameOf(l)] = l
 	}
 	for _, to := range defined.Reached {
-		senders := map[*destination]uint64{}
+		senders, copies := map[*destination]uint64{}, map[*destination]int64{}
 		for n, i := range slices.Concat(to.ByAll, to.ByLetters) {
 			q := queues[i]
+			copies[q] = int64(to.Copies[i])
 			if err := r.readAhead(ctx, q); err != nil {
 				return err
 			}
@@ -148,7 +150,7 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 			}
 			senders[self] = self.remaining()
 		}
-		if fits(to, senders) {
+		if fits(to, senders, copies) {
 			continue
 		}
 		for _, q := range r.active() {
@@ -161,9 +163,16 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 	return nil
 }
 
-// letters is how many of a queue's messages, at most, expire or exceed its limit. They must have been read ahead.
+// letters is how many of a queue's messages, at most, are dead already, expire or exceed its limit. They must have been read ahead.
 func (q *destination) letters(rules admin.BackupQueue) uint64 {
 	n := q.readable() - min(q.readable(), q.contents.timeless)
+	for _, b := range q.source.Blocks {
+		for _, count := range b.Counts {
+			if count[1] > queue.DeathMark {
+				n++
+			}
+		}
+	}
 	if rules.MaxLength != nil {
 		n += q.readable() - min(q.readable(), uint64(*rules.MaxLength))
 	}
@@ -173,13 +182,13 @@ func (q *destination) letters(rules admin.BackupQueue) uint64 {
 	return n
 }
 
-// fits reports whether a queue has room for so many messages of each sender.
-func fits(to admin.BackupReached, senders map[*destination]uint64) bool {
+// fits reports whether a queue has room for so many messages of each sender, which may arrive in several copies.
+func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*destination]int64) bool {
 	messages, bytes := int64(to.Messages), int64(to.Bytes)
 	for q, n := range senders {
 		if n > 0 && !q.skipped && q.failure == nil {
-			messages += int64(n)
-			bytes += q.contents.bytes
+			messages += int64(n) * max(copies[q], 1)
+			bytes += q.contents.bytes * max(copies[q], 1)
 		}
 	}
 	bytes += overheadOf(to.Queue.Type) * messages

@@ -31,6 +31,19 @@ type repeated []string
 func (r *repeated) Set(value string) error { *r = append(*r, value); return nil }
 func (r *repeated) String() string         { return strings.Join(*r, " ") }
 
+// single is an option that refuses a second value, which would replace the first unnoticed.
+type single string
+
+func (s *single) String() string { return string(*s) }
+
+func (s *single) Set(value string) error {
+	if *s != "" && string(*s) != value {
+		return errors.New("it takes one name; run the command once for each")
+	}
+	*s = single(value)
+	return nil
+}
+
 // backupCall is one run of a subcommand.
 type backupCall struct {
 	*call
@@ -90,7 +103,8 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				&cli.BoolFlag{Name: "drop-lost-queues", Usage: "also remove the last backup of a queue that later ones lack"},
 				text("drop-cluster", "remove all backups of the cluster with this `ID`")),
 			sub("restore", "restore a backup into a running cluster", (*backupCall).restore, slices.Concat(ofCluster, []cli.Flag{
-				text("id", "the `ID` of the backup (default: the newest)"), text("queue", "only this `QUEUE`"),
+				text("id", "the `ID` of the backup (default: the newest)"),
+				&cli.GenericFlag{Name: "queue", Usage: "only this `QUEUE`", Value: new(single)},
 				text("to-queue", "restore the queue under this `NAME`"),
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),

@@ -83,6 +83,7 @@ func TestBackupCommandLines(t *testing.T) {
 		{"create @new --from-data @whole -n rabbit", exitUsage, "--node is for a running cluster"},
 		{"restore @new", exitDataErr, "has no finished backup"},
 		{"restore @whole --queue=", exitUsage, "--queue has an empty value"},
+		{"restore @whole --queue a --queue b", exitUsage, "it takes one name"},
 		{"restore @whole --queue nope", exitDataErr, `has no queue "nope"`},
 		{"restore @whole --vhost a,b", exitDataErr, `has no vhost "a,b"`},
 		{"restore @whole --vhost / --vhost /", exitUnavailable, "no node here"},

@@ -18,9 +18,12 @@ func settingsOf(q *state.Queue) declare.Settings {
 	return declare.SettingsOf(q, args)
 }
 
+// holdsNothing also looks at the dead letters that wait, which a classic queue does not count among its messages.
+func holdsNothing(f info.Figures) bool { return f.Known && f.Messages+f.MessagesDLX == 0 }
+
 // harmOf says how the change from was to q would drop or endanger messages; "" if it would not.
 func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
-	if harm := dropsOf(was, q, f); harm != "" || f.Known && f.Messages == 0 && f.Consumers == 0 {
+	if harm := dropsOf(was, q, f); harm != "" || holdsNothing(f) && f.Consumers == 0 {
 		return harm
 	}
 	letters := settingsOf(was).DeadLetters
@@ -55,7 +58,7 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 		return tighter(was, now) && (!f.Known || amount > uint64(now.Value))
 	}
 	switch {
-	case f.Known && f.Messages == 0:
+	case holdsNothing(f):
 	case drops && exceeds(before.MaxLength, after.MaxLength, f.Messages):
 		return "its max-length would drop messages"
 	case drops && exceeds(before.MaxBytes, after.MaxBytes, f.MessageBytes),
@@ -64,6 +67,8 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 	case drops && before.Overflow != queue.DropHead && (after.MaxLength.Set || after.MaxBytes.Set) &&
 		(before.MaxLength.Set || before.MaxBytes.Set):
 		return "its overflow, drop-head, would drop messages"
+	case !f.Known && (tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)):
+		return "its length limit may refuse dead letters"
 	case q.DeclaredType() == state.Quorum && tighter(before.DeliveryLimit, after.DeliveryLimit):
 		return "its delivery-limit may drop messages"
 	case !f.Known && tighter(before.TTL, after.TTL): // it holds only for what comes later, such as restored messages

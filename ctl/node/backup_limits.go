@@ -106,7 +106,7 @@ func (a *adapter) tryPolicies(ctx context.Context, t *policyTrial, r check.Resul
 		q, _ := t.after.QueueByID(was.ID)
 		if harm := harmOf(t.before, was, q, figures); harm != "" {
 			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name))
-		} else if harm := dropsOf(was, q, info.Figures{}); harm != "" && waiting[q.Vhost] != "" {
+		} else if harm := harmOf(t.before, was, q, info.Figures{}); harm != "" && waiting[q.Vhost] != "" {
 			t.blame(was, q, fmt.Sprintf("%s of queue %q, %s", harm, q.Name, mayReach(waiting[q.Vhost])))
 		}
 		return nil

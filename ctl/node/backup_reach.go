@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func (a *adapter) reached(
 		if q, _ := after.QueueByID(was.ID); !f.Known || f.Messages > 0 {
 			places[stop{vhost: q.Vhost, name: q.Name}] = len(all)
 			all = append(all, admin.BackupReached{
-				Queue: backupQueue(q), Known: f.Known, Messages: f.Messages, Bytes: f.MessageBytes,
+				Queue: backupQueue(q), Known: f.Known, Messages: f.Messages, Bytes: f.MessageBytes, Copies: map[int]int{},
 			})
 		}
 		return nil
@@ -55,14 +56,18 @@ func (a *adapter) reached(
 			return nil, ctx.Err()
 		}
 		every, letters := w.from(o)
-		for s := range every {
-			if at, ok := places[s]; ok {
-				all[at].ByAll = append(all[at].ByAll, i)
+		for _, s := range distinct(slices.AppendSeq(slices.Collect(maps.Keys(every)), maps.Keys(letters))) {
+			at, isLimited := places[s]
+			if !isLimited {
+				continue
 			}
-		}
-		for s := range letters {
-			if at, ok := places[s]; ok && !every[s] {
+			if every[s] > 0 {
+				all[at].ByAll = append(all[at].ByAll, i)
+			} else {
 				all[at].ByLetters = append(all[at].ByLetters, i)
+			}
+			if copies := max(every[s], letters[s]); copies > 1 {
+				all[at].Copies[i] = copies
 			}
 		}
 	}
@@ -160,7 +165,7 @@ func (w *ways) destinationsOf(p *state.Parameter) (stops []stop) {
 }
 
 // from returns what every message of an origin can reach, and what only those can that expire or exceed its limit.
-func (w *ways) from(o catalog.Object) (every, letters map[stop]bool) {
+func (w *ways) from(o catalog.Object) (every, letters map[stop]int) {
 	switch o.Kind {
 	case catalog.Queue:
 		q, exists := w.s.Queue(o.VHost, o.Name)
@@ -195,38 +200,73 @@ func (w *ways) targets(senders []admin.QueueName) (targets []admin.BackupQueue) 
 	}
 	reached := w.walk(first, stop{})
 	for _, q := range w.s.Queues() {
-		if reached[stop{vhost: q.Vhost, name: q.Name}] {
+		if reached[stop{vhost: q.Vhost, name: q.Name}] > 0 {
 			targets = append(targets, backupQueue(q))
 		}
 	}
 	return targets
 }
 
-// walk returns the stops that can be reached from the first ones. A message that returns to its origin has made room.
-func (w *ways) walk(first []stop, origin stop) map[stop]bool {
-	seen := map[stop]bool{}
-	for pending := slices.Clone(first); len(pending) > 0; {
-		s := pending[len(pending)-1]
-		pending = pending[:len(pending)-1]
-		if seen[s] || s == origin {
-			continue
-		}
-		seen[s] = true
-		if s.exchange {
-			pending = append(pending, w.afterExchange(s)...)
-		} else if q, exists := w.s.Queue(s.vhost, s.name); exists {
-			pending = append(pending, w.shovels[s]...)
-			if settings := settingsOf(q); settings.TTL.Set || settings.MaxLength.Set || settings.MaxBytes.Set {
-				pending = append(pending, lettersOf(q, settings)...)
+// mostCopies keeps the number of ways, and its products, from overflowing.
+const mostCopies = 1 << 16
+
+// walk returns the stops that can be reached from the first ones, and on how many ways without a cycle. A message that returns to its
+// origin has made room.
+func (w *ways) walk(first []stop, origin stop) map[stop]int {
+	var finished []stop // each stands behind all that it leads to
+	onward, done := map[stop][]stop{}, map[stop]bool{}
+	var visit func(at stop, next []stop)
+	visit = func(at stop, next []stop) {
+		onward[at] = nil
+		for _, s := range distinct(next) {
+			if _, seen := onward[s]; !seen {
+				visit(s, w.after(s))
+			}
+			if done[s] {
+				onward[at] = append(onward[at], s)
 			}
 		}
+		done[at], finished = true, append(finished, at)
 	}
-	return seen
+	visit(origin, first)
+	copies := map[stop]int{origin: 1}
+	for _, at := range slices.Backward(finished) {
+		for _, s := range onward[at] {
+			copies[s] = min(copies[s]+copies[at], mostCopies)
+		}
+	}
+	delete(copies, origin)
+	return copies
+}
+
+func distinct(all []stop) (out []stop) {
+	seen := map[stop]bool{}
+	for _, s := range all {
+		if !seen[s] {
+			seen[s], out = true, append(out, s)
+		}
+	}
+	return out
+}
+
+// after returns the stops to which one leads directly.
+func (w *ways) after(s stop) []stop {
+	if s.exchange {
+		return w.afterExchange(s)
+	}
+	q, exists := w.s.Queue(s.vhost, s.name)
+	if !exists {
+		return nil
+	}
+	if settings := settingsOf(q); settings.TTL.Set || settings.MaxLength.Set || settings.MaxBytes.Set {
+		return slices.Concat(w.shovels[s], lettersOf(q, settings))
+	}
+	return w.shovels[s]
 }
 
 func lettersOf(q *state.Queue, settings declare.Settings) []stop {
 	to := settings.DeadLetters
-	if !to.On {
+	if !to.On || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
 		return nil
 	}
 	return []stop{{vhost: q.Vhost, name: to.Exchange, exchange: true, key: to.Key, hasKey: to.HasKey}}

@@ -10,19 +10,18 @@ import (
 	"warren/metadata/state"
 )
 
-// Messages that wait for their time were confirmed under the policies of today, and meet those of a restore only when
+// Messages that wait for their time or their target were confirmed under the policies of today, and meet those of a restore only when
 // they move on. Nobody knows their routing keys here, so any queue or exchange of their virtual host may be on their way.
 
 // waitingMessages names, for each virtual host that has such messages, one queue in which they wait.
 func (a *adapter) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
-	timers := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
-		_, holds := q.HoldsFor()
-		settings := settingsOf(q)
-		return state.IsHistoryQueue(q.Name) || !holds && !(settings.DeadLetter && settings.TTL.Set)
+	delays := func(q *state.Queue) bool { _, holds := q.HoldsFor(); return holds }
+	senders := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
+		return state.IsHistoryQueue(q.Name) || !delays(q) && !settingsOf(q).DeadLetter
 	})
 	waiting := map[string]string{}
-	_, err := a.n.Masters.Figures(ctx, timers, func(q *state.Queue, f info.Figures) error {
-		if !f.Known || f.Messages > 0 {
+	_, err := a.n.Masters.Figures(ctx, senders, func(q *state.Queue, f info.Figures) error {
+		if !f.Known || f.MessagesDLX > 0 || f.Messages > 0 && (delays(q) || settingsOf(q).TTL.Set) {
 			waiting[q.Vhost] = q.Name
 		}
 		return nil

@@ -268,7 +268,8 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 	for _, at := range positions {
 		if d := p.deadLetters[at.Seq]; d != nil && d.sent {
 			reason := d.reason
-			if reason == ReasonDeliveryLimit {
+			// A restored message that was rejected before its backup must not count as consumed since.
+			if reason == ReasonDeliveryLimit || reason == ReasonRejected && !d.byConsumer() && p.restoreOf(at.Seq) != nil {
 				reason = ReasonDropped
 			}
 			byReason[reason] = addRange(byReason[reason], at.Seq)

@@ -88,7 +88,7 @@ func (p *Process) countLetters(positions []protocol.Position) {
 	for _, at := range positions {
 		d, r := p.deadLetters[at.Seq], p.restoreOf(at.Seq)
 		switch {
-		case r == nil || d == nil || !d.sent || d.reason == ReasonRejected:
+		case r == nil || d == nil || !d.sent || d.reason == ReasonRejected && d.byConsumer():
 		case d.lost:
 			r.unrouted++
 		default:

@@ -2,13 +2,17 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
+	"warren/dataplane/info"
 	snap "warren/dataplane/snapshot"
 )
 
@@ -246,4 +250,111 @@ func TestABackupNamesAnUnfinishedRestore(t *testing.T) {
 		b.stopAt(snap.StepCount)
 		says(t, tool{node: b.node, dir: t.TempDir()}.create().Notes, "into this cluster is not finished")
 	})
+}
+
+func TestRestoredPolicyDropsNoWaitingDeadLetter(t *testing.T) {
+	for pattern, want := range map[string]string{"^source$": "change the dead-lettering", "^amq.direct$": "change the alternate exchange"} {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			n, away, _ := c.roles()
+			n.putPolicy("restored", pattern, 9, `{"max-length":100,"federation-upstream-set":"all"}`)
+			b := tool{node: n, dir: t.TempDir()}
+			b.create()
+			must(t, order(n, admin.ClearPolicy, admin.Named{VHost: "/", Name: "restored"}))
+			n.putPolicy("own", "^(source|amq.direct)$", 0, `{"dead-letter-exchange":"amq.direct","alternate-exchange":"amq.fanout"}`)
+			ch := n.channel()
+			declareQueue(t, away.channel(), "q", nil)
+			must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+			declareQueue(t, ch, "source", nil)
+			must(t, away.Stop())
+			must(t, ch.Publish("", "source", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Expiration: "1"}))
+			n.holdsLetters("source", 1)
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+			must(t, err)
+			says(t, r.Losses, want)
+			away.Start()
+			n.holdsLetters("source", 0)
+			if got := len(n.takeAll("q")); got != 1 {
+				t.Errorf("%d dead letters have arrived", got)
+			}
+		})
+	}
+}
+
+func (n *Node) holdsLetters(queue string, letters uint64) {
+	n.c.t.Helper()
+	n.c.Eventually(mending, fmt.Sprint(letters, " dead letters wait"), func() bool {
+		var all []info.Queue
+		err := n.Ask(func(ctx context.Context, a admin.Node) (err error) {
+			all, err = admin.DescribeQueues.All(ctx, a, []admin.QueueName{{VHost: "/", Name: queue}})
+			return err
+		})
+		return err == nil && all[0].Known && all[0].MessagesDLX == letters
+	})
+}
+
+func TestRestoredRejectionsCountTowardsTheirTargetsLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := afterLoss(t, func(n *Node, ch *rabbit.Channel) {
+			declareQueue(t, ch, "source", rabbit.Table{
+				"x-queue-type": "quorum", "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "amq.fanout",
+			})
+			sendTransient(t, ch, "", "source", nil)
+			for range 3 {
+				d, _, err := ch.Get("source", false)
+				must(t, err)
+				must(t, d.Reject(false))
+			}
+			n.holdsLetters("source", 3)
+			time.Sleep(10 * time.Second) // no figure shows when the queue has stored them as dead
+		})
+		b.meetsLiveTarget(t, 5)
+		r, err := b.tryRestore(t.Context(), backup.RestoreOptions{AllowOverflow: true})
+		if must(t, err); len(r.Queues) != 1 || r.Queues[0].PassedOn != 3 || len(r.Targets) != 1 || r.Targets[0].Dropped != 1 {
+			t.Errorf("the account is %+v, %+v", r.Queues, r.Targets)
+		}
+	})
+}
+
+func TestRestoredMessagesCountOnceForEachWay(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := afterLoss(t, func(_ *Node, ch *rabbit.Channel) {
+			declareQueue(t, ch, "source", rabbit.Table{"x-dead-letter-exchange": "amq.topic", "x-message-ttl": 20_000})
+			for _, name := range []string{"a", "b"} {
+				declareQueue(t, ch, name, rabbit.Table{"x-dead-letter-exchange": "amq.fanout", "x-message-ttl": 10})
+				must(t, ch.QueueBind(name, "#", "amq.topic", false, nil))
+			}
+			sendTransient(t, ch, "", "source", nil)
+		})
+		b.meetsLiveTarget(t, 8)
+	})
+}
+
+// meetsLiveTarget gives amq.fanout a limited queue with three messages, for which a restore must hold something back.
+func (b tool) meetsLiveTarget(t *testing.T, limit int) {
+	ch := b.node.channel()
+	declareQueue(t, ch, "live", rabbit.Table{"x-max-length": limit})
+	must(t, ch.QueueBind("live", "", "amq.fanout", false, nil))
+	sendThree(t, ch, "amq.fanout", nil)
+	r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+	must(t, err)
+	says(t, r.Losses, "can move on and push out the 3")
+}
+
+func TestRestoredPolicySparesTheTargetOfMessagesThatWillExpire(t *testing.T) {
+	for definition, want := range map[string]string{
+		`{"max-length":1,"overflow":"reject-publish","dead-letter-exchange":"amq.topic"}`: "may refuse dead letters",
+		`{"ha-mode":"all"}`: "change the dead-lettering",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := afterLoss(t, func(n *Node, _ *rabbit.Channel) { n.putPolicy("restored", "^q$", 9, definition) })
+			ch := b.node.channel()
+			declareQueue(t, ch, "q", nil)
+			must(t, ch.QueueBind("q", "", "amq.fanout", false, nil))
+			b.node.putPolicy("own", "^q$", 0, `{"dead-letter-exchange":"amq.topic"}`)
+			forwarders["expired"](t, b.node, ch)
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
+			must(t, err)
+			says(t, r.Losses, want)
+		})
+	}
 }

@@ -33,7 +33,7 @@ func (e *examination) deadLetters() {
 	}
 	e.addAbout(stuck, "queue cannot pass its dead letters on", "queues cannot pass their dead letters on", admin.Finding{
 		Kind: "dead_letters_stuck", Severity: admin.SeverityWarning,
-		Cause: "They wait for a target that is missing, full or down. With at-least-once dead-lettering they count towards " +
+		Cause: "They wait for a target that is missing, full or down, or that would close a cycle. With at-least-once dead-lettering they count towards " +
 			"the length limit at which publishes are refused.",
 		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
 	}, e.explain)

@@ -106,7 +106,7 @@ class Queue extends View {
 
   purge({ queue: q, at }) {
     dialog({
-      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready) : 'all ready messages'} from all copies, for good.`, action: 'Purge', danger: true,
+      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready) : 'all ready messages'} from all copies, for good.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`, action: 'Purge', danger: true,
       commandOf: () => ctl('purge_queue', q.vhost, q.name), run: async () => { await api.remove(at + '/contents'); this.refresh(); }, done: 'The ready messages are removed',
     });
   }

@@ -90,7 +90,7 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 		return x.Name, x.Type == exchange.ConsistentHash && want.diverting[x.Name]
 	}
 	if hashes := pick(want.Exchanges, diverts); len(hashes) > 0 {
-		want.notes = append(want.notes, "these hash exchanges lead to temporary queues at the destination, which get a share of the new "+
+		want.notes = append(want.notes, "these hash exchanges lead to streams or temporary queues at the destination, which get a share of the new "+
 			"messages; waiting ones stay in their queues: "+some(hashes))
 	}
 	if inexact := want.inexact(); len(inexact) > 0 {

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -27,41 +26,12 @@ func (q queue) expiresWithin(d time.Duration) bool {
 
 // expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
 func (e estate) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
-	add("limits", "a hash exchange can give these queues the messages of others that keep them longer; let those get empty first",
-		s.shortLived(e.queues))
+	add("limits", "a hash exchange can give these queues the messages of others that keep them longer or safer; let those get empty first",
+		s.weakerSiblings(e.queues))
 	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",
 		names(e.queues, func(q queue) bool { return e.back && q.expiresWithin(moverAbsence) && slices.Contains(ahead, q.Name) }))
 	add("limits", "RabbitMQ lets these quorum queues expire with their messages if the move takes longer than their expires",
 		names(e.queues, func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
-}
-
-// lifetime is how many milliseconds a message is sure to stay in the queue without a consumer.
-func (q queue) lifetime() int {
-	life := math.MaxInt
-	if ttl, _ := q.limit("message-ttl"); q.expires() {
-		life = ttl
-	}
-	if expires, set := q.limit("expires"); set {
-		life = min(life, expires)
-	}
-	return life
-}
-
-// shortLived names the queues that can get, through a hash exchange, the messages of one that would keep them longer.
-func (s shards) shortLived(queues []queue) []string {
-	longest, durable := map[string]int{}, map[string]bool{} // by exchange
-	for _, q := range queues {
-		for _, x := range s.feeders[object{kindQueue, q.Name}] {
-			if s.hashes[x] && q.mayHold() {
-				longest[x], durable[x] = max(longest[x], q.lifetime()), durable[x] || q.Durable
-			}
-		}
-	}
-	return names(queues, func(q queue) bool {
-		return slices.ContainsFunc(s.feeders[object{kindQueue, q.Name}], func(x string) bool {
-			return q.lifetime() < longest[x] || durable[x] && !q.Durable
-		})
-	})
 }
 
 // keep uses the queues that expire until ctx ends: during a move those of the old cluster, and afterwards those whose messages

@@ -48,7 +48,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 		return nil, err
 	}
 	all = measure(slices.Concat(totals, absent), statistics, rules)
-	o.countStreams(ctx, all)
+	o.recountEmpty(ctx, all, queue.isStream)
 	return except(all, queue.passesThrough), nil
 }
 

@@ -200,9 +200,9 @@ var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
 // withoutURIs takes the addresses, which may hold passwords, out of a refusal that quotes a parameter.
 func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "amqp://…") }
 
-// countStreams asks by AMQP about the streams that seem empty: the cluster may keep no statistics.
-func (o old) countStreams(ctx context.Context, all []queue) {
-	seemsEmpty := func(q queue) bool { return q.isStream() && q.Messages == 0 }
+// recountEmpty asks by AMQP about some of the queues that seem empty: the cluster's statistics may be missing or seconds old.
+func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bool) {
+	seemsEmpty := func(q queue) bool { return q.Messages == 0 && which(q) }
 	if !slices.ContainsFunc(all, seemsEmpty) {
 		return
 	}

@@ -79,6 +79,13 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 	if warren, isHere := home.(here); isHere && err == nil {
 		e.tables, err = warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.Messages })
 	}
+	if o, isOld := home.(old); isOld && err == nil { // what such a queue holds decides on the risks of its siblings
+		shards := e.topology.shards()
+		o.recountEmpty(ctx, e.queues, func(q queue) bool {
+			hashes, _ := shards.hashesOf(q.Name)
+			return q.Type == quorum && !q.uncounted && len(hashes) > 0
+		})
+	}
 	e.streamShovels = streamShovels(ctx, home, e.links)
 	return e, err
 }

@@ -25,9 +25,10 @@ func (t topology) shards() shards {
 			s.feeders[to] = append(s.feeders[to], from)
 		}
 	}
+	feedsStream := t.feedingStreams()
 	for _, x := range t.Exchanges {
 		if s.internal[x.Name] = x.Internal; x.Type == exchange.ConsistentHash || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
-			s.hashes[x.Name] = x.Type == exchange.ConsistentHash && !t.diverting[x.Name]
+			s.hashes[x.Name] = x.Type == exchange.ConsistentHash && !t.diverting[x.Name] && !feedsStream[x.Name]
 		}
 		if alternate := textOf(x.Arguments, alternateKey); alternate != "" {
 			feed(x.Name, object{"exchange", alternate})
@@ -39,6 +40,17 @@ func (t topology) shards() shards {
 		}
 	}
 	return s
+}
+
+// feedingStreams are the exchanges that are bound to a stream. A queue's backlog would meet its retention there, and take its offsets.
+func (t topology) feedingStreams() map[string]bool {
+	streams, all := names(t.Queues, queue.isStream), map[string]bool{}
+	for _, b := range t.Bindings {
+		if _, isStream := slices.BinarySearch(streams, b.Destination); isStream && b.DestinationKind == kindQueue {
+			all[b.Source] = true
+		}
+	}
+	return all
 }
 
 // towards adds to t which of its hash exchanges could divert a message at a destination, as into a queue that ends with its client.
@@ -139,4 +151,23 @@ func (s shards) disordered(queues []queue) []string {
 		}
 	}
 	return slices.Sorted(maps.Keys(all))
+}
+
+// weakerSiblings names the queues that can get, through a hash exchange, the messages of one that would keep them longer or safer.
+func (s shards) weakerSiblings(queues []queue) []string {
+	holding := map[string][]queue{} // by exchange
+	for _, q := range queues {
+		for _, x := range s.feeders[object{kindQueue, q.Name}] {
+			if s.hashes[x] && q.mayHold() {
+				holding[x] = append(holding[x], q)
+			}
+		}
+	}
+	return names(queues, func(to queue) bool {
+		stronger := func(from queue) bool {
+			lessReplicated := to.Type != quorum && (from.Type == quorum || from.has("ha-mode") && !to.has("ha-mode"))
+			return lessReplicated || len(passage{from, to}.threats(load{}, load{})) > 0 // lengths have a finding of their own
+		}
+		return slices.ContainsFunc(s.feeders[object{kindQueue, to.Name}], func(x string) bool { return slices.ContainsFunc(holding[x], stronger) })
+	})
 }

@@ -84,7 +84,7 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if c.sweeping && amqp.Refused(errDestination, amqp.NotFound) {
+	if c.sweeping && (amqp.Refused(errDestination, amqp.NotFound) || amqp.Refused(errDestination, amqp.PreconditionFailed)) { // or it is a queue now
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {

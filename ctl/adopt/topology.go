@@ -126,7 +126,7 @@ type topology struct {
 	there []queue
 	// spared are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
 	spared map[object]bool
-	// feedsStaying are the exchanges that are bound to a queue which does not move; diverting, those of the other cluster.
+	// feedsStaying are the exchanges that are bound to a stream or to a queue which does not move; diverting, those of the other cluster.
 	feedsStaying, diverting map[string]bool
 	// notes say how the other cluster routes differently than before, or than this one, after it was aligned.
 	notes []string
@@ -163,7 +163,7 @@ func (t topology) moving() (out topology) {
 	out.Bindings = except(t.Bindings, func(b binding) bool {
 		return !has[object{"exchange", b.Source}] || !has[object{b.DestinationKind, b.Destination}]
 	})
-	out.feedsStaying = map[string]bool{}
+	out.feedsStaying = t.feedingStreams()
 	for _, b := range t.Bindings {
 		if b.DestinationKind == kindQueue && !has[object{kindQueue, b.Destination}] {
 			out.feedsStaying[b.Source] = true

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -208,27 +207,42 @@ func TestStagedExchangeWithTheMoversPrefixMoves(t *testing.T) {
 	})
 }
 
-func TestStagedDeadLettersDoNotPassForMovedMessages(t *testing.T) {
-	for _, lose := range []bool{true, false} {
-		stageOn(t, 1, func(t *testing.T, c *Cluster) {
-			n, old := c.Nodes[0], c.addFar(1).Nodes[0]
-			old.c.fill(old, "long", 30000)
-			old.c.fill(old, "q", 1200)
-			ch := old.channel()
-			declareQueue(t, ch, "retry", rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q"})
-			for range 1500 {
-				must(t, ch.Publish("", "retry", false, false, rabbit.Publishing{Expiration: "15000"}))
-			}
-			c.adopt()
-			n.disk.setSpeed(Speed{Sync: 800 * time.Millisecond})
-			must(t, n.askToMove(admin.AdoptionChange{}))
-			if c.logs("phase=copying"); lose {
-				n.purgeCopied()
-			}
-			c.awaitHome()
-			if notes := n.completeAccount().Notes; strings.Contains(fmt.Sprint(notes), "has failed: q") != lose {
-				t.Errorf("loss: %t, notes %q", lose, notes)
-			}
+func TestStagedMoveHashesNothingIntoAStream(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		fillThroughHash(t, ch)
+		declareQueue(t, ch, "s", rabbit.Table{"x-queue-type": "stream", "x-max-age": "5s"})
+		must(t, ch.QueueBind("s", "1", "h", false, nil))
+		says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{Back: true}))}, "--accept hash-order")
+		must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"hash-order", "streams"}}))
+		n.completeAccount()
+		if got := len(old.takeAll("q")); got != 90 {
+			t.Errorf("the queue has %d of 90 messages", got)
+		}
+	})
+}
+
+func TestStagedAccountOfAStreamThatIsAQueueNow(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		n, ch := c.Nodes[0], old.channel()
+		declareQueue(t, ch, "s", rabbit.Table{"x-queue-type": "stream"})
+		sendTransient(t, ch, "", "s", nil)
+		c.fill(n, "s", 1)
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		if all := n.completeAccount().Queues; !slices.ContainsFunc(all, func(q info.QueueAccount) bool { return q.Queue == "s" && q.Left == 3 }) {
+			t.Errorf("the account is %+v", all)
+		}
+	})
+}
+
+func TestStagedMoveNamesALessSafeSibling(t *testing.T) {
+	for _, arguments := range []rabbit.Table{{"x-dead-letter-exchange": "x"}, {"x-queue-type": "quorum"}} {
+		afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+			fillThroughHash(t, ch)
+			declareQueue(t, ch, "safe", arguments)
+			must(t, ch.QueueBind("safe", "1", "h", false, nil))
+			fillThroughHash(t, ch)
+			says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{Back: true}))}, "get empty first: q (--accept limits)")
 		})
 	}
 }

@@ -112,8 +112,9 @@ func writeArchive(file string, files []admin.BundleFile) (err error) {
 	}()
 	zipped := gzip.NewWriter(out)
 	archive := tar.NewWriter(zipped)
+	now := time.Now().Truncate(time.Second) // the writer would round it, also into the future
 	for _, f := range files {
-		header := &tar.Header{Name: path.Join("warren-bundle", f.Name), Mode: 0o600, Size: int64(len(f.Content)), ModTime: time.Now()}
+		header := &tar.Header{Name: path.Join("warren-bundle", f.Name), Mode: 0o600, Size: int64(len(f.Content)), ModTime: now}
 		if err = archive.WriteHeader(header); err != nil {
 			break
 		}

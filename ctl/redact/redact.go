@@ -20,6 +20,9 @@ var (
 	wholeName = regexp.MustCompile(`(?i)` + secretName + `$`)
 	// A password may hold an @, so the last one before the path ends it.
 	login = regexp.MustCompile(`(:(?:\\?/){2}[^\s:/"]*:)[^\s/"]*@`)
+	// A web service chooses how it takes its key: as the user of its URL, or as an option of any name.
+	webUser    = regexp.MustCompile(`(?i)(https?:(?:\\?/){2})[^\s:/?"]+@`)
+	webOptions = regexp.MustCompile(`(?i)(https?:(?:\\?/){2}[^\s"?]*\?)(?:[^\s"\\]|\\[^"n])+`)
 	// NAME=VALUE in a URI or a log line, "NAME":"VALUE" in JSON, and {"NAME","VALUE"} in an Erlang term.
 	assigned = regexp.MustCompile(`(?i)(` + secretName + `=)(?:"(?:[^"\\]|\\.)*"|(?:[^\s&"\\]|\\[^"u])+)`)
 	quoted   = regexp.MustCompile(`(?i)(` + secretName + `(?:":\s*|"(?:>>)?,(?:"?longstr"?,)?(?:<<)?)")(?:[^"\\]|\\.)*("[^:])`)
@@ -34,6 +37,10 @@ func IsSecret(name string) bool { return wholeName.MatchString(name) }
 func Text(text string) string {
 	if strings.Contains(text, "@") && strings.Contains(text, ":") {
 		text = login.ReplaceAllString(text, "${1}"+Hidden+"@")
+	}
+	if strings.ContainsAny(text, "@?") && strings.Contains(strings.ToLower(text), "http") {
+		text = webUser.ReplaceAllString(text, "${1}"+Hidden+"@")
+		text = webOptions.ReplaceAllString(text, "${1}"+Hidden)
 	}
 	if strings.Contains(text, "eyJ") {
 		text = webToken.ReplaceAllString(text, Hidden)

@@ -29,7 +29,10 @@ func TestText(t *testing.T) {
 	check(t, Text, [][2]string{
 		{"dial amqp://u:p@ss@h:5672/v: refused", "dial amqp://u:#@h:5672/v: refused"},
 		{`["amqp://a:b@h","amqps:\/\/:d@i"]`, `["amqp://a:#@h","amqps:\/\/:#@i"]`},
-		{`Get "https://h/?a=1&access_token=x&b=2": EOF`, `Get "https://h/?a=1&access_token=#&b=2": EOF`},
+		{`Get "https://h/?a=1&access_token=x&b=2": EOF`, `Get "https://h/?#": EOF`},
+		{"amqps://h/?a=1&access_token=x&b=2", "amqps://h/?a=1&access_token=#&b=2"},
+		{`{"e":"Get \"HTTP:\/\/h\/u?key=x\u0026code=y\": EOF\nnext"}`, `{"e":"Get \"HTTP:\/\/h\/u?#\": EOF\nnext"}`},
+		{"https://x@h/user?y is down", "https://#@h/user?# is down"},
 		{`{"u":"amqps://h?password=x\u0026depth=1"}`, `{"u":"amqps://h?password=#\u0026depth=1"}`},
 		{`user=a password="b c" n=1`, `user=a password=# n=1`},
 		{`{"password_hash": "a\"b","n":"c"}`, `{"password_hash": "#","n":"c"}`},
@@ -48,6 +51,7 @@ func TestURI(t *testing.T) {
 		{"amqp://u:a b/c?d\"@h/v", "amqp://u:#@h/v"},
 		{"amqps://u:p@h?password=a @b&depth=2", "amqps://u:#@h?password=#&depth=2"},
 		{"amqps://h:5671?password=a@b", "amqps://h:5671?password=#"},
+		{"https://u:p@h/user?key=x&realm=y", "https://u:#@h/user?#"},
 		{"amqp://"}, {"amqp://u@h:1/%2f?heartbeat=5"},
 	})
 }

@@ -164,6 +164,10 @@ func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error
 	for _, err := range found.Leftovers {
 		c.say("Note: %v; no backup needs that file", err)
 	}
+	if n := len(found.Orphans); n > 0 {
+		c.say("Note: %d data files belong to no backup, the newest is %s. A backup is running or was interrupted, or both of its "+
+			"manifests are gone: check that warren backup list has all that you expect", n, found.Orphans[n-1])
+	}
 	var lines []string
 	for _, err := range found.Damaged {
 		lines = append(lines, err.Error())

@@ -53,7 +53,7 @@ func TestBackupListsNoRowForUnknownQueues(t *testing.T) {
 
 func TestBackupCommandLines(t *testing.T) {
 	root := t.TempDir()
-	for _, name := range []string{"whole", "damaged"} {
+	for _, name := range []string{"whole", "damaged", "orphaned"} {
 		if err := os.CopyFS(filepath.Join(root, name), os.DirFS("../backup/archive/testdata/v1")); err != nil {
 			t.Fatal(err)
 		}
@@ -61,6 +61,11 @@ func TestBackupCommandLines(t *testing.T) {
 	const first, second = "20261225T210044Z", "20261225T210045Z"
 	if err := os.Truncate(filepath.Join(root, "damaged", "data", second+"-000001.messages"), 30); err != nil {
 		t.Fatal(err)
+	}
+	for _, manifest := range []string{second + ".json", second + ".copy.json"} {
+		if err := os.Remove(filepath.Join(root, "orphaned", "backups", manifest)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, c := range []struct {
 		line   string
@@ -74,6 +79,7 @@ func TestBackupCommandLines(t *testing.T) {
 		{"list @whole --id nope", exitDataErr, `has no backup "nope"`},
 		{"list @absent", exitDataErr, "no such file"},
 		{"verify -q @whole", exitOK, "No damage in 2 backups"},
+		{"verify @orphaned", exitOK, "1 data files belong to no backup, the newest is data/" + second},
 		{"verify @damaged", exitDataErr, "backup " + second + ` has lost 1 messages of queue "orders" in vhost "/"`},
 		{"create", exitUsage, "takes one directory"},
 		{"create @", exitDataErr, "not a directory of backups"},

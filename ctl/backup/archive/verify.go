@@ -18,6 +18,8 @@ type Findings struct {
 	Damaged []error
 	// Leftovers are the damaged data files that no backup needs, such as those of an interrupted one.
 	Leftovers []error
+	// Orphans are all data files that no backup needs. They are the only trace of a backup that has lost both manifests.
+	Orphans []string
 	// Losses are the messages that cannot be restored because of them.
 	Losses []Loss
 }
@@ -89,8 +91,13 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 		}
 		found.Losses = append(found.Losses, losses...)
 	}
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		if !v.needed[name] && !v.unread {
+			found.Orphans = append(found.Orphans, path.Join(dataDir, name))
+		}
+	}
 	for _, file := range slices.Sorted(maps.Keys(v.damaged)) {
-		if dir, name := path.Split(file); dir == dataDir+"/" && !v.needed[name] && !v.unread {
+		if _, orphan := slices.BinarySearch(found.Orphans, file); orphan {
 			found.Leftovers = append(found.Leftovers, v.damaged[file])
 		} else {
 			found.Damaged = append(found.Damaged, v.damaged[file])

@@ -70,7 +70,7 @@ func (a *adapter) followEvents() {
 // resourceOf is an alarm's resource in words: the event has RabbitMQ's.
 func resourceOf(about map[string]any) string {
 	name, _ := about["resource"].(string)
-	return cmp.Or(map[string]string{"disk": "disk space"}[name], name)
+	return cmp.Or(map[string]string{"Memory": "memory", "Free disk space": "disk space"}[name], name)
 }
 
 func (a *adapter) historyHandlers() []admin.Handler {

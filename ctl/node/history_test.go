@@ -31,3 +31,11 @@ func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 		}
 	})
 }
+
+func TestHistoryNamesTheResourceOfAnAlarm(t *testing.T) {
+	for resource, want := range map[string]string{"Memory": "memory", "Free disk space": "disk space"} {
+		if got := resourceOf(map[string]any{"resource": resource}); got != want {
+			t.Errorf("%q is called %q, want %q", resource, got, want)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"time"
+	"unicode/utf8"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/transfer"
@@ -86,7 +87,10 @@ type Flow struct {
 	Refused func(error)
 }
 
-var errCancelled = errors.New("the source queue was deleted, or has moved to another node")
+var (
+	errCancelled  = errors.New("the source queue was deleted, or has moved to another node")
+	errKeyNotUTF8 = errors.New("its routing key is not UTF-8, which Warren refuses")
+)
 
 // Run moves messages until the count is reached (nil), ctx ends, or an end fails. The caller closes the source's channel, and the source
 // delivers again what was not acknowledged.
@@ -314,6 +318,10 @@ func (r *run) take(deliveries []amqp.Received, held bool) {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
 		l := r.Address(d)
+		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
+		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqp.TakesResends(r.to.Connection().Server) {
+			l.Err = errKeyNotUTF8
+		}
 		if held {
 			l.size, l.Spooled = d.Size(), d.Spooled
 			r.answered()

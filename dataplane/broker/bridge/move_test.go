@@ -468,3 +468,22 @@ func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
 		m.hold("f", "abcde")
 	})
 }
+
+// Warren closes a connection for such a key, which would end the runs of other queues, too.
+func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.Attempts = 3
+		m.Address = func(d *amqp.Received) Letter {
+			if string(d.Body) == "X" {
+				d.RoutingKey = "\xff"
+			}
+			return Letter{Content: d.Content}
+		}
+		m.start("abXc")
+		err := m.end()
+		if bt.Says(t, err, `routing key "\xff") is in the way`); !errors.Is(err, amqp.ErrUnsendable) {
+			t.Errorf("%v does not count as lasting", err)
+		}
+		m.hold("Xc", "ab")
+	})
+}

@@ -78,6 +78,8 @@ type AdoptionVersion struct {
 	Account     bool `msgpack:"account"`
 	Connections bool `msgpack:"connections"`
 	Retry       bool `msgpack:"retry"`
+	// RiskDeliveries extends Retry to queues in which a message is near its delivery limit. An earlier release tries those in any case.
+	RiskDeliveries bool `msgpack:"risk_deliveries,omitempty"`
 }
 
 // NodeAdoption says whether all of a node's clients follow that version, and how the node fares if it moves the messages.

@@ -106,8 +106,8 @@ func (a *addresser) address(d *amqp.Received) bridge.Letter {
 	p := amqp.EditProperties(d.Properties)
 	a.noteExpiry(p.Text(amqp.PropExpiration))
 	// A quorum queue adds this header to each delivery. Its destination counts anew.
-	if count, counted := p.Header("x-delivery-count"); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
-		p.DeleteHeader("x-delivery-count")
+	if count, counted := p.Header(deliveryCountHeader); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
+		p.DeleteHeader(deliveryCountHeader)
 	}
 	if ofMover(l.Exchange) && !strings.HasSuffix(l.Exchange, foreignHeader) {
 		if own, _ := p.Header(originalExchange); own != nil {

@@ -240,8 +240,26 @@ func (c *carrier) checkArrival(p passage) {
 	}
 }
 
-// loss says what the destination's limits have done to a queue's messages, or can do; "" if nothing.
+// loss says what limits have done to a queue's messages, or can do; "" if nothing.
 func (t *tally) loss() string {
+	there := t.lossByLimits()
+	if t.spent == 0 {
+		return there
+	}
+	spent := fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back", t.spent)
+	return strings.TrimSuffix(spent+"; "+there, "; ")
+}
+
+// lossRisk is the risk by which an operator accepts the loss.
+func (t *tally) lossRisk() string {
+	if t.lossByLimits() == "" {
+		return "delivery-limit"
+	}
+	return "limits"
+}
+
+// lossByLimits is the part of loss that the risk "limits" stands for.
+func (t *tally) lossByLimits() string {
 	switch {
 	case t.expired:
 		return "it has expired or was deleted at its source, with the messages that waited there"

@@ -57,6 +57,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 	for count > 0 {
 		t := c.ledger.tally(name)
 		started, moved, largest := got != nil, 0, 1
+		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
 			Attempts: publishAttempts, Refused: c.refused,
@@ -64,6 +65,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			Moved:   func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
 			Address: func(d *amqp.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
+				deliveries.take(d)
 				return to.address(d)
 			},
 		}
@@ -73,7 +75,10 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
-		c.ledger.update(name, func(t *tally) { t.size = max(largest, t.size/2) })
+		c.ledger.update(name, func(t *tally) {
+			t.size = max(largest, t.size/2)
+			deliveries.giveBack(t, moved)
+		})
 		if err != nil && started {
 			c.noteFull(t, err)
 			return attemptError{err}

@@ -22,7 +22,7 @@ func (l *Ledger) keepUntold(nextIsSweep bool) {
 		return
 	}
 	former := &Ledger{queues: l.queues, notes: l.notes}
-	maps.DeleteFunc(former.queues, func(_ string, t *tally) bool { return t.moved == 0 && !t.expired && !t.sharded })
+	maps.DeleteFunc(former.queues, func(_ string, t *tally) bool { return t.moved+t.spent == 0 && !t.expired && !t.sharded })
 	if l.uncounted = nil; nextIsSweep && !l.sweeping {
 		l.uncounted = former
 	}
@@ -52,8 +52,8 @@ func (l *Ledger) addLosses(out *admin.NodeAdoption) {
 	defer l.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(l.queues)) {
 		if t := l.queues[name]; t.loss() != "" {
-			row := info.QueueAccount{Queue: name + " (" + beforeThisMove + ")", Found: max(t.dropped, t.missing), Problem: t.loss()}
-			out.Queues, out.Risks[row.Queue] = append(out.Queues, row), "limits"
+			row := info.QueueAccount{Queue: name + " (" + beforeThisMove + ")", Found: max(t.dropped, t.missing) + t.spent, Problem: t.loss()}
+			out.Queues, out.Risks[row.Queue] = append(out.Queues, row), t.lossRisk()
 		}
 	}
 	for _, note := range slices.Concat(l.notes, l.shortfalls()) {

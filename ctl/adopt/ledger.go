@@ -54,6 +54,7 @@ type tally struct {
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
 	shortfall          uint64      // the same, for whatever reason
+	spent              uint64      // given back with no delivery left, so the source has dropped them
 	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own
 	unchecked          bool        // the destination could not be counted
 	mixed              bool        // its count there can include dead letters; see noteLetters
@@ -74,7 +75,8 @@ type tally struct {
 	next     time.Time
 	// skipped: the move does not wait for it. halted: nor is it tried again, until the operator asks or its destination has room.
 	skipped, halted bool
-	capacity        int // how many messages its destination held when it was full; 0: it has not been
+	nearLimit       bool // a message that was given back has few deliveries left; see spareReturns
+	capacity        int  // how many messages its destination held when it was full; 0: it has not been
 }
 
 func newLedger() *Ledger { return &Ledger{wake: make(chan struct{}, 1), queues: map[string]*tally{}} }
@@ -156,14 +158,19 @@ func (l *Ledger) queuesListed() (all []queue) {
 }
 
 func (l *Ledger) counted(name string, n uint32) tally {
-	return l.update(name, func(t *tally) { t.left, t.found, l.progress = uint64(n), max(t.found, t.moved+uint64(n)), time.Now() })
+	return l.update(name, func(t *tally) {
+		if t.nearLimit && uint64(n) < t.left { // somebody has taken the oldest message
+			t.nearLimit, t.halted = false, false
+		}
+		t.left, t.found, l.progress = uint64(n), max(t.found, t.moved+uint64(n)), time.Now()
+	})
 }
 
 func (l *Ledger) moved(name string, n int) {
 	l.update(name, func(t *tally) {
 		t.moved, t.left, t.attempts = t.moved+uint64(n), t.left-min(t.left, uint64(n)), 0
 		t.hidden -= min(t.hidden, uint64(n))
-		t.problem, t.halted, l.progress = nil, false, time.Now()
+		t.problem, t.halted, t.nearLimit, l.progress = nil, false, false, time.Now()
 	})
 }
 
@@ -198,7 +205,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 		switch {
 		case !errors.As(err, new(attemptError)):
 			t.skipped = t.skipped || time.Since(t.since) > queuePatience
-		case t.attempts >= len(attemptPauses), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
+		case t.attempts >= len(attemptPauses), t.sparesAtOnce(), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
 			t.skipped, t.halted = true, true
 			t.attempts++
 		default:
@@ -281,7 +288,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - max(t.dropped, t.missing), Left: left}
 	switch {
 	case t.problem != nil:
-		row.Problem = t.problem.Error()
+		row.Problem = t.obstacle()
 	case t.awaitsCopy:
 		row.Problem = bridge.ErrAwaitsCopy.Error()
 	case t.hidden > 0 && t.isStream():
@@ -296,7 +303,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	case row.Problem != "" || left > 0:
 		row.Problem = strings.TrimPrefix(row.Problem+"; "+loss, "; ")
 	default:
-		row.Problem, risk = loss, "limits"
+		row.Problem, risk = loss, t.lossRisk()
 	}
 	return row, risk
 }
@@ -308,7 +315,8 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	if v.Retry {
 		l.complete, l.retries = 0, l.retries+1
 		for _, t := range l.queues {
-			t.halted, t.next, t.capacity = false, time.Time{}, 0
+			t.nearLimit = t.nearLimit && !v.RiskDeliveries
+			t.halted, t.next, t.capacity = t.halted && t.nearLimit, time.Time{}, 0
 		}
 		select {
 		case l.wake <- struct{}{}:
@@ -321,7 +329,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 		t := l.queues[name]
 		out.Left += t.left + t.hidden
 		if t.skipped && t.problem != nil && out.Problem == "" {
-			out.Problem = fmt.Sprintf("queue '%s' cannot move: %v", name, t.problem)
+			out.Problem = fmt.Sprintf("queue '%s' cannot move: %s", name, t.obstacle())
 		}
 		if !v.Account || !t.movesOrIsCopied() && t.Messages == 0 && !t.awaitsCopy {
 			continue
@@ -353,7 +361,7 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 func (l *Ledger) vanished() []string {
 	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
 		t := l.queues[name]
-		n := t.found - min(t.found, t.moved+t.left+t.hidden)
+		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.spent)
 		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.moves()
 	})
 	if len(gone) == 0 {

@@ -151,7 +151,7 @@ func (c *carrier) allowance(t tally) (int, error) {
 	switch {
 	case !t.halted && (t.capacity == 0 || t.attempts > 0):
 		return int(t.left), nil
-	case t.capacity == 0:
+	case t.capacity == 0, t.halted && t.nearLimit:
 		return 0, nil
 	}
 	q, err := c.to.Inspect(t.Name)

@@ -211,7 +211,7 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 	case err != nil:
 		return report, err
 	case there && r.Phase == parameter.Settled:
-		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true})
+		_, err = s.askMover(ctx, admin.AdoptionVersion{VHost: c.VHost, Retry: true, RiskDeliveries: slices.Contains(c.Accept, "delivery-limit")})
 		return report, err
 	case c.Force && !there:
 		if !c.Back {

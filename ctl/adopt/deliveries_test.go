@@ -1,0 +1,93 @@
+package adopt
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/amqp"
+	"warren/dataplane/broker/bridge"
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/metadata/parameter"
+)
+
+// refusedSweeper sweeps a queue that counts every return, as RabbitMQ's does, into one that is full until its message x is taken.
+func (c *clusters) refusedSweeper(limit int) *carrier {
+	c.declare("q", bt.Limited(limit))
+	c.here.Delete("q")
+	c.here.Declare("q", bt.Full(1))
+	c.here.Publish("", "q", "x")
+	c.old.Publish("", "q", "ab")
+	sweeper := c.carrier(true)
+	sweeper.sweeping = true
+	for b, conn := range map[*bt.Broker]**bridge.Connection{c.old: &sweeper.from, c.here: &sweeper.to} {
+		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{amqp.Resends: false}}
+		plain, err := dialer.Dial(c.t.Context(), parameter.URI{Local: true}, "/", "")
+		bt.Check(c.t, err)
+		c.t.Cleanup(plain.Close)
+		*conn = plain
+	}
+	return sweeper
+}
+
+// retry is a repeated command, and all the attempts that the mover makes by itself afterwards.
+func (c *clusters) retry(sweeper *carrier, accepted bool) (account admin.NodeAdoption) {
+	c.ledger.Answer(admin.AdoptionVersion{Retry: true, RiskDeliveries: accepted}, new(admin.NodeAdoption))
+	for range 5 {
+		_, _ = sweeper.round(c.t.Context(), []string{"q"}, true) // the account has the failures
+		bt.Pass(time.Minute)
+	}
+	c.ledger.Answer(admin.AdoptionVersion{Account: true}, &account)
+	return account
+}
+
+func TestRepeatedCommandsLeaveAMessageDeliveries(t *testing.T) {
+	for _, limit := range []int{lowDeliveryLimit, 20} {
+		withClusters(t, func(t *testing.T, c *clusters) {
+			sweeper := c.refusedSweeper(limit)
+			for range 30 {
+				c.retry(sweeper, false)
+			}
+			c.old.Holds("q", "ab")
+			bt.Says(t, c.account("q"), "run the command with --accept delivery-limit")
+
+			c.ledger = newLedger() // another node takes over
+			c.ledger.list(c.listed, true)
+			sweeper.ledger = c.ledger
+			c.retry(sweeper, false)
+			c.old.Holds("q", "ab")
+
+			c.here.Get("q")
+			c.retry(sweeper, true)
+			c.here.Holds("q", "a")
+		})
+	}
+}
+
+func TestQueueGoesOnWhenItsSparedMessageIsConsumed(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		sweeper := c.refusedSweeper(lowDeliveryLimit)
+		c.retry(sweeper, false)
+		c.here.Get("q")
+		c.old.Get("q")
+		c.retry(sweeper, false)
+		c.old.Holds("q", "")
+		c.here.Holds("q", "b")
+	})
+}
+
+func TestMessageThatTheSourceDropsIsALoss(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		sweeper := c.refusedSweeper(2)
+		c.retry(sweeper, true)
+		c.old.Holds("q", "b")
+		c.here.Get("q")
+		account := c.retry(sweeper, true)
+		c.here.Holds("q", "b")
+		bt.Says(t, account.Queues, "the source has dropped or dead-lettered 1 at its delivery limit")
+		if notes := strings.Join(account.Notes, "\n"); account.Risks["q"] != "delivery-limit" || strings.Contains(notes, "expired") {
+			t.Errorf("the risks are %v, and the notes %q", account.Risks, notes)
+		}
+	})
+}

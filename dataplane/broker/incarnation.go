@@ -328,6 +328,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.queues.NodeForgotten(c.OldNode.Name)
 		case state.QueueCreated, state.QueueChanged:
 			inc.queueChanged(c.Queue)
+			inc.sessions.QueueChanged(c.Queue)
 		case state.QueueDeleted:
 			inc.queueDeleted(backingqueue.ID(c.OldQueue.ID))
 			inc.node.Traffic.Streams.Forget(c.OldQueue.Vhost, c.OldQueue.Name)

@@ -74,3 +74,13 @@ func TestConnectionKeepsNothingOfDeletedQueues(t *testing.T) {
 		until(t, "the remaining queue goes with its connection", func() bool { return n[0].queue("lasting") == nil })
 	})
 }
+
+// A declaration can wait in the leader's log for longer than its connection's end is remembered.
+func TestExclusiveQueueOfALongGoneConnectionIsDeleted(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		self := n[0].current.Load().self
+		gone := state.Owner{Node: self.Name, Incarnation: self.Incarnation, Connection: 99}
+		n[0].do(&state.DeclareQueue{Vhost: "/", Name: "late", Exclusive: true, Owner: gone, Node: self.Name})
+		until(t, "the queue is deleted", func() bool { return len(n[0].queuesNamed("late")) == 0 })
+	})
+}

@@ -83,14 +83,26 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 	}
 }
 
+// QueueChanged has a queue deleted that was declared after its connection had ended. No read of the metadata rules such a
+// declaration out: a leader whose followers cannot write still answers reads, and commits what waits in its log later.
+func (s *Service) QueueChanged(q *state.Queue) {
+	if s.hasOwned(q) && !s.owners.isOpen(q.Owner.Connection) {
+		s.owners.doubt()
+	}
+}
+
+// hasOwned says whether a queue is exclusive to a connection of this incarnation, open or not.
+func (s *Service) hasOwned(q *state.Queue) bool {
+	return q.Exclusive && q.Owner.Node == s.cfg.Self.Name && q.Owner.Incarnation == s.cfg.Self.Incarnation
+}
+
 // orphans are the exclusive queues of this incarnation's connections that have ended.
 func (s *Service) orphans() (queues []*state.Queue) {
-	self := s.cfg.Self
 	s.cfg.Node.View(func(st *state.State) {
 		s.owners.mu.Lock()
 		defer s.owners.mu.Unlock()
 		for _, q := range st.Queues() {
-			if q.Exclusive && q.Owner.Node == self.Name && q.Owner.Incarnation == self.Incarnation && !s.owners.open[q.Owner.Connection] {
+			if s.hasOwned(q) && !s.owners.open[q.Owner.Connection] {
 				queues = append(queues, q)
 			}
 		}

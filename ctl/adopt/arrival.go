@@ -242,12 +242,7 @@ func (c *carrier) checkArrival(p passage) {
 
 // loss says what limits have done to a queue's messages, or can do; "" if nothing.
 func (t *tally) loss() string {
-	there := t.lossByLimits()
-	if t.spent == 0 {
-		return there
-	}
-	spent := fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back", t.spent)
-	return strings.TrimSuffix(spent+"; "+there, "; ")
+	return strings.Trim(t.lossByDeliveries()+"; "+t.lossByLimits(), "; ")
 }
 
 // lossRisk is the risk by which an operator accepts the loss.

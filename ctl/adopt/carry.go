@@ -70,7 +70,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			},
 		}
 		flow.Window, flow.Count = 1, 1 // after a failure, one message is all that may have to go back; and it shows their size
-		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven {
+		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.lastDeliveries {
 			flow.Window = min(max(c.from.Share(lanes, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}

@@ -1,9 +1,12 @@
 package adopt
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"warren/dataplane/amqp"
+	"warren/metadata/parameter"
 )
 
 // A quorum queue of RabbitMQ counts each message that a mover gives back, and drops it at its delivery limit. The count comes with
@@ -44,6 +47,7 @@ func (d *deliveryCounts) take(r *amqp.Received) {
 
 // giveBack notes in t what it costs that all but the first moved messages return to the source.
 func (d *deliveryCounts) giveBack(t *tally, moved int) {
+	t.lastDeliveries = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
 	for _, count := range d.counts[min(moved, len(d.counts)):] {
 		switch returnsLeft := d.limit - count - 1; {
 		case returnsLeft < 0:
@@ -63,8 +67,42 @@ func (t *tally) sparesAtOnce() bool {
 // obstacle says why a queue does not move. It must have a problem.
 func (t *tally) obstacle() string {
 	if t.nearLimit && t.halted {
-		return fmt.Sprintf("%v; it is not tried again, because the source would soon drop a message at its delivery limit: "+
+		return fmt.Sprintf("%v; it is not tried again, because the source could soon drop a message at its delivery limit: "+
 			"consume the message there, or remove the cause and run the command with --accept delivery-limit", t.problem)
 	}
 	return t.problem.Error()
+}
+
+var errInherited = errors.New("this mover does not know how often those before it have given its messages back")
+
+// takeOver notes the record in which a mover has found the work of another one.
+func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited = &a }) }
+
+// inherit is a mover's first look at a queue that counts returns, if it has taken the work over. The source has got back what
+// the mover before it held, and nothing tells what it has dropped of that. After the cut, what is left may well have been spared.
+func (c *carrier) inherit(t tally) tally {
+	var found *parameter.Adoption
+	if c.ledger.locked(func() { found = c.ledger.inherited }); found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {
+		return t
+	}
+	c.ledger.note("what the source has dropped at a delivery limit before this mover took over is not counted")
+	return c.ledger.update(t.Name, func(t *tally) {
+		t.seen = true
+		t.perhapsSpent = found.Phase == parameter.Cutting || slices.Contains(found.Withheld, t.Name)
+		if found.Phase == parameter.Settled && t.left > 0 {
+			t.problem, t.skipped, t.halted, t.nearLimit = errInherited, true, true, true
+		}
+	})
+}
+
+// lossByDeliveries is the part of loss that the risk "delivery-limit" stands for.
+func (t *tally) lossByDeliveries() string {
+	switch {
+	case t.spent > 0:
+		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back", t.spent)
+	case t.perhapsSpent:
+		return "the mover's node has changed or restarted; if it held messages at their last delivery, the source has dropped or " +
+			"dead-lettered them, and they cannot be counted"
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -52,10 +53,10 @@ func TestRepeatedCommandsLeaveAMessageDeliveries(t *testing.T) {
 			c.old.Holds("q", "ab")
 			bt.Says(t, c.account("q"), "run the command with --accept delivery-limit")
 
-			c.ledger = newLedger() // another node takes over
-			c.ledger.list(c.listed, true)
-			sweeper.ledger = c.ledger
-			c.retry(sweeper, false)
+			for range 30 {
+				c.succeed(sweeper, parameter.Adoption{Here: true, Phase: parameter.Settled})
+				c.retry(sweeper, false)
+			}
 			c.old.Holds("q", "ab")
 
 			c.here.Get("q")
@@ -89,5 +90,63 @@ func TestMessageThatTheSourceDropsIsALoss(t *testing.T) {
 		if notes := strings.Join(account.Notes, "\n"); account.Risks["q"] != "delivery-limit" || strings.Contains(notes, "expired") {
 			t.Errorf("the risks are %v, and the notes %q", account.Risks, notes)
 		}
+	})
+}
+
+// succeed gives the carrier the empty ledger of a mover that has found this record.
+func (c *clusters) succeed(mover *carrier, found parameter.Adoption) {
+	c.ledger = newLedger()
+	c.ledger.begin(found)
+	c.ledger.takeOver(found)
+	c.ledger.list(c.listed, true)
+	mover.ledger = c.ledger
+}
+
+func TestSuccessorDoesNotVouchForWhatWasHeld(t *testing.T) {
+	for _, row := range []struct {
+		found parameter.Adoption
+		risk  string
+	}{
+		{parameter.Adoption{Phase: parameter.Cutting}, "delivery-limit"},
+		{parameter.Adoption{Phase: parameter.Copying, Withheld: []string{"q"}}, "delivery-limit"},
+		{parameter.Adoption{Phase: parameter.Copying, Withheld: []string{"other"}}, ""},
+	} {
+		withClusters(t, func(t *testing.T, c *clusters) {
+			mover := c.refusedSweeper(lowDeliveryLimit)
+			c.here.Get("q")
+			c.old.Get("q")
+			c.succeed(mover, row.found)
+			account := c.retry(mover, false)
+			if c.here.Holds("q", "b"); account.Risks["q"] != row.risk {
+				t.Errorf("after %+v the account is %+v, want the risk %q", row.found, account, row.risk)
+			}
+		})
+	}
+}
+
+// The end of a mover costs all that it holds of such messages.
+func TestLastDeliveriesMoveOneByOne(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		mover := c.refusedSweeper(1)
+		c.here.Delete("q")
+		c.here.Declare("q", nil)
+		c.old.Publish("", "q", "cde")
+		ch, consumer := c.old.Channel()
+		_, err := ch.Consume("q", "", false, false, false, false, nil)
+		bt.Check(t, err)
+		bt.Settle()
+		bt.Check(t, consumer.Close())
+		mover.moved = func(int) {
+			if c.ledger.tally("q").moved == 1 {
+				c.here.Queues.Hold(c.here.ID("q"))
+			}
+		}
+		var moving sync.WaitGroup
+		moving.Go(func() { _, _ = mover.round(t.Context(), []string{"q"}, false) }) // it ends with its connections
+		bt.Settle()
+		mover.close()
+		c.here.Queues.Release(c.here.ID("q"))
+		moving.Wait()
+		c.old.Holds("q", "cde")
 	})
 }

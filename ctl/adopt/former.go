@@ -22,7 +22,9 @@ func (l *Ledger) keepUntold(nextIsSweep bool) {
 		return
 	}
 	former := &Ledger{queues: l.queues, notes: l.notes}
-	maps.DeleteFunc(former.queues, func(_ string, t *tally) bool { return t.moved+t.spent == 0 && !t.expired && !t.sharded })
+	maps.DeleteFunc(former.queues, func(_ string, t *tally) bool {
+		return t.moved == 0 && t.lossByDeliveries() == "" && !t.expired && !t.sharded
+	})
 	if l.uncounted = nil; nextIsSweep && !l.sweeping {
 		l.uncounted = former
 	}

@@ -97,6 +97,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		j.version, j.since, j.refused = r.version, time.Now(), time.Time{}
 		j.ledger.begin(r.Adoption)
 		if takesOver {
+			j.ledger.takeOver(r.Adoption)
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that, "+
 				"and nobody has checked that the destination still has it", j.Self))
 		}

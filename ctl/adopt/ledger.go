@@ -40,6 +40,8 @@ type Ledger struct {
 	notes    []string
 	faults   []string
 
+	inherited *parameter.Adoption // the record when this mover took the move over; nil if it has not
+
 	sweeping  bool      // the destination serves the clients
 	told      bool      // somebody has got the complete account
 	former    []*Ledger // of earlier moves, which nobody has got
@@ -55,6 +57,9 @@ type tally struct {
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
 	shortfall          uint64      // the same, for whatever reason
 	spent              uint64      // given back with no delivery left, so the source has dropped them
+	perhapsSpent       bool        // the mover before this one may have held such messages
+	lastDeliveries     bool        // the last run has met a message that one return would cost
+	seen               bool        // by a mover that has taken over; see inherit
 	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own
 	unchecked          bool        // the destination could not be counted
 	mixed              bool        // its count there can include dead letters; see noteLetters
@@ -95,7 +100,7 @@ func (l *Ledger) begin(a parameter.Adoption) {
 		if newMove || toWarren != l.toWarren {
 			l.keepUntold(sweeping)
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
-			l.delays, l.unseen = nil, nil
+			l.delays, l.unseen, l.inherited = nil, nil, nil
 		}
 		l.sweeping, l.progress = sweeping, time.Now()
 	})

@@ -125,10 +125,10 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	}
 	c.ledger.counted(name, q.Messages)
 	t := c.ledger.update(name, func(t *tally) { t.swept = c.sweeping })
-	switch {
-	case q.Consumers > 0: // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
+	if q.Consumers > 0 { // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
 		return 0, errConsumers
-	case q.Messages == 0:
+	}
+	if t = c.inherit(t); q.Messages == 0 {
 		c.ledger.settled(name)
 		return 0, nil
 	}

@@ -26,6 +26,8 @@ type Knowledge struct {
 	Cause string `msgpack:"cause"`
 	// Unreachable are the nodes with StatusUnreachable.
 	Unreachable []Silence `msgpack:"unreachable"`
+	// Voters are those of the metadata, as far as the node's log goes. An older version does not say.
+	Voters []string `msgpack:"voters,omitempty"`
 }
 
 // Silence is for how long a node has not answered, at most since the node asked has started.

@@ -10,7 +10,7 @@ import (
 )
 
 func (a *adapter) knowledge() admin.Knowledge {
-	var k admin.Knowledge
+	k := admin.Knowledge{Voters: a.n.Voters()}
 	k.Age, k.Stale = a.n.Stale()
 	if k.Stale && a.n.Votes().Majority() {
 		k.Cause = a.n.Paused()
@@ -20,7 +20,7 @@ func (a *adapter) knowledge() admin.Knowledge {
 	}
 	silent := a.n.Silent()
 	if !a.n.CaughtUp() { // the metadata are not applied yet, so they name nobody as up
-		for _, node := range a.n.Voters() {
+		for _, node := range k.Voters {
 			if node != a.cfg.Node && !a.n.Hears(node) && !slices.Contains(silent, node) {
 				silent = append(silent, node)
 			}

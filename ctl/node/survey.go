@@ -13,6 +13,7 @@ import (
 
 // survey is what the members say of themselves just before a forecast.
 type survey struct {
+	open       []string // those that confirm that they take clients
 	closed     []string // those that do not confirm that they take clients
 	full       []string // those that serve the clients they have, and turn others away
 	mute       []string // those that are up by the metadata, and did not answer
@@ -23,6 +24,7 @@ type survey struct {
 	noLogins         map[string][]string
 	noLoginsAnywhere bool
 	protocols        map[string]map[string]bool // see forecast.Cluster
+	votersKnownTo    map[string][]string        // see forecast.Cluster
 	unasked          []string                   // see forecast.Cluster
 	// ownCuts lead to the nodes that this node has missed for long, and that another one hears.
 	ownCuts []forecast.Cut
@@ -64,13 +66,15 @@ func (a *adapter) survey(ctx context.Context) (s survey) {
 		})
 	}
 	asking.Wait()
-	s.protocols = map[string]map[string]bool{}
+	s.protocols, s.votersKnownTo = map[string]map[string]bool{}, map[string][]string{}
 	for i, n := range nodes {
-		s.protocols[n.Name] = protocols[i]
+		s.protocols[n.Name], s.votersKnownTo[n.Name] = protocols[i], knows[i].Voters
 		if protocols[i] == nil {
 			s.unasked = append(s.unasked, n.Name)
 		}
-		if !open[i] {
+		if open[i] {
+			s.open = append(s.open, n.Name)
+		} else {
 			s.closed = append(s.closed, n.Name)
 		}
 		if full[i] {
@@ -195,6 +199,7 @@ func (a *adapter) outlook(ctx context.Context, going ...string) forecast.Cluster
 // them counts as failed: the one that is to go anyway, or else the one with more broken links.
 func (s survey) outlook(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Closed, c.Full, c.Unwritable = s.closed, s.full, s.unwritable
+	c.Open, c.VotersKnownTo = s.open, s.votersKnownTo
 	c.NoLogins, c.Protocols, c.Unasked = s.noLogins, s.protocols, s.unasked
 	for _, node := range s.mute {
 		if !slices.Contains(c.Silent, node) {

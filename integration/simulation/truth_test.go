@@ -210,6 +210,41 @@ func (n *Node) forbidsStop() (mirrors, quorum bool) {
 	return forbids(admin.CriticalQueues), forbids(admin.QuorumCritical)
 }
 
+// closely is Eventually for a state that may last for a few milliseconds only.
+func (c *Cluster) closely(what string, ok func() bool) {
+	c.t.Helper()
+	for began := time.Now(); !ok(); time.Sleep(time.Millisecond) {
+		if time.Since(began) > mending {
+			c.t.Fatalf("not within %s: %s", mending, what)
+		}
+	}
+}
+
+// A node that returns empty serves before it votes. Once a gate of another node opens, that one may even be killed.
+func TestStagedGatesAwaitAVote(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) { // how long the vote takes depends on when the leader last looked
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := started(t, seed, 3)
+				going, staying, emptied := c.roles() // the leader goes, since one that stays would still give the vote
+				emptied.wipe()
+				emptied.ensure()
+				c.closely("the emptied node serves", func() bool {
+					conn, err := emptied.Dial()
+					return err == nil && conn.Close() == nil
+				})
+				c.closely("a gate opens", func() bool {
+					mirrors, quorum := going.forbidsStop()
+					return !mirrors || !quorum
+				})
+				going.Kill()
+				c.await(outcomeTime, "the others decide without it", func() error { return setPolicy(staying, mirrored) })
+			})
+		})
+	}
+}
+
 func TestStagedGates(t *testing.T) {
 	t.Parallel()
 	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {

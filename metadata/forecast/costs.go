@@ -26,6 +26,9 @@ func (o Outcome) ClusterCosts() []string {
 			"out of service or turn them away"}
 	case o.NoService:
 		return []string{"no node would serve clients"}
+	case len(o.AwaitedVotes) > 0:
+		return []string{"the cluster would be without its majority if the stop ended in a crash or a kill, since the vote of " +
+			strings.Join(o.AwaitedVotes, " and of ") + " on the metadata does not count yet"}
 	}
 	return nil
 }

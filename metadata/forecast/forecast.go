@@ -16,6 +16,10 @@ type Cluster struct {
 	Features []string
 	Queues   []*state.Queue // those in question
 	Voters   []string
+	// VotersKnownTo are, by node, the voters as the other nodes know them. A change reaches one node after the other.
+	VotersKnownTo map[string][]string
+	// Open are the nodes that say that they serve clients. They run, even if Nodes do not have their start yet.
+	Open []string
 	// Silent are the nodes that the metadata count as up, but that do not answer. They count as failed.
 	Silent []string
 	// Unwritable are the nodes whose disks take no writes. They count as failed, except in a forecast about them: they
@@ -61,7 +65,12 @@ type Step struct {
 }
 
 // Stop stops a node in good order.
-func Stop(node string) Step { return Step{[]string{node}, func(r *run) { r.stop(node) }} }
+func Stop(node string) Step {
+	return Step{[]string{node}, func(r *run) {
+		r.noteAwaitedVotes(node)
+		r.stop(node)
+	}}
+}
 
 // Fail has nodes crash or fall silent together.
 func Fail(nodes ...string) Step {
@@ -100,6 +109,9 @@ type Outcome struct {
 	Votes Votes // afterwards; when the majority was lost, at that moment
 	// NoMajority: the nodes that are left pause, whatever Queues says. A cluster that has no majority has none afterwards.
 	NoMajority bool
+	// AwaitedVotes are the nodes that run and have no vote yet, if the majority then depends on a node that stops handing
+	// its own over. A stop can end in a kill, and a moment's wait takes that risk away, so it is a cost.
+	AwaitedVotes []string
 	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
 	// LostLogins names a login service if NoService is only because no node that is left can use it.
@@ -125,6 +137,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 	})
 	r := &run{Rehearsal: state.NewRehearsal(c.Nodes, c.Features, queues), voters: slices.Clone(c.Voters), closed: c.Closed}
 	r.disputed = len(c.Cuts) > 0
+	r.voteless = c.voteless(touched)
 	r.Cuts = slices.DeleteFunc(slices.Clone(c.Cuts), func(cut Cut) bool {
 		return !cut.OnlyNew && (slices.Contains(touched, cut.From) || slices.Contains(touched, cut.To))
 	})
@@ -198,6 +211,7 @@ type run struct {
 	*state.Rehearsal
 	Outcome
 	voters    []string
+	voteless  []string // see Cluster.voteless
 	closed    []string
 	destroyed []string // nodes whose copies are gone for good
 	// disputed: the nodes disagree on who is up. One that stops may be paused, or see no need to give up its vote.

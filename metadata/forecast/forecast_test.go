@@ -86,6 +86,44 @@ func TestVotes(t *testing.T) {
 	}
 }
 
+func TestStopWhileAVoteIsAwaited(t *testing.T) {
+	type outlook = *forecast.Cluster
+	lagging := func(o outlook) { o.VotersKnownTo = map[string][]string{"b": {a, "b"}, "c": {a, "b", "c"}} }
+	for name, tc := range map[string]struct {
+		others, stopped, voters string // beside a
+		change                  func(outlook)
+		awaited                 string
+	}{
+		"the third has no vote yet":       {"b c", "", "b", nil, "c"},
+		"it has its vote":                 {"b c", "", "b c", nil, ""},
+		"a voter does not know that yet":  {"b c", "", "b c", lagging, "c"},
+		"an older voter does not say":     {"b c", "", "b c", func(o outlook) { o.VotersKnownTo = map[string][]string{"b": nil} }, ""},
+		"its start is not known here yet": {"b c", "c", "b", func(o outlook) { o.Open = []string{"c"} }, "c"},
+		"it has stopped":                  {"b c", "c", "b", nil, ""},
+		"it is stopping":                  {"b c", "", "b", func(o outlook) { o.Stopping = []string{"c"} }, ""},
+		"it is silent":                    {"b c", "", "b", func(o outlook) { o.Silent = []string{"c"} }, ""},
+		"it cannot write":                 {"b c", "", "b", func(o outlook) { o.Unwritable = []string{"c"} }, ""},
+		"two nodes":                       {"b", "", "b", nil, ""},
+		"the others can spare both":       {"b c d", "", "b c", nil, ""},
+		"no seat is free for the eighth":  {"b c d e f g h", "b c d", "b c d e f g", nil, ""},
+		"a seat is free for the seventh":  {"b c d e f g", "b c", "b c d e f", nil, "g"},
+	} {
+		c := cluster{brokertest.NewMetadata(t, strings.Fields(tc.others)...)}
+		for _, node := range strings.Fields(tc.stopped) {
+			c.down(state.ReasonShutdown, node)
+		}
+		before := c.outlook()
+		before.Voters = append(strings.Fields(tc.voters), a)
+		if tc.change != nil {
+			tc.change(&before)
+		}
+		costs := forecast.Of(before, forecast.Stop(a)).ClusterCosts()
+		if tc.awaited == "" && len(costs) > 0 || tc.awaited != "" && !strings.Contains(strings.Join(costs, ""), "vote of "+tc.awaited+" on") {
+			t.Errorf("%s: the stop costs %q", name, costs)
+		}
+	}
+}
+
 func TestFates(t *testing.T) {
 	loses := func(f forecast.Fate) bool { return f.Loses }
 	tooFew := func(f forecast.Fate) bool { return f.TooFewNodes }

@@ -2,6 +2,9 @@ package forecast
 
 import "slices"
 
+// MaxVoters is how many nodes vote. Further ones wait for no vote, since they get none until a seat falls free.
+const MaxVoters = 7
+
 // Votes are the voters of the metadata's Raft group, and how many of them are up.
 type Votes struct{ Voters, Up int }
 
@@ -42,4 +45,30 @@ func Yielding(voters, stopped, staying []string, self string) (names []string) {
 		return nil
 	}
 	return names
+}
+
+// voteless are the nodes that run and stay, and that this node or a voter does not know as voters. A vote that only the
+// leader knows of is lost with the leader.
+func (c Cluster) voteless(going []string) (names []string) {
+	gone := slices.Concat(going, c.Silent, c.Unwritable, c.Stopping)
+	for _, n := range c.Nodes {
+		runs := (n.Status.Up() || slices.Contains(c.Open, n.Name)) && !slices.Contains(gone, n.Name)
+		unaware := func(voter string) bool {
+			known := c.VotersKnownTo[voter] // empty if it has not said
+			return len(known) > 0 && !slices.Contains(known, n.Name)
+		}
+		if runs && (!slices.Contains(c.Voters, n.Name) || slices.ContainsFunc(c.Voters, unaware)) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// noteAwaitedVotes notes the votes that are still to be given, if a crash of the node would cost the majority meanwhile.
+func (r *run) noteAwaitedVotes(node string) {
+	voters := slices.DeleteFunc(slices.Clone(r.voters), func(v string) bool { return slices.Contains(r.voteless, v) })
+	others := slices.DeleteFunc(r.up(), func(n string) bool { return n == node })
+	if len(voters) < MaxVoters && !countVotes(voters, others).Majority() {
+		r.AwaitedVotes = r.voteless
+	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // MaxVoters is how many nodes vote; more are non-voters and move up when seats fall free (metadata.md, Reads and writes).
-const MaxVoters = 7
+const MaxVoters = forecast.MaxVoters
 
 // tendPause is how often the leader compares the group's configuration with the nodes of the state.
 const tendPause = 300 * time.Millisecond

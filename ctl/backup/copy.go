@@ -37,6 +37,8 @@ type source struct {
 	survey snapshot.Survey
 	from   uint64
 	idle   bool // the queue has passed nothing on during the cut
+	// lostBefore is from the first survey that told of losses. Those do not make the backup partial.
+	lostBefore *snapshot.Losses
 
 	faults  int       // in all; each has another copy read
 	spoiled int       // cuts
@@ -94,6 +96,17 @@ func (q *source) meet(damaged snapshot.Set) {
 	q.damaged = snapshot.Union(q.damaged, damaged)
 }
 
+// lost counts the messages that the backup lacks because the queue has lost them since its first survey. The backup's own reads
+// do not meet all of them: the queue looks at its first message by itself, and consumers and the scrubber read too.
+func (q *source) lost() uint64 {
+	positions, count := q.damaged, uint64(0)
+	if before, now := q.lostBefore, q.survey.Losses; now != nil {
+		positions = snapshot.Union(positions, now.Positions.Without(before.Positions))
+		count = now.Count - min(before.Count, now.Count)
+	}
+	return max(positions.Without(q.survey.Held).Count(), count)
+}
+
 func (q *source) failed() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -148,7 +161,7 @@ func (c *creation) survey(ctx context.Context, queues []*source, watch bool) err
 				q.fail(fmt.Errorf("%s: %s", at.Node, all[i].Fault))
 				continue
 			}
-			q.blocks = current(q.blocks, &q.survey)
+			q.blocks, q.lostBefore = current(q.blocks, &q.survey), cmp.Or(q.lostBefore, q.survey.Losses)
 		}
 		return nil
 	})

@@ -237,9 +237,10 @@ func (c *creation) describe(b *archive.Backup) {
 			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: reason})
 			continue
 		}
-		if lost := q.damaged.Without(q.survey.Held).Count(); lost > 0 {
+		if lost := q.lost(); lost > 0 {
 			b.Missing = append(b.Missing, archive.Missing{Name: name, Reason: fmt.Sprintf(
-				"%d messages are damaged on the cluster's disks, and no copy has them; the backup has all others", lost)})
+				"%d messages are damaged on the cluster's disks or were lost in a failover, and no copy has them; "+
+					"the backup has all others", lost)})
 		}
 		for i := range q.blocks {
 			block := &q.blocks[i]

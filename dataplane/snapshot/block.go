@@ -99,6 +99,13 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	return b, nil
 }
 
+// NoteLosses adds to Damaged the wanted positions that Collect has passed over because the queue has lost their messages. The
+// store reports damage only to the first reader that meets it; to all others the message looks as if it had been consumed.
+func (b *Block) NoteLosses(wanted Set, of *Losses) {
+	passed := wanted.And(Between(0, b.Next)).Without(b.Positions)
+	b.Damaged = Union(b.Damaged, passed.And(of.Positions))
+}
+
 // Encode makes Data of what Collect has gathered. A record is the msgpack array [position, message].
 func (b *Block) Encode() {
 	b.Data = Buffer(b.Size)[:0]

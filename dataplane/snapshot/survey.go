@@ -23,6 +23,22 @@ type Survey struct {
 	Next        uint64 `msgpack:"next"`  // the position that the next message gets
 	Bytes       int64  `msgpack:"bytes"` // of the bodies
 	Lost        uint64 `msgpack:"lost"`  // see mirror.Replica.LostInAll
+	// Losses tell a message that was lost between two surveys from one that was consumed. nil: an older node has answered.
+	Losses *Losses `msgpack:"losses,omitempty"`
+}
+
+// Losses are the messages that a queue has lost in its life, and has not got back from another copy.
+type Losses struct {
+	Count uint64 `msgpack:"count"`
+	// Positions may be fewer than Count: a queue remembers only so many, and a promotion may not know any.
+	Positions Set `msgpack:"positions"`
+}
+
+// LossesOf returns what a copy knows of its queue's losses. It is called by the copy's owner.
+func LossesOf(r *mirror.Replica) *Losses {
+	count, _ := r.Losses()
+	positions, _ := r.Recoverable()
+	return &Losses{Count: count, Positions: Union(positions)}
 }
 
 // Counts are pairs of a position and how often its message was given back, by ascending position.
@@ -103,7 +119,7 @@ func Look(r *mirror.Replica) (Survey, error) {
 		return Survey{}, errors.New("the queue's store cannot list its positions")
 	}
 	stats := q.Stats()
-	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll()}
+	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll(), Losses: LossesOf(r)}
 	s.Held, s.Redelivered = index.Positions()
 	for position, count := range r.ReturnCounts() {
 		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})

@@ -96,7 +96,9 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 		if r.Positions.Last() >= tap.Stats().NextSeq {
 			return snapshot.Block{}, errBehind
 		}
-		return snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
+		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
+		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
+		return found, err
 	})
 	if err != nil {
 		return block, err

@@ -75,11 +75,16 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
+		asked := min(int(flow.Count), moved+flow.Window)
+		orderly := !started || errors.Is(err, ctx.Err()) // a run that is told to end reads what it has asked for
+		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || !orderly && len(deliveries.counts) < asked)
 		c.ledger.update(name, func(t *tally) {
 			t.size = max(largest, t.size/2)
-			deliveries.giveBack(t, moved)
+			if deliveries.giveBack(t, moved); unread {
+				deliveries.giveBackUnread(t)
+			}
 		})
-		if err != nil && started {
+		if err != nil && (started || unread) {
 			c.noteFull(t, err)
 			return attemptError{err}
 		}

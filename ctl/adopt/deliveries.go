@@ -58,6 +58,16 @@ func (d *deliveryCounts) giveBack(t *tally, moved int) {
 	}
 }
 
+// giveBackUnread notes in t that deliveries may have been on their way when the run ended, whose counts nobody has seen. A quorum
+// queue delivers returned messages first, so those behind a fresh one are fresh, too.
+func (d *deliveryCounts) giveBackUnread(t *tally) {
+	if n := len(d.counts); n > 0 && d.counts[n-1] == 0 && d.limit > 0 {
+		return
+	}
+	t.perhapsSpent = true
+	t.nearLimit = t.nearLimit || t.attempts >= len(attemptPauses)
+}
+
 // sparesAtOnce says whether the mover's own further attempts are off, too. Below lowDeliveryLimit the operator has accepted them.
 func (t *tally) sparesAtOnce() bool {
 	limit, _ := t.limit("delivery-limit")
@@ -99,10 +109,11 @@ func (c *carrier) inherit(t tally) tally {
 func (t *tally) lossByDeliveries() string {
 	switch {
 	case t.spent > 0:
-		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back", t.spent)
+		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back; "+
+			"those that it had sent on may have arrived", t.spent)
 	case t.perhapsSpent:
-		return "the mover's node has changed or restarted; if it held messages at their last delivery, the source has dropped or " +
-			"dead-lettered them, and they cannot be counted"
+		return "the move was interrupted by the end of a node or a connection; if messages were on their last delivery then, " +
+			"the source has dropped or dead-lettered them, and they cannot be counted"
 	}
 	return ""
 }

@@ -150,3 +150,35 @@ func TestLastDeliveriesMoveOneByOne(t *testing.T) {
 		c.old.Holds("q", "cde")
 	})
 }
+
+func TestBrokenConnectionLeavesDeliveriesInDoubt(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		mover := c.refusedSweeper(lowDeliveryLimit)
+		source, err := mover.from.Channel()
+		bt.Check(t, err)
+		c.old.Disconnect()
+		bt.Settle()
+		for range len(attemptPauses) + 1 {
+			c.ledger.failed("q", mover.carry(t.Context(), source, "q", 2, nil))
+		}
+		c.ledger.Answer(admin.AdoptionVersion{Retry: true}, new(admin.NodeAdoption))
+		bt.Says(t, c.account("q"), "it is not tried again")
+		bt.Says(t, c.account("q"), "they cannot be counted")
+	})
+}
+
+func TestUnreadDeliveriesBehindAFreshOneAreSafe(t *testing.T) {
+	for _, row := range []struct {
+		read  deliveryCounts
+		doubt bool
+	}{
+		{deliveryCounts{5, []int64{3, 0}}, false},
+		{deliveryCounts{5, []int64{1}}, true},
+		{deliveryCounts{0, []int64{0}}, true},
+	} {
+		var q tally
+		if row.read.giveBackUnread(&q); q.perhapsSpent != row.doubt {
+			t.Errorf("behind %+v there is doubt: %t, want %t", row.read, q.perhapsSpent, row.doubt)
+		}
+	}
+}

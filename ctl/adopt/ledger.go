@@ -57,7 +57,7 @@ type tally struct {
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
 	shortfall          uint64      // the same, for whatever reason
 	spent              uint64      // given back with no delivery left, so the source has dropped them
-	perhapsSpent       bool        // the mover before this one may have held such messages
+	perhapsSpent       bool        // such messages may have gone back unseen: unread, or from the mover before this one
 	lastDeliveries     bool        // the last run has met a message that one return would cost
 	seen               bool        // by a mover that has taken over; see inherit
 	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own

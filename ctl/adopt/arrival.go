@@ -245,12 +245,15 @@ func (t *tally) loss() string {
 	return strings.Trim(t.lossByDeliveries()+"; "+t.lossByLimits(), "; ")
 }
 
-// lossRisk is the risk by which an operator accepts the loss.
+// lossRisk is what --accept needs to give the loss up.
 func (t *tally) lossRisk() string {
-	if t.lossByLimits() == "" {
+	switch {
+	case t.lossByLimits() == "":
 		return "delivery-limit"
+	case t.lossByDeliveries() == "":
+		return "limits"
 	}
-	return "limits"
+	return "limits,delivery-limit"
 }
 
 // lossByLimits is the part of loss that the risk "limits" stands for.

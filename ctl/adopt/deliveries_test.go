@@ -182,3 +182,10 @@ func TestUnreadDeliveriesBehindAFreshOneAreSafe(t *testing.T) {
 		}
 	}
 }
+
+func TestTwoKindsOfLossNameBothRisks(t *testing.T) {
+	both := tally{queue: queue{Name: "q", Durable: true}, moved: 2, dropped: 1, spent: 1}
+	if _, risk := both.row(); risk != "limits,delivery-limit" {
+		t.Errorf("the risk is %q", risk)
+	}
+}

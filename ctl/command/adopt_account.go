@@ -106,7 +106,8 @@ func faultsOf(account admin.NodeAdoption, change admin.AdoptionChange) []string 
 	faults := account.Faults
 	for _, q := range account.Queues {
 		risk := account.Risks[q.Queue]
-		if q.Problem == "" && q.Left == 0 || risk != "" && slices.Contains(change.Accept, risk) {
+		open := slices.DeleteFunc(strings.Split(risk, ","), func(one string) bool { return slices.Contains(change.Accept, one) })
+		if q.Problem == "" && q.Left == 0 || risk != "" && len(open) == 0 {
 			continue
 		}
 		fault := fmt.Sprintf("queue '%s' (%d left): %s", q.Queue, q.Left, q.Problem)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"strings"
 	"testing"
 
 	"warren/ctl/admin"
@@ -47,6 +48,17 @@ func TestDelayedMessagesFailAMove(t *testing.T) {
 		change := admin.AdoptionChange{Back: back, Accept: []string{"exchange-types", "delayed"}}
 		if got := faultsOf(account, change); len(got) != 1 {
 			t.Errorf("back %v: %q", back, got)
+		}
+	}
+}
+
+func TestLossWithTwoRisksNeedsBoth(t *testing.T) {
+	account := admin.NodeAdoption{
+		Queues: []info.QueueAccount{{Queue: "q", Problem: "dropped"}}, Risks: map[string]string{"q": "limits,delivery-limit"},
+	}
+	for accept, want := range map[string]int{"limits": 1, "delivery-limit": 1, "delivery-limit,limits": 0} {
+		if faults := faultsOf(account, admin.AdoptionChange{Accept: strings.Split(accept, ",")}); len(faults) != want {
+			t.Errorf("--accept %s leaves the faults %q", accept, faults)
 		}
 	}
 }

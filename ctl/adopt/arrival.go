@@ -245,6 +245,18 @@ func (t *tally) loss() string {
 	return strings.Trim(t.lossByDeliveries()+"; "+t.lossByLimits(), "; ")
 }
 
+// followLosses notes what the source has lost since the move began. Its count falls when a copy brings messages back.
+func (t *tally) followLosses() {
+	if t.uncounted {
+		return
+	}
+	before := t.lost
+	if t.lostBefore != nil {
+		before = min(before, *t.lostBefore)
+	}
+	t.lostBefore, t.damaged = &before, t.lost-before
+}
+
 // lossRisk is what --accept needs to give the loss up.
 func (t *tally) lossRisk() string {
 	switch {
@@ -265,6 +277,8 @@ func (t *tally) lossByLimits() string {
 		return fmt.Sprintf("the other cluster has dropped %d of the %d that it had confirmed: it has %s", t.dropped, t.moved, t.threats)
 	case t.missing > 0:
 		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed: they were removed there, or lost with a node", t.missing, t.moved)
+	case t.damaged > 0:
+		return fmt.Sprintf("Warren has lost %d during the move, to a damaged disk or to the promotion of an unsynchronised mirror", t.damaged)
 	case t.threats != "":
 		return "the other cluster may have dropped some, or can do so: it has " + t.threats
 	}

@@ -23,7 +23,7 @@ func (l *Ledger) keepUntold(nextIsSweep bool) {
 	}
 	former := &Ledger{queues: l.queues, notes: l.notes}
 	maps.DeleteFunc(former.queues, func(_ string, t *tally) bool {
-		return t.moved == 0 && t.lossByDeliveries() == "" && !t.expired && !t.sharded
+		return t.moved == 0 && t.lossByDeliveries() == "" && !t.expired && !t.sharded && t.damaged == 0
 	})
 	if l.uncounted = nil; nextIsSweep && !l.sweeping {
 		l.uncounted = former
@@ -54,7 +54,7 @@ func (l *Ledger) addLosses(out *admin.NodeAdoption) {
 	defer l.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(l.queues)) {
 		if t := l.queues[name]; t.loss() != "" {
-			row := info.QueueAccount{Queue: name + " (" + beforeThisMove + ")", Found: max(t.dropped, t.missing) + t.spent, Problem: t.loss()}
+			row := info.QueueAccount{Queue: name + " (" + beforeThisMove + ")", Found: max(t.dropped, t.missing) + t.spent + t.damaged, Problem: t.loss()}
 			out.Queues, out.Risks[row.Queue] = append(out.Queues, row), t.lossRisk()
 		}
 	}

@@ -47,7 +47,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 		}
 		if figures {
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself
-			one.uncounted = q.State == "down" || q.State == "unknown"
+			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
 		}
 		all = append(all, one)

@@ -56,6 +56,8 @@ type tally struct {
 	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
 	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
 	shortfall          uint64      // the same, for whatever reason
+	lostBefore         *uint64     // the source's own count of losses when the move first read it; nil: it has not
+	damaged            uint64      // by how much that count has grown
 	spent              uint64      // given back with no delivery left, so the source has dropped them
 	perhapsSpent       bool        // such messages may have gone back unseen: unread, or from the mover before this one
 	lastDeliveries     bool        // the last run has met a message that one return would cost
@@ -124,6 +126,7 @@ func (l *Ledger) list(all []queue, figures bool) {
 			}
 			if figures {
 				t.queue = q
+				t.followLosses()
 			}
 			if q.Bytes > 0 && q.Messages > 0 {
 				t.size = max(t.size, int(q.Bytes/q.Messages), 1)
@@ -366,12 +369,12 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 func (l *Ledger) vanished() []string {
 	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
 		t := l.queues[name]
-		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.spent)
+		n := t.found - min(t.found, t.moved+t.left+t.hidden+t.spent+t.damaged)
 		return fmt.Sprintf("%s (%d)", name, n), n > 0 && t.moves()
 	})
 	if len(gone) == 0 {
 		return nil
 	}
 	return []string{"messages that were found, but are neither moved nor left, expired at their source, or a limit, " +
-		"a consumer or a deletion removed them there: " + some(gone)}
+		"a consumer, a deletion or the failure of a node removed them there: " + some(gone)}
 }

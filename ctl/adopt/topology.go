@@ -28,9 +28,10 @@ type queue struct {
 	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
-	inOld          bool // RabbitMQ reads its settings
-	letters        bool // dead letters wait in it
-	absent         bool // of a queue as the other cluster will have it: it is not there yet
+	lost           uint64 // what disks and promotions have cost it so far; only Warren tells
+	inOld          bool   // RabbitMQ reads its settings
+	letters        bool   // dead letters wait in it
+	absent         bool   // of a queue as the other cluster will have it: it is not there yet
 }
 
 const quorum = "quorum"

@@ -246,3 +246,20 @@ func TestStagedMoveNamesALessSafeSibling(t *testing.T) {
 		})
 	}
 }
+
+// Nobody reads the damaged message before the mover does.
+func TestStagedWayBackReportsTheDamageThatItFinds(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
+		n := c.Nodes[0]
+		n.store("first message", "rotten message", "last message")
+		must(t, n.Stop())
+		n.Start()
+		c.awaitHome()
+		time.Sleep(5 * time.Second)
+		n.spoil("rotten message")
+		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
+		c.awaitHome()
+		says(t, []string{fmt.Sprint(n.completeAccount().Queues)}, "Warren has lost 1 during the move")
+		old.delivers("first message", "last message")
+	})
+}

@@ -159,6 +159,7 @@ func TestAdoption(t *testing.T) {
 	o.changesFollow("first", "second", func() { o.move("to Warren", 2000, o.forth) })
 	o.changesFollow("second", "third", func() { o.move("back", 2000, o.back) })
 	o.changesFollow("third", "fourth", func() { o.move("to Warren", 0, o.forth) })
+	o.does("2. Stand beside", "Warren serves these virtual hosts already")
 	o.finish()
 	old.Kill(1)
 	o.flows("switching the old cluster off", "short", "long")

@@ -103,6 +103,8 @@ func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionSt
 		return errorf(exitUnavailable, "Nothing was changed. Correct what is refused in the old cluster, or leave it out with --skip-unsupported")
 	case q.DryRun:
 		c.say("Nothing was changed. Next: warren adopt start, with the same arguments")
+	case len(r.VHosts) > 0 && !slices.ContainsFunc(r.VHosts, func(a info.Adoption) bool { return a.Home != info.HomeWarren }):
+		c.say("Warren serves these virtual hosts already. Next: warren adopt status, warren adopt finish")
 	default:
 		c.say("Point the clients to Warren, in any order. Next: warren adopt status, warren adopt switch")
 	}

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"bufio"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,4 +69,37 @@ func TestANodeOutlastsTheReaderOfItsLog(t *testing.T) {
 	if err := node.Process.Signal(syscall.SIGTERM); err != nil || node.Wait() != nil {
 		t.Errorf("the node does not stop in order: %v, %v", err, node.ProcessState)
 	}
+}
+
+// A pipe that nobody reads stands for a disk that hangs.
+func TestANodeOutlastsTheDiskOfItsLog(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "node.log")
+	if err := syscall.Mkfifo(file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	disk, err := os.OpenFile(file, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer disk.Close()
+	c := cluster.StartConfigured(t, 1, "log.file = "+file)
+	for range 500 {
+		onChannel(t, c.URI(1), func(*amqp.Channel) error { return nil })
+	}
+	complains := func() bool { return strings.Contains(c.Tool("warren", 1, "doctor").Stdout, "takes no lines") }
+	if !complains() {
+		t.Error("the doctor does not name the log file")
+	}
+	if r := c.Tool("rabbitmqctl", 1, "rotate_logs"); !strings.Contains(r.Stderr, "does not answer") {
+		t.Errorf("a rotation says: %+v", r)
+	}
+	drained := make(chan struct{})
+	go func() {
+		defer close(drained)
+		_, _ = io.Copy(io.Discard, disk) // ends when the pipe is closed
+	}()
+	cluster.Eventually(t, hang, "the file takes lines again", func() bool { return !complains() })
+	disk.Close()
+	<-drained
 }

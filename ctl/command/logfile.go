@@ -49,7 +49,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 		console = io.Discard
 	}
 	if _, isFile := console.(*os.File); isFile {
-		console = logoutput.NewConsole(console, l.gapNotice)
+		console = logoutput.NewOutlet(console, l.gapNotice(l.json, "nobody read them"))
 	}
 	s.LogTail = logtail.New(console)
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
@@ -69,7 +69,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 	}
 	s.Log, s.CloseLog = slog.New(router), l.close
 	if len(l.files) > 0 {
-		s.RotateLog = l.rotate
+		s.RotateLog, s.LogFaults = l.rotate, l.faults
 	}
 	for _, err := range l.failures {
 		s.Log.Warn("cannot write a log file; its lines go to the rest of the log", "error", err)
@@ -92,12 +92,14 @@ func checkLogFiles(s *launch.Config, env Env) {
 	}
 }
 
-// gapNotice is the line that follows lines which the console did not take.
-func (l *nodeLog) gapNotice(dropped int) []byte {
-	var line bytes.Buffer
-	slog.New(newHandler(&line, l.json, slog.LevelWarn)).Warn("lines of the log were dropped, because nobody read them",
-		"node", l.node.Node, "lines", dropped)
-	return line.Bytes()
+// gapNotice makes the line that follows lines which the console or a file did not take.
+func (l *nodeLog) gapNotice(json bool, cause string) func(dropped int) []byte {
+	return func(dropped int) []byte {
+		var line bytes.Buffer
+		slog.New(newHandler(&line, json, slog.LevelWarn)).Warn("lines of the log were dropped, because "+cause,
+			"node", l.node.Node, "lines", dropped)
+		return line.Bytes()
+	}
 }
 
 // level returns the level that a name stands for, or the node's if the name is empty.
@@ -157,7 +159,7 @@ func (l *nodeLog) open(name string) *logoutput.File {
 		}
 		return nil
 	}
-	file, err := logoutput.OpenFile(path, l.settings)
+	file, err := logoutput.OpenFile(path, l.settings, l.gapNotice(l.settings.FileJSON, "the file did not take them"))
 	if err != nil {
 		l.failures = append(l.failures, err)
 		return nil
@@ -174,6 +176,15 @@ func (l *nodeLog) rotate() (failed error) {
 		}
 	}
 	return failed
+}
+
+func (l *nodeLog) faults() (all []string) {
+	for _, path := range slices.Sorted(maps.Keys(l.files)) {
+		if err := l.files[path].Fault(); err != nil {
+			all = append(all, path+": "+err.Error())
+		}
+	}
+	return all
 }
 
 func (l *nodeLog) close() (failed error) {

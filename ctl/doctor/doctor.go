@@ -89,7 +89,7 @@ var Kinds = []string{
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
-	"certificate", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
+	"certificate", "log_file", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -124,6 +124,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.certificates()
 		e.tlsFaults()
 		e.revocationLists()
+		e.logFiles()
 		e.backups()
 		e.restores()
 		e.versions()

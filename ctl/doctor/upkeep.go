@@ -181,6 +181,18 @@ func (e *examination) revocationLists() {
 	}
 }
 
+func (e *examination) logFiles() {
+	for _, n := range e.Cluster.Nodes {
+		for _, fault := range e.Reports[n.Name].Status.LogFaults {
+			e.add(admin.Finding{
+				Kind: "log_file", Severity: admin.SeverityWarning, Node: n.Name, Summary: "A log file of " + n.Name + " takes no lines",
+				Cause: fault + ".", Cure: "Mend its disk, or make room there. The node goes on without the file meanwhile.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+			})
+		}
+	}
+}
+
 func (e *examination) backups() {
 	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
 	switch age := e.Now.Sub(e.LastBackup); {

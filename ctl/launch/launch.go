@@ -34,6 +34,8 @@ type Config struct {
 	// LogFiles are where Log goes, too, and RotateLog begins new ones; nil: there are none.
 	LogFiles  []string
 	RotateLog func() error
+	// LogFaults names those of LogFiles that take no lines now, with the cause. It is nil if RotateLog is.
+	LogFaults func() []string
 	CloseLog  func() error
 	Version   string
 	// ListedPlugins reads the lists of enabled plugins again; nil: there are none.

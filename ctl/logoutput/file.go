@@ -13,7 +13,17 @@ import (
 )
 
 // File is a log file that is rotated by its size, by the date, and on request. Any goroutine may use it.
+// Nobody waits long for its disk.
 type File struct {
+	*Outlet
+	rotated *rotated
+}
+
+// filePatience is how long a rotation or the end of the node waits for the disk.
+const filePatience = 10 * time.Second
+
+// rotated is the file itself.
+type rotated struct {
 	out  *timberjack.Logger
 	date config.RotationDate
 
@@ -21,8 +31,8 @@ type File struct {
 	due time.Time // of the next rotation by date; zero: never
 }
 
-// OpenFile finds out at once whether the file can be written, since nobody is told when a line is lost later.
-func OpenFile(path string, settings config.Log) (*File, error) {
+// OpenFile finds out at once whether the file can be written. notice is as for NewOutlet.
+func OpenFile(path string, settings config.Log, notice func(dropped int) []byte) (*File, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return nil, err
 	}
@@ -46,11 +56,12 @@ func OpenFile(path string, settings config.Log) (*File, error) {
 	if settings.Compress {
 		out.Compression = "gzip"
 	}
-	return &File{out: out, date: settings.Date, due: settings.Date.After(last)}, nil
+	r := &rotated{out: out, date: settings.Date, due: settings.Date.After(last)}
+	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
 }
 
 // Write implements io.Writer. The first line after the date of a rotation begins the new file.
-func (f *File) Write(line []byte) (int, error) {
+func (f *rotated) Write(line []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if now := time.Now(); !f.due.IsZero() && !now.Before(f.due) {
@@ -61,7 +72,7 @@ func (f *File) Write(line []byte) (int, error) {
 }
 
 // Rotate begins a new file.
-func (f *File) Rotate() error { return f.out.Rotate() }
+func (f *File) Rotate() error { return f.guard.Do("", filePatience, f.rotated.out.Rotate) }
 
 // Close waits until older files are compressed and removed.
-func (f *File) Close() error { return f.out.Close() }
+func (f *File) Close() error { return f.guard.Do("", filePatience, f.rotated.out.Close) }

@@ -42,6 +42,9 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	}
 	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
 	s.LogFiles, s.MQTT = a.cfg.LogFiles, a.mqttStatus()
+	if a.cfg.LogFaults != nil {
+		s.LogFaults = a.cfg.LogFaults()
+	}
 	s.LimitedConnections, s.LimitedUsers = a.limitedConnections(), a.limitedUsers()
 	a.n.View(func(st *state.State) {
 		s.VHosts, s.Queues = uint64(len(st.Vhosts())), uint64(len(st.Queues()))

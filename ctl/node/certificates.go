@@ -3,7 +3,6 @@ package node
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"os"
 	"regexp"
 	"slices"
 
@@ -123,7 +122,7 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 		return nil
 	}
 	plain := admin.Certificate{Protocol: protocol, Port: port, File: file, Authority: authority}
-	text, err := os.ReadFile(file)
+	text, err := clienttls.ReadConfigured(file)
 	if err != nil {
 		return []admin.Certificate{plain}
 	}

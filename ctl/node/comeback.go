@@ -19,6 +19,7 @@ import (
 	"warren/ctl/redact"
 	"warren/dataplane/broker"
 	"warren/dataplane/link"
+	"warren/dataplane/stall"
 	"warren/metadata/state"
 )
 
@@ -27,6 +28,9 @@ import (
 // comebackPatience is for the definitions, and again for the peers. It leaves the doctor, which waits for
 // reportTimeout, time for its other questions.
 const comebackPatience = time.Second
+
+// startFilesPatience is for reading the files of the next start, whose file system may hang.
+const startFilesPatience = 3 * time.Second
 
 var comebackCosts = map[string]string{
 	admin.TLSStopsStart: " would not start again with its files as they are now ('warren doctor' says why)",
@@ -67,7 +71,21 @@ func (a *adapter) comebackFaultsOf(ctx context.Context, node string) ([]admin.TL
 
 // comebackFaults reads the files with the code of check-config, and asks the running nodes whether they would let
 // this one in. patience is for each of the two.
-func (a *adapter) comebackFaults(ctx context.Context, patience time.Duration) (all []admin.TLSFault) {
+func (a *adapter) comebackFaults(ctx context.Context, patience time.Duration) []admin.TLSFault {
+	guard := new(stall.Guard)
+	if a.web != nil {
+		guard = &a.web.startFiles
+	}
+	all, err := stall.Get(guard, "", 2*patience+startFilesPatience, func() ([]admin.TLSFault, error) {
+		return a.tryComeback(ctx, patience), nil
+	})
+	if err != nil {
+		return []admin.TLSFault{{Kind: admin.TLSStopsStart, Text: "A file system with its configuration, cookie or certificates does not answer"}}
+	}
+	return all
+}
+
+func (a *adapter) tryComeback(ctx context.Context, patience time.Duration) (all []admin.TLSFault) {
 	add := func(kind string, err error) {
 		if err != nil {
 			text := strings.ReplaceAll("\n"+err.Error(), "\nError: ", "\n")[1:] // some are worded for a terminal

@@ -28,6 +28,7 @@ import (
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/dataplane/places"
+	"warren/dataplane/stall"
 )
 
 // Limits of what is served over HTTP.
@@ -61,6 +62,8 @@ type web struct {
 	listeners []info.Listener             // that are open
 	failed    map[info.Listener]error     // that cannot be opened
 	files     map[string]*clienttls.Files // by protocol
+
+	startFiles stall.Guard // see comebackFaults
 }
 
 func newWeb(cfg launch.Config) *web {

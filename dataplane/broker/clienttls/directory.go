@@ -1,15 +1,17 @@
 package clienttls
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"warren/dataplane/stall"
 )
 
 // directory holds what the files of a directory say, and reads them again when they change.
@@ -45,7 +47,7 @@ const (
 
 func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onFault, log *slog.Logger) (*directory[T], error) {
 	d := &directory[T]{path: path, parse: parse, keep: keep, log: log, looked: time.Now()}
-	return d, d.reload()
+	return d, d.reload(atStart)
 }
 
 // current looks at the directory at most once in lookInterval.
@@ -54,7 +56,7 @@ func (d *directory[T]) current() []T {
 	defer d.mu.Unlock()
 	if time.Since(d.looked) >= lookInterval {
 		d.looked = time.Now()
-		if err := d.reload(); err != nil && d.seen != nil {
+		if err := d.reload(inService); err != nil && d.seen != nil {
 			d.log.Error("cannot read a directory of certificates or revocation lists", "error", err)
 			d.seen = nil
 			if d.keep == dropLast {
@@ -72,16 +74,16 @@ func (d *directory[T]) currentFaults() map[string]fault {
 	return d.faults
 }
 
-func (d *directory[T]) reload() error {
-	entries, err := os.ReadDir(d.path)
+func (d *directory[T]) reload(from disk) error {
+	entries, err := from.readDir(d.path)
 	if err != nil {
 		return fmt.Errorf("list the directory: %w", err)
 	}
 	seen := map[string]stamp{}
 	for _, e := range entries {
 		name := filepath.Join(d.path, e.Name())
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // Stat follows the links of c_rehash and Kubernetes
-			seen[name] = stampOf(name)
+		if info, err := from.stat(name); err == nil && info.Mode().IsRegular() { // Stat follows the links of c_rehash and Kubernetes
+			seen[name] = from.stampOf(name)
 		} else if err != nil { // a link that leads nowhere is reported below
 			seen[name] = stamp{}
 		} else if info.IsDir() && d.keep == keepLast && !strings.HasPrefix(e.Name(), ".") { // Kubernetes has ..data
@@ -96,7 +98,10 @@ func (d *directory[T]) reload() error {
 	d.seen, d.byFile, d.items = seen, map[string][]T{}, nil
 	for name := range seen {
 		var items []T
-		content, err := os.ReadFile(name)
+		content, err := from.readFile(name)
+		if errors.Is(err, stall.ErrNoAnswer) { // the file may be good, and need not change again
+			seen[name] = stamp{}
+		}
 		if err == nil {
 			items, err = d.parse(content)
 		}

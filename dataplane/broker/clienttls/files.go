@@ -7,15 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"warren/dataplane/broker/config"
+	"warren/dataplane/stall"
 )
 
 // lookInterval is how often at most the files are looked at.
@@ -39,22 +37,6 @@ type Files struct {
 	seen    [3]stamp // of the files that current was read from, or that could not be used
 }
 
-// stamp tells one content of a file from the next. Tools can set the time of modification, but not that of the change.
-type stamp struct {
-	modified, changed unix.Timespec
-	size              int64
-	inode             uint64
-}
-
-// stampOf is zero for a file that is not there; what is wrong with it is found when it is read.
-func stampOf(name string) stamp {
-	var s unix.Stat_t
-	if unix.Stat(name, &s) != nil {
-		return stamp{}
-	}
-	return stamp{s.Mtim, s.Ctim, s.Size, s.Ino}
-}
-
 // keyGroups begin the keys that errors name: those of the certificate with its key, and all others.
 type keyGroups struct{ pair, rest string }
 
@@ -76,7 +58,7 @@ func OpenGroup(group string, o, node config.ClientTLS, log *slog.Logger) (*Files
 }
 
 func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) {
-	f := &Files{options: o, keys: keys, log: log, seen: stamps(o), looked: time.Now()}
+	f := &Files{options: o, keys: keys, log: log, seen: atStart.stamps(o), looked: time.Now()}
 	var err error
 	if o.TrustStore != "" {
 		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, dropLast, log); err != nil {
@@ -86,7 +68,7 @@ func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) 
 	if f.revoked, err = newRevocation(o, log); err != nil {
 		return nil, err
 	}
-	if f.current, err = f.load(); err != nil {
+	if f.current, err = f.load(atStart); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -129,12 +111,15 @@ func (f *Files) newest(now time.Time) *tls.Config {
 		return f.current
 	}
 	f.looked = now
-	seen := stamps(f.options)
+	seen := inService.stamps(f.options)
 	if seen == f.seen {
 		return f.current
 	}
 	f.seen = seen
-	changed, err := f.load()
+	changed, err := f.load(inService)
+	if errors.Is(err, stall.ErrNoAnswer) { // the files may be good, and need not change again
+		f.seen = [3]stamp{}
+	}
 	if err != nil {
 		f.log.Error("cannot load the changed TLS files; keeping the previous certificates", "error", err)
 		return f.current
@@ -144,13 +129,13 @@ func (f *Files) newest(now time.Time) *tls.Config {
 	return f.current
 }
 
-func stamps(o config.ClientTLS) [3]stamp {
-	return [3]stamp{stampOf(o.CACertFile), stampOf(o.CertFile), stampOf(o.KeyFile)}
+func (d disk) stamps(o config.ClientTLS) [3]stamp {
+	return [3]stamp{d.stampOf(o.CACertFile), d.stampOf(o.CertFile), d.stampOf(o.KeyFile)}
 }
 
-func (f *Files) load() (*tls.Config, error) {
+func (f *Files) load(from disk) (*tls.Config, error) {
 	o := f.options
-	own, err := keyPair(f.keys.pair, o)
+	own, err := from.keyPair(f.keys.pair, o)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +146,7 @@ func (f *Files) load() (*tls.Config, error) {
 	if !o.VerifyPeer {
 		return c, nil
 	}
-	pool, err := authorities(f.keys.rest, o.CACertFile)
+	pool, text, err := from.authorities(f.keys.rest, o.CACertFile)
 	switch {
 	case err != nil:
 		return nil, err
@@ -174,8 +159,8 @@ func (f *Files) load() (*tls.Config, error) {
 	default:
 		c.ClientAuth, c.ClientCAs = tls.VerifyClientCertIfGiven, pool
 	}
-	reportMisplacedLists(o.CACertFile, f.log)
-	inPool := authorityCertificates(o.CACertFile)
+	reportMisplacedLists(o.CACertFile, text, f.log)
+	inPool := authorityCertificates(text)
 	f.inPool = inPool
 	c.VerifyConnection = func(s tls.ConnectionState) error { return f.verify(s, pool, inPool) }
 	return c, nil
@@ -207,8 +192,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 }
 
 // authorityCertificates are those that authorities has put into its pool, which does not give them back.
-func authorityCertificates(file string) (all []*x509.Certificate) {
-	text, _ := os.ReadFile(file) // authorities has reported what is wrong with the file
+func authorityCertificates(text []byte) (all []*x509.Certificate) {
 	for _, der := range derBlocks(text, "CERTIFICATE") {
 		if cert, err := x509.ParseCertificate(der); err == nil {
 			all = append(all, cert)
@@ -218,36 +202,35 @@ func authorityCertificates(file string) (all []*x509.Certificate) {
 }
 
 // reportMisplacedLists warns of revocation lists in cacertfile, where `openssl verify` would read them.
-func reportMisplacedLists(file string, log *slog.Logger) {
-	text, _ := os.ReadFile(file) // authorities has reported what is wrong with the file
+func reportMisplacedLists(file string, text []byte, log *slog.Logger) {
 	if lists, _ := parseLists(text); len(lists) > 0 || bytes.Contains(text, []byte("CRL"+pemDashes)) {
 		log.Warn("a revocation list in cacertfile has no effect; put it into one of warren.crl.directories, and set crl_check",
 			"file", file)
 	}
 }
 
-// authorities is nil if no file is named.
-func authorities(group, file string) (*x509.CertPool, error) {
+// authorities returns a pool with the text of its file. It is nil if no file is named.
+func (d disk) authorities(group, file string) (*x509.CertPool, []byte, error) {
 	if file == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := d.readFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("%s.cacertfile: %w", group, err)
+		return nil, nil, fmt.Errorf("%s.cacertfile: %w", group, err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s.cacertfile: %s holds no certificate in PEM form", group, file)
+		return nil, nil, fmt.Errorf("%s.cacertfile: %s holds no certificate in PEM form", group, file)
 	}
-	return pool, nil
+	return pool, text, nil
 }
 
-func keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
-	chain, err := os.ReadFile(o.CertFile)
+func (d disk) keyPair(group string, o config.ClientTLS) (own tls.Certificate, err error) {
+	chain, err := d.readFile(o.CertFile)
 	if err != nil {
 		return own, fmt.Errorf("%s.certfile: %w", group, err)
 	}
-	text, err := os.ReadFile(o.KeyFile)
+	text, err := d.readFile(o.KeyFile)
 	if err != nil {
 		return own, fmt.Errorf("%s.keyfile: %w", group, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -30,6 +31,10 @@ func LoadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 // ReadFile reads a file of certificates or keys that a user has named. It must be a regular file: a device may have no
 // end, a FIFO may never answer, and merely opening either can have effects.
 func ReadFile(name string) ([]byte, error) {
+	return ask(inService, filepath.Dir(name), name, readRegular)
+}
+
+func readRegular(name string) ([]byte, error) {
 	about, err := os.Stat(name)
 	if err != nil {
 		return nil, err

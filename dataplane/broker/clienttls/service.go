@@ -13,13 +13,14 @@ func ServiceConfig(group string, o config.ServiceTLS, log *slog.Logger) (*tls.Co
 	c := &tls.Config{
 		MinVersion: o.MinVersion, MaxVersion: o.MaxVersion, CipherSuites: o.Ciphers, ServerName: o.ServerName, InsecureSkipVerify: o.SkipVerify,
 	}
-	var err error
-	if c.RootCAs, err = authorities(group, o.CACertFile); err != nil {
+	pool, text, err := atStart.authorities(group, o.CACertFile)
+	if err != nil {
 		return nil, err
 	}
+	c.RootCAs = pool
 	if o.CertFile != "" {
 		o.KeyFile = cmp.Or(o.KeyFile, o.CertFile)
-		own, err := keyPair(group, o.ClientTLS)
+		own, err := atStart.keyPair(group, o.ClientTLS)
 		if err != nil {
 			return nil, err
 		}
@@ -29,8 +30,8 @@ func ServiceConfig(group string, o config.ServiceTLS, log *slog.Logger) (*tls.Co
 	if err != nil {
 		return nil, err
 	}
-	reportMisplacedLists(o.CACertFile, log)
-	inPool := authorityCertificates(o.CACertFile)
+	reportMisplacedLists(o.CACertFile, text, log)
+	inPool := authorityCertificates(text)
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := checkDepth(group, s.VerifiedChains, o.Depth); err != nil {
 			return err

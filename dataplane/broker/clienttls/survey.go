@@ -3,7 +3,6 @@ package clienttls
 import (
 	"errors"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -20,7 +19,7 @@ type StoredList struct {
 func StoredLists(directories []string) (all []StoredList) {
 	newest := map[string]StoredList{}
 	for _, path := range directories {
-		entries, err := os.ReadDir(path)
+		entries, err := inService.readDir(path)
 		if err != nil {
 			all = append(all, StoredList{File: path, Err: err})
 		}
@@ -49,10 +48,10 @@ func StoredLists(directories []string) (all []StoredList) {
 
 // readLists passes over what is not a file, as a listener does.
 func readLists(file string) ([]*revocationList, error) {
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+	if info, err := inService.stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil, err
 	}
-	content, err := os.ReadFile(file)
+	content, err := inService.readFile(file)
 	if err != nil {
 		return nil, err
 	}

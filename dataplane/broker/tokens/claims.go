@@ -35,6 +35,21 @@ func (t *Token) Allows(q amqp.Question) bool {
 	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
 }
 
+// lastSecond ends the year 9999. Much later times overflow.
+const lastSecond = 253402300799
+
+// checkStart refuses a token whose claim nbf lies ahead, or is no time.
+func checkStart(nbf any, now time.Time) error {
+	seconds, isNumber := nbf.(float64)
+	if nbf != nil && !isNumber {
+		return errors.New("the token's start time (nbf) is not a number")
+	}
+	if from := time.Unix(int64(max(0, min(seconds, lastSecond))), 0); now.Add(maxSkew).Before(from) {
+		return fmt.Errorf("the token is not valid before %s (nbf); compare the clocks", from.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
 // read interprets the claims of a token whose signature is right.
 func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, error) {
 	expires, ok := claims["exp"].(float64)
@@ -45,8 +60,8 @@ func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, err
 	if !now.Before(t.Expires) {
 		return nil, fmt.Errorf("the token expired at %s", t.Expires.UTC().Format(time.RFC3339))
 	}
-	if from, ok := claims["nbf"].(float64); ok && now.Add(maxSkew).Before(time.Unix(int64(from), 0)) {
-		return nil, fmt.Errorf("the token is not valid before %s (nbf); compare the clocks", time.Unix(int64(from), 0).UTC().Format(time.RFC3339))
+	if err := checkStart(claims["nbf"], now); err != nil {
+		return nil, err
 	}
 	if cfg.VerifyAudience && !slices.Contains(words(claims["aud"]), cfg.ResourceServer) {
 		return nil, fmt.Errorf("the token is not for this cluster: its audience (aud) does not include auth_oauth2.resource_server_id, %s", cfg.ResourceServer)

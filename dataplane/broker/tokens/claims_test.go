@@ -46,6 +46,8 @@ func TestWhatGrants(t *testing.T) {
 		`{"servers":{"r":"read:*/*"}}`:                  true,
 		`{"scope":"r.read:*/*","nbf":60}`:               true, // the issuer's clock may be ahead
 		`{"scope":"r.read:*/*","nbf":61}`:               false,
+		`{"scope":"r.read:*/*","nbf":1e30}`:             false,
+		`{"scope":"r.read:*/*","nbf":"61"}`:             false,
 		`{"scope":"r.read:*/*","exp":"100"}`:            false,
 		`{"servers":{"other":"read:*/*"}}`:              false,
 		`{"realm":"r.read:*/*"}`:                        false,

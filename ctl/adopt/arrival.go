@@ -279,6 +279,9 @@ func (t *tally) lossByLimits() string {
 		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed: they were removed there, or lost with a node", t.missing, t.moved)
 	case t.damaged > 0:
 		return fmt.Sprintf("Warren has lost %d during the move, to a damaged disk or to the promotion of an unsynchronised mirror", t.damaged)
+	case t.crowded:
+		return "it has outgrown its length limit, by new messages or by those that an interruption has copied twice; " +
+			"the other cluster drops its oldest ones for them, at the next publish at the latest"
 	case t.threats != "":
 		return "the other cluster may have dropped some, or can do so: it has " + t.threats
 	}

@@ -54,9 +54,11 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 		return err
 	}
 	defer release()
+	t := c.ledger.update(name, func(t *tally) { t.firstLength = cmp.Or(t.firstLength, uint64(count)) })
+	most = min(most, t.sparingWindow(count))
 	for count > 0 {
-		t := c.ledger.tally(name)
-		started, moved, largest := got != nil, 0, 1
+		t = c.ledger.tally(name)
+		started, moved, largest, taken := got != nil, 0, 1, t.taken
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
@@ -65,6 +67,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			Moved:   func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
 			Address: func(d *amqp.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
+				taken = load{taken.messages + 1, taken.bytes + uint64(len(d.Body))}
 				deliveries.take(d)
 				return to.address(d)
 			},
@@ -79,7 +82,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 		orderly := !started || errors.Is(err, ctx.Err()) // a run that is told to end reads what it has asked for
 		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || !orderly && len(deliveries.counts) < asked)
 		c.ledger.update(name, func(t *tally) {
-			t.size = max(largest, t.size/2)
+			t.size, t.taken = max(largest, t.size/2), taken
 			if deliveries.giveBack(t, moved); unread {
 				deliveries.giveBackUnread(t)
 			}

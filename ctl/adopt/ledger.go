@@ -59,6 +59,9 @@ type tally struct {
 	lostBefore         *uint64     // the source's own count of losses when the move first read it; nil: it has not
 	damaged            uint64      // by how much that count has grown
 	spent              uint64      // given back with no delivery left, so the source has dropped them
+	firstLength        uint64      // at the source, when this mover began to take its messages
+	taken              load        // from the source, repeats included
+	crowded            bool        // see crowds
 	perhapsSpent       bool        // such messages may have gone back unseen: unread, or from the mover before this one
 	lastDeliveries     bool        // the last run has met a message that one return would cost
 	seen               bool        // by a mover that has taken over; see inherit

@@ -27,6 +27,7 @@ func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 	c.noteLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
+		c.ledger.update(name, func(t *tally) { t.crowded = t.crowds(held[name], c.to.URI.Local) })
 	}
 	c.compareArrived(held, sharded...)
 }

@@ -263,3 +263,25 @@ func TestStagedWayBackReportsTheDamageThatItFinds(t *testing.T) {
 		old.delivers("first message", "last message")
 	})
 }
+
+// The source forgets acknowledgements with its power, so those messages come twice.
+func TestStagedAccountNamesAQueueThatRepeatsOverfill(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		ch := old.channel()
+		declareQueue(t, ch, "q", rabbit.Table{"x-max-length": 401})
+		publish(t, ch, "q", 0, 400)
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.Eventually(recovery, "some messages have moved", func() bool { return n.account().Moved > 0 })
+		old.PowerOff()
+		old.PowerOn()
+		c.awaitHome()
+		account := n.completeAccount()
+		says(t, []string{fmt.Sprint(account.Queues)}, "outgrown its length limit")
+		if repeats := account.Queues[0].Moved - 400; repeats > 100 {
+			t.Errorf("%d messages have come twice", repeats)
+		}
+	})
+}

@@ -175,6 +175,7 @@ func (s *Store) stop() {
 func (s *Store) tend() error {
 	s.work.Lock()
 	defer s.work.Unlock()
+	defer s.returnReserve()
 	var short error
 	waiting := map[*queue]struct{}{}
 	defer s.chores.giveBack(waiting, nil)
@@ -214,9 +215,20 @@ func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 		}
 	}
 	f = s.j.Files()[0]
-	// One that found no room is tried again once less of it is alive, or all of it fits.
-	stuck := s.stuck.ID == f.ID && f.Live > s.stuck.Live/4*3 && s.space.left.Load()-s.j.Ahead() < f.Size
-	return f, !stuck || !tight, nil
+	return f, !tight || !s.stillStuck(f), nil
+}
+
+// stillStuck says whether a file that found no room need not be tried again: most of it is still alive, and that does not fit.
+func (s *Store) stillStuck(f journal.FileInfo) bool {
+	if s.stuck.ID != f.ID || f.Live <= s.stuck.Live/4*3 {
+		return false
+	}
+	room := s.space.left.Load() - s.j.Ahead()
+	if s.wasteful() {
+		_, leeway := s.leeway()
+		room += leeway
+	}
+	return room < s.stuck.Size
 }
 
 // wasteful says whether it makes room to retire the oldest journal files.

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
@@ -217,14 +219,14 @@ func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.R
 }
 
 // write writes what was picked, makes it durable, and lets the queues know the new places. What failed is taken back. gains says that it frees
-// more than it takes: then it may use nearly all of the floor.
+// more than it takes: then it may use nearly all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
-	size, fromFloor := m.size(), int64(0)
+	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
 	if gains {
-		fromFloor = m.s.space.floor / 16 * 15
+		promise = m.s.promiseGain
 	}
 	if size > 0 {
-		if err := m.s.promise(size, fromFloor); err != nil {
+		if err := promise(size); err != nil {
 			return err
 		}
 		defer m.s.space.moving.Store(0)
@@ -355,10 +357,11 @@ func (s *Store) retire(f journal.FileInfo) error {
 		}
 		if err := m.write(s.wasteful()); err != nil {
 			if noRoom(err) {
-				s.stuck = f
+				s.stuck, s.stuck.Size, s.stuckAt = f, m.size(), cmp.Or(s.stuckAt, time.Now())
 			}
 			return err
 		}
+		s.stuckAt = time.Time{}
 	}
 	for _, g := range m.queues {
 		stale.stated[g.q] = true

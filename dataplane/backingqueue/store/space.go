@@ -46,6 +46,7 @@ type space struct {
 
 	mu       vfs.DiskLock // one measurement at a time
 	reserved bool         // the file of reserved space is there
+	lent     bool         // its space is the janitor's for now
 	forStart bool         // so is the one for the next start
 	tight    atomic.Bool  // what can be given back is wanted
 }
@@ -109,7 +110,9 @@ func (s *Store) measure() error {
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
 	free := int64(sp.Free) + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
-	if !d.reserved && free > 4*d.floor {
+	if d.lent {
+		free -= d.floor
+	} else if !d.reserved && free > 4*d.floor {
 		d.reserved, free = s.reserve(reserveFile, d.floor), free-d.floor
 	}
 	if !d.forStart && free > 4*d.floor {

@@ -85,7 +85,8 @@ type Store struct {
 	paging   vfs.DiskLock // one writer of transient messages at a time; inside work
 	chores   chores
 	burst    burst
-	stuck    journal.FileInfo              // the journal file that found no room when it was to go; inside work
+	stuck    journal.FileInfo              // the journal file that found no room when it was to go, with the size that it needed; inside work
+	stuckAt  time.Time                     // since when no file has found room; inside work
 	undone   atomic.Bool                   // the janitor found no room
 	tendC    chan struct{}                 // wakes the janitor
 	pageC    chan struct{}                 // wakes the pager

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"errors"
+	"time"
+
+	"warren/dataplane/backingqueue"
+)
+
+// A journal file that is all alive can be larger than the floor, and stand in front of dead ones. Nothing would come back then, so
+// the janitor borrows the reserve. Messages get none of that.
+
+// loanPatience is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.
+const loanPatience = 5 * time.Second
+
+// leeway is how much more than messages the janitor may take for a move that frees more than it takes; work is held.
+func (s *Store) leeway() (now, withLoan int64) {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now = d.floor / 16 * 15
+	switch {
+	case d.lent:
+		return now + d.floor, now + d.floor
+	case d.reserved && !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanPatience:
+		return now, now + d.floor
+	}
+	return now, now
+}
+
+// promiseGain is promise for such a move.
+func (s *Store) promiseGain(n int64) error {
+	d := &s.space
+	now, withLoan := s.leeway()
+	err := s.promise(n, now)
+	if !errors.Is(err, backingqueue.ErrFull) || now == withLoan || n > d.left.Load()-s.j.Ahead()+withLoan {
+		return err
+	}
+	d.mu.Lock()
+	if d.reserved && s.fs.Remove(s.dir(reserveFile)) == nil { // it fails where the file system could not allocate the file
+		d.reserved, d.lent = false, true
+	}
+	d.mu.Unlock()
+	now, _ = s.leeway()
+	return s.promise(n, now)
+}
+
+// returnReserve ends a loan. If there is no room for the file now, measure makes it later.
+func (s *Store) returnReserve() {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.lent {
+		d.lent, d.reserved = false, d.free.Load() > d.floor/2 && s.reserve(reserveFile, d.floor)
+	}
+}

@@ -35,6 +35,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Deaths:        &n.Traffic.Deaths,
 		RetainedLimit: n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
+		PauseEnded:     n.pauseEnded.Load,
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {

@@ -114,6 +114,8 @@ type Node struct {
 	current   atomic.Pointer[incarnation] // the same, for readers that do not wait
 	newest    atomic.Pointer[incarnation] // also while it starts
 
+	pauseEnded atomic.Int64 // by the cluster's time
+
 	pauseMu sync.Mutex
 	paused  string // why this node serves no clients
 }
@@ -335,6 +337,9 @@ func (deposedError) Unwrap() error { return ErrNotUp }
 // Pause implements detector.Events.
 func (n *Node) Pause(paused bool, why string) {
 	n.pauseMu.Lock()
+	if n.paused != "" && !paused {
+		n.pauseEnded.Store(n.detector.Time())
+	}
 	n.paused = ""
 	if paused {
 		n.paused = why

@@ -103,6 +103,13 @@ const retryExpiry = 100
 // used restarts the queue's own time to live.
 func (p *Process) used() { p.lastUse, p.expiredUnused, p.expiringBelow = p.now, false, 0 }
 
+// NoteOutage says until when no client could use the queue. Its own time to live starts again there, as after a promotion.
+func (p *Process) NoteOutage(until int64) {
+	if until > p.lastUse {
+		p.lastUse, p.expiredUnused, p.expiringBelow = until, false, 0
+	}
+}
+
 // inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its consumer.
 func (p *Process) inUse() bool { return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 }
 

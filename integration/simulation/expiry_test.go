@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"testing"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
@@ -18,5 +19,24 @@ func TestStagedQueueExpiresWithDeadLetters(t *testing.T) {
 		must(t, err)
 		n.store("one", "two")
 		c.logs("waiting dead letters are deleted with it.* messages=2")
+	})
+}
+
+// No client can use a queue while the cluster lacks its majority.
+func TestStagedQueueDoesNotExpireForAPause(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		declareQueue(t, n.channel(), "q", rabbit.Table{"x-expires": 30_000})
+		n.store("one")
+		for _, other := range c.Nodes[1:] {
+			other.Kill()
+		}
+		time.Sleep(time.Minute)
+		for _, other := range c.Nodes[1:] {
+			other.Start()
+		}
+		must(t, n.Connect().Close())
+		time.Sleep(10 * time.Second)
+		n.delivers("one")
 	})
 }

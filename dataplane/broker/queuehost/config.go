@@ -77,6 +77,8 @@ type Config struct {
 	Clock    Clock
 	Peers    Peers
 	Clients  Clients
+	// PauseEnded is when the node's last pause ended, by Clock; 0: it has had none. It may be nil.
+	PauseEnded func() int64
 	// Leaving says whether an incarnation of a node has said that it stops.
 	Leaving func(node string, incarnation uint64) bool
 	// HeardAll asks a node whether it has received what another incarnation, which is over, had sent to it; see liveness.Peers.

@@ -77,6 +77,7 @@ type queueCopy struct {
 	salvage     bool               // its messages are set aside before it leaves
 	ring        *driver.Member     // of the replica, once it has joined
 	process     *queue.Process
+	unleased    bool // it is master, and lacked a lease in the last batch
 	timed       bool // the process has been told the time in this batch
 	doubt       mastership.Doubt
 	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
@@ -244,6 +245,7 @@ func (c *queueCopy) EndBatch() {
 	}
 	held := c.replica.Role() == mirror.Master && c.leases.held()
 	c.noteService(held)
+	c.noteOutage(held)
 	outs, more, err := c.process.Flush(held, func() bool {
 		if held = c.leases.check(); !held { // it has read from the disk, too
 			c.log.Warn("lease expired while messages were read: nothing delivered, all nodes attach to the queue again", "epoch", c.q.Epoch)

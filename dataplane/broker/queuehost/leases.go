@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/mastership"
+	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -160,4 +161,15 @@ func (e *expiredLeases) watch() {
 		}
 		pause = leasePause * time.Duration(1+len(copies)/wakesPerPause)
 	}
+}
+
+// noteOutage keeps the time in which no client could use a queue from counting towards its expiry.
+func (c *queueCopy) noteOutage(leased bool) {
+	switch {
+	case leased && c.unleased:
+		c.process.NoteOutage(c.host.cfg.Clock.Time())
+	case leased && c.host.cfg.PauseEnded != nil:
+		c.process.NoteOutage(c.host.cfg.PauseEnded())
+	}
+	c.unleased = !leased && c.replica.Role() == mirror.Master
 }

@@ -92,6 +92,9 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		return nil, err
 	}
 	c.describe(b)
+	if err := c.writer.Recheck(b); err != nil {
+		return nil, err
+	}
 	if err := dir.Commit(b); err != nil {
 		return nil, err
 	}

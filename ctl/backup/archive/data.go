@@ -54,6 +54,8 @@ type Writer struct {
 	id      string
 	cluster string
 	sealing errgroup.Group
+	// untouched has the fileState of each finished file that nobody else is seen to have changed, by its name.
+	untouched sync.Map
 
 	mu      sync.Mutex
 	files   int
@@ -61,6 +63,7 @@ type Writer struct {
 	name    string
 	began   time.Time
 	size    int64
+	watch   watch
 	blocks  []Stored
 	written int64
 	err     error
@@ -97,6 +100,7 @@ func (w *Writer) open() {
 	w.files++
 	w.name, w.began, w.size, w.blocks = fmt.Sprintf("%s-%06d%s", w.id, w.files, dataSuffix), time.Now(), 0, nil
 	w.file, w.err = os.OpenFile(w.dir.join(tempDir, w.name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	w.watch = watch{}
 	w.write(fmt.Appendf(nil, dataHeader, Format))
 }
 
@@ -104,7 +108,9 @@ func (w *Writer) open() {
 func (w *Writer) write(b []byte) {
 	for len(b) > 0 && w.err == nil {
 		n := min(int64(len(b)), writebackBytes-w.size%writebackBytes)
+		w.watch.compare(w.file.Stat())
 		_, w.err = w.file.Write(b[:n])
+		w.watch.note(w.file.Stat())
 		b, w.size, w.written = b[n:], w.size+n, w.written+n
 		if w.err == nil && w.size%writebackBytes == 0 {
 			w.err = writeBack(w.file, w.size-writebackBytes, writebackBytes)
@@ -120,12 +126,19 @@ func (w *Writer) seal() {
 	}
 	size, sum := uint32(len(index)), crc32.Checksum(index, castagnoli)
 	w.write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(index, size), sum))
-	file, name := w.file, w.name
+	file, name, watch := w.file, w.name, w.watch
 	if w.file = nil; w.err != nil {
 		w.err = errors.Join(w.err, file.Close(), os.Remove(file.Name()))
 		return
 	}
-	w.sealing.Go(func() error { return w.dir.publish(file, path.Join(dataDir, name)) })
+	w.sealing.Go(func() error {
+		err := w.dir.publish(file, path.Join(dataDir, name))
+		now, unknown := stateOf(w.dir.join(dataDir, name))
+		if watch.compare(os.Stat(w.dir.join(dataDir, name))); unknown == nil && !watch.changed {
+			w.untouched.Store(name, now)
+		}
+		return err
+	})
 }
 
 // Close waits until all blocks are on disk, and returns how many bytes were written.

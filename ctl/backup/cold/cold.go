@@ -82,6 +82,9 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if err = cmp.Or(err, closing); err != nil {
 		return nil, err
 	}
+	if err := w.Recheck(out.Backup); err != nil {
+		return nil, err
+	}
 	out.Written, out.Copied, out.Finished = written, out.Messages(), time.Now().UTC().Truncate(time.Second)
 	if better := dir.Surpassing(out.Backup, nil); better != nil {
 		out.Notes = append(out.Notes, better.String())

@@ -1,0 +1,44 @@
+package archive
+
+import (
+	"fmt"
+	"io/fs"
+	"math"
+)
+
+// A backup takes a while, in which another program, such as a job that cleans up, can remove or change its data files.
+// To read all of them back would double the work of the disk, so only those are read that the file system calls changed.
+
+// watch notices that somebody else has written to a file between two writes of its owner.
+type watch struct {
+	last    fs.FileInfo // nil: the owner has not written yet
+	changed bool
+}
+
+func (w *watch) note(now fs.FileInfo, err error) { w.last, w.changed = now, w.changed || err != nil }
+
+func (w *watch) compare(now fs.FileInfo, err error) {
+	w.changed = w.changed || err != nil || w.last != nil && (now.Size() != w.last.Size() || !now.ModTime().Equal(w.last.ModTime()))
+}
+
+// Recheck makes sure that the data files of a backup are still whole: those that w has written, and the earlier ones. It comes
+// after Close. Error: *DamageError.
+func (w *Writer) Recheck(b *Backup) error {
+	seen := map[string]bool{}
+	for i := range b.Queues {
+		for _, block := range b.Queues[i].Blocks {
+			if seen[block.File] {
+				continue
+			}
+			seen[block.File] = true
+			was, _ := w.untouched.Load(block.File)
+			if now, err := stateOf(w.dir.join(dataDir, block.File)); err == nil && was == now {
+				continue
+			}
+			if err := w.dir.Check(block, math.MaxInt64); err != nil {
+				return fmt.Errorf("no backup was made, because its directory has changed meanwhile (%w); run the command again", err)
+			}
+		}
+	}
+	return nil
+}

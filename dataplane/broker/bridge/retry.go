@@ -23,7 +23,7 @@ var costlyRetries = []time.Duration{200 * time.Millisecond, 3 * time.Second, 15 
 var (
 	// ErrNacked is the cause of a *Stuck whose message may be accepted later as it is.
 	ErrNacked     = errors.New("the destination refused it: its queue is full or down, or too few of its mirrors are in sync")
-	errUnroutable = errors.New("the destination queue does not exist any more")
+	errUnroutable = errors.New("the destination queue does not exist any more, or takes no messages from clients")
 )
 
 // Stuck says which message is in the way, and why.

@@ -47,6 +47,9 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if r.Phase != parameter.Settled {
 		return errors.New("it is moving: wait for the move to finish")
 	}
+	if err := s.currentMover(r.vhost); err != nil {
+		return err
+	}
 	if waiting := s.waitingLinks(r); len(waiting) > 0 {
 		return fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting))
 	}

@@ -163,7 +163,11 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 
 // Account answers admin.AdoptionAccount.
 func (s *Service) Account(ctx context.Context, vhost string) (admin.NodeAdoption, error) {
-	return s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Account: true})
+	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Account: true})
+	if older := s.currentMover(vhost); older != nil {
+		account.Faults = append(account.Faults, older.Error())
+	}
+	return account, err
 }
 
 func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
@@ -260,6 +264,9 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 
 // begin starts a move unless clients are left, or it has a risk that is not accepted.
 func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
+	if err := s.currentMover(r.vhost); err != nil {
+		return report, err
+	}
 	var settings []entry
 	if c.Back {
 		if err := s.noRestore(); err != nil {

@@ -27,7 +27,7 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 	}
 	if !account.Accounts {
 		c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
-		return nil
+		return judgeAccount(account, change)
 	}
 	return c.sayAccount(account, change)
 }

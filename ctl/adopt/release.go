@@ -1,0 +1,23 @@
+package adopt
+
+import (
+	"fmt"
+	"slices"
+
+	"warren/metadata/state"
+)
+
+// currentMover fails if a node of an earlier release does the work for a virtual host. Its account lacks what clients hold,
+// what the destination has lost, and what has reached a stream since.
+func (s *Service) currentMover(vhost string) (err error) {
+	s.View(func(st *state.State) {
+		p := st.Adoption(vhost)
+		if p == nil || p.Runner.Node == s.Self {
+			return
+		}
+		if n, ok := st.Node(p.Runner.Node); ok && !slices.Contains(n.Versions.Features, state.FeatureRelease3) {
+			err = fmt.Errorf("node %s moves its messages, and runs an earlier release, which cannot count all of them: upgrade that node first", n.Name)
+		}
+	})
+	return err
+}

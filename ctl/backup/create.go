@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
@@ -91,6 +92,9 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	if err = cmp.Or(err, closing); err != nil {
 		return nil, err
 	}
+	if err := hasVHosts(b); err != nil {
+		return nil, err
+	}
 	c.describe(b)
 	if err := c.writer.Recheck(b); err != nil {
 		return nil, err
@@ -110,6 +114,20 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		}
 	}
 	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+}
+
+// hasVHosts refuses the backup of a virtual host that was deleted while it ran.
+func hasVHosts(b *archive.Backup) error {
+	if len(b.VHosts) == 0 || b.Definitions == nil {
+		return nil
+	}
+	defined, err := vhostsIn(b)
+	for _, vhost := range b.VHosts {
+		if err == nil && utf8.ValidString(vhost) && !slices.Contains(defined, vhost) { // JSON has no other names
+			err = &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
+		}
+	}
+	return err
 }
 
 func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {

@@ -131,6 +131,15 @@ func Cycles(headers Table, queue string) bool {
 	return false
 }
 
+// CameBy tells whether a message had come through an exchange when it died in a queue.
+func CameBy(headers Table, queue, exchange string) bool {
+	deaths, _ := headers["x-death"].([]any)
+	return slices.ContainsFunc(deaths, func(e any) bool {
+		t, _ := e.(Table)
+		return t["queue"] == queue && t["exchange"] == exchange
+	})
+}
+
 // WithDeliveryCount is the message with the header x-delivery-count, as RabbitMQ's quorum queues send it: how often the message was given
 // back. One whose properties cannot be read stays as it is.
 func WithDeliveryCount(m message.Message, count int) message.Message {

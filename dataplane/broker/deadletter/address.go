@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"slices"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -62,6 +63,8 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 	}
 	headers, _ := amqp.HeadersOf(m.Properties)
 	a := addressed{message: m}
+	var passed []string
+	var all []*state.Queue
 	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
 			return
@@ -69,13 +72,24 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
 			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: its x-death header shows a cycle without a rejection; "+
 				"a client that publishes a message again should remove that header", "reason", reason, "target", t.Name))
+			passed = append(passed, t.Name)
 			return
 		}
+		all = append(all, t)
+	})
+	if len(passed) > 0 {
+		sinks := slices.DeleteFunc(slices.Clone(all), deadLetters)
+		if storms(headers, m.Exchange, passed, len(all)-len(sinks)) {
+			all, a.misses = sinks, append(a.misses, o.losses.cycle.miss("dead letter dropped: many queues that are bound to their own "+
+				"dead letter exchange multiply it; give them another one", "exchange", m.Exchange))
+		}
+	}
+	for _, t := range all {
 		a.targets = append(a.targets, backingqueue.ID(t.ID))
 		if to.Keep && state.IsHistoryQueue(t.Name) {
 			a.histories = append(a.histories, backingqueue.ID(t.ID))
 		}
-	})
+	}
 	if len(a.targets) == len(a.histories) {
 		a.targets = nil
 	}

@@ -150,6 +150,7 @@ type run struct {
 	consumer   string // its tag; "" when there is none any more
 	prefetch   int
 	acked      int64
+	lastRepeat uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
 	ending     bool
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
@@ -317,6 +318,9 @@ func (r *run) take(deliveries []amqp.Received, held bool) {
 	for i := range deliveries {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
+		if d.Redelivered && !amqp.TakesResends(r.Source.Connection().Server) {
+			r.lastRepeat = d.Tag
+		}
 		l := r.Address(d)
 		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
 		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqp.TakesResends(r.to.Connection().Server) {
@@ -479,17 +483,36 @@ func (r *run) acknowledge() error {
 	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
 		most = min(most, r.Count-int64(r.prefetch)-r.acked)
 	}
-	tag, n := r.transfer.Acknowledge(int(most))
-	if n == 0 {
-		return nil
+	n, err := r.sendAcks(int(most))
+	if n > 0 {
+		r.acked += int64(n)
+		if r.Mode == transfer.OnConfirm {
+			r.Progress.Moved(n)
+		}
+		r.Moved(n)
 	}
-	if err := r.Source.Ack(tag, true); err != nil {
-		return closed("source", err)
+	return closed("source", err)
+}
+
+// sendAcks acknowledges at most so many deliveries, and returns how many those were. Up to the last one that RabbitMQ has
+// redelivered, it goes one by one. The new master of a mirrored queue stops counting a multiple acknowledgement at the first
+// message that it does not know, such as one of the old master, and would keep the consumer's window full for ever.
+func (r *run) sendAcks(most int) (sent int, _ error) {
+	for sent < most {
+		step := most - sent
+		if r.lastRepeat > 0 {
+			step = 1
+		}
+		tag, n := r.transfer.Acknowledge(step)
+		if n == 0 {
+			break
+		}
+		if err := r.Source.Ack(tag, true); err != nil {
+			return sent, err
+		}
+		if sent += n; tag >= r.lastRepeat {
+			r.lastRepeat = 0
+		}
 	}
-	r.acked += int64(n)
-	if r.Mode == transfer.OnConfirm {
-		r.Progress.Moved(n)
-	}
-	r.Moved(n)
-	return nil
+	return sent, nil
 }

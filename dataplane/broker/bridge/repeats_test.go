@@ -1,0 +1,57 @@
+package bridge
+
+import (
+	"bytes"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"warren/dataplane/amqp"
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/broker/brokertest"
+)
+
+// ackCounter counts the frames basic.ack that a client writes.
+type ackCounter struct {
+	net.Conn
+	acks atomic.Int64
+}
+
+func (c *ackCounter) Write(frames []byte) (int, error) {
+	c.acks.Add(int64(bytes.Count(frames, []byte{0, 0, 0, 13, 0, 60, 0, 80})))
+	return c.Conn.Write(frames)
+}
+
+func TestRedeliveriesOfRabbitMQAreAcknowledgedOneByOne(t *testing.T) {
+	const bodies = "abcdefghijklmnopqrst"
+	brokertest.Run(t, func(t *testing.T) {
+		from, to := bt.NewForeign(t, "from"), bt.New(t, "to")
+		from.Declare("q", nil)
+		to.Declare("q", nil)
+		ch, consumer := from.Channel()
+		_, err := ch.Consume("q", "", false, false, false, false, nil)
+		bt.Check(t, err)
+		from.Publish("", "q", bodies)
+		bt.Check(t, consumer.Close())
+
+		pipe, err := bt.Local(from)(t.Context(), "", "")
+		bt.Check(t, err)
+		wire := &ackCounter{Conn: pipe}
+		conn, err := amqp.Connect(wire, amqp.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true})
+		bt.Check(t, err)
+		defer conn.Close(time.Second)
+		source, err := conn.Channel()
+		bt.Check(t, err)
+		flow := Flow{
+			Source: source, Queue: "q", Open: to.Outbound().Connection().Channel, Window: len(bodies), Count: int64(len(bodies)),
+			Address: func(d *amqp.Received) Letter { return Letter{Content: d.Content} }, Moved: func(int) {}, Refused: func(error) {},
+		}
+		bt.Check(t, flow.Run(t.Context()))
+		to.Holds("q", bodies)
+		bt.Settle()
+		if acks := wire.acks.Load(); acks != int64(len(bodies)) {
+			t.Errorf("%d redeliveries have got %d acknowledgements", len(bodies), acks)
+		}
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -44,35 +43,30 @@ type addresser struct {
 	queue  queue
 	hashes map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
 	via    string            // the hash exchange that Warren's channel is set to
-	life   int64             // the shortest time to live so far, in milliseconds
+	life   int64             // the queue's time to live for messages, in milliseconds
 	inlets map[string]bool   // that have been declared in the old cluster
 }
 
 func (c *carrier) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
-	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: math.MaxInt32}
+	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: endlessLife}
 	if ttl, limited := a.queue.limit("message-ttl"); limited {
-		a.noteExpiry(strconv.Itoa(ttl))
+		a.life = int64(ttl)
 	}
 	return a
 }
 
-// noteExpiry takes the expiration of a message that is about to be published, if it has one.
+// noteExpiry takes the expiration of a message that is about to be published; it may be empty.
 func (a *addresser) noteExpiry(expiration string) {
-	if expiration == "" {
-		return
-	}
-	life, err := strconv.ParseInt(expiration, 10, 64)
-	if err != nil || life >= a.life {
-		return
-	}
-	a.life = life
-	at := time.Now().Add(time.Duration(life) * time.Millisecond)
-	a.ledger.update(a.queue.Name, func(t *tally) {
-		if t.firstExpiry.IsZero() || at.Before(t.firstExpiry) {
-			t.firstExpiry = at
+	life := a.life
+	if expiration != "" {
+		if own, err := strconv.ParseInt(expiration, 10, 64); err == nil {
+			life = min(life, own)
 		}
-	})
+	}
+	if life < endlessLife {
+		a.ledger.update(a.queue.Name, func(t *tally) { t.expiries = t.expiries.with(time.Duration(life) * time.Millisecond) })
+	}
 }
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.

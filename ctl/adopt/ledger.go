@@ -68,7 +68,7 @@ type tally struct {
 	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own
 	unchecked          bool        // the destination could not be counted
 	mixed              bool        // its count there can include dead letters; see noteLetters
-	firstExpiry        time.Time   // when the first of the moved messages can expire; zero: none can
+	expiries           expiries    // of the moved messages
 	threats            string      // the destination's limits that drop its messages
 	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	awaitsCopy         bool        // as of the last audit

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -84,12 +85,49 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			elsewhere := min(lacks, surplus)
 			t.shortfall, surplus = lacks-elsewhere, surplus-elsewhere
 			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
-			expired := !t.firstExpiry.IsZero() && time.Until(t.firstExpiry) < time.Second
-			if !expired && !t.wouldDrop(2*t.moved) && !uncounted && (!t.mixed || t.shortfall > t.missing) {
-				t.missing = t.shortfall
+			expired := t.expiries.due()
+			missing := t.shortfall - min(t.shortfall, expired)
+			if !t.metLimit(held[name]+expired) && !uncounted && (!t.mixed && expired == 0 || missing > t.missing) {
+				t.missing = missing
 			}
 		})
 	}
+}
+
+// metLimit says whether a length limit can have dropped messages of a queue that has kept so many. That leaves it full, but how
+// many messages fill a limit of bytes is known only roughly.
+func (t *tally) metLimit(kept uint64) bool {
+	return t.wouldDrop(2*t.moved) && (t.has("max-length-bytes") || t.wouldDrop(kept+1))
+}
+
+// endlessLife, in milliseconds, is longer than any move.
+const endlessLife = math.MaxInt32
+
+// expiries count messages by the Unix second from which they can expire. The ledger's lock guards them, also in a copy of a tally.
+type expiries map[int64]uint64
+
+// with adds a message. Far times are rounded down by up to a tenth of the life, so that there are few of them.
+func (e expiries) with(life time.Duration) expiries {
+	if e == nil {
+		e = expiries{}
+	}
+	grain := time.Second
+	for grain*100 <= life {
+		grain *= 10
+	}
+	e[time.Now().Add(life).Truncate(grain).Unix()]++
+	return e
+}
+
+// due is how many can have expired, also by a clock that is a little ahead.
+func (e expiries) due() (n uint64) {
+	now := time.Now().Unix()
+	for at, count := range e {
+		if at <= now+1 {
+			n += count
+		}
+	}
+	return n
 }
 
 // shortfalls has the notes about the last counts at the destination.

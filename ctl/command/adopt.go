@@ -149,7 +149,7 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	case c.format == format.FormatJSON:
 		return c.document(append([]info.Adoption{}, all...))
 	case len(all) == 0:
-		c.say("Nothing is being adopted.")
+		c.sayNoneAdopted()
 	}
 	for _, a := range all {
 		c.sayAdoption(a)
@@ -160,6 +160,15 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	return nil
 }
 
+// sayNoneAdopted keeps a mistyped name from passing for the end of all adoptions.
+func (c *call) sayNoneAdopted() {
+	if vhost := c.text["vhost"]; vhost != "" {
+		c.say("Nothing is being adopted in vhost '%s'. warren adopt status, without --vhost, shows the others.", vhost)
+		return
+	}
+	c.say("Nothing is being adopted.")
+}
+
 func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: c.text["vhost"]})
 	if err != nil {
@@ -168,7 +177,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	if len(all) == 0 && c.args[0] != "finish" {
 		return errorf(exitUnavailable, "No such virtual host is being adopted. Begin with warren adopt start")
 	} else if len(all) == 0 {
-		c.say("Nothing is being adopted.")
+		c.sayNoneAdopted()
 	}
 	if c.args[0] == "finish" {
 		if err := c.mayFinish(ctx, node, all); err != nil {

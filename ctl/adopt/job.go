@@ -208,7 +208,8 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	from, to := j.sides(r)
 	queues := names(t.Queues, queue.moves)
 	c.noteSharded(queues)
-	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole {
+	firstRead := r.Here && r.Phase == parameter.Preparing // it can find damage, so Warren's losses are noted before it
+	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole || firstRead {
 		if _, err := c.weigh(ctx, from); err != nil {
 			return next, err
 		}

@@ -285,3 +285,25 @@ func TestStagedAccountNamesAQueueThatRepeatsOverfill(t *testing.T) {
 		}
 	})
 }
+
+// A stream is read in the first phase of a move.
+func TestStagedWayBackReportsTheDamageOfAStream(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		n := c.Nodes[0]
+		_, err := ch.QueueDelete("q", false, false, false)
+		must(t, err)
+		declareQueue(t, ch, "s", rabbit.Table{"x-queue-type": "stream"})
+		for _, body := range []string{"first message", "rotten message", "last message"} {
+			must(t, ch.Publish("", "s", false, false, rabbit.Publishing{Body: []byte(body)}))
+		}
+		time.Sleep(time.Second)
+		must(t, n.Stop())
+		n.Start()
+		c.awaitHome()
+		time.Sleep(5 * time.Second)
+		n.spoil("rotten message")
+		must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: []string{"streams"}}))
+		c.awaitHome()
+		says(t, []string{fmt.Sprint(n.completeAccount().Queues)}, "Warren has lost 1 during the move")
+	})
+}

@@ -260,15 +260,30 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 			return s.raft.AddVoter(raft.ServerID(req.Name), raft.ServerAddress(req.Addr), 0, enqueueTimeout)
 		}))
 	case kindRemove:
+		if req.Name == s.cfg.Self {
+			return s.passOn(ctx)
+		}
 		return configured(s.await(ctx, func() raft.Future { return s.raft.RemoveServer(raft.ServerID(req.Name), 0, enqueueTimeout) }))
 	case kindAdmit:
 		return s.admit(ctx, req)
 	case kindKnows:
 		return s.knows(ctx, req)
 	case kindDemote:
+		if req.Name == s.cfg.Self {
+			return s.passOn(ctx)
+		}
 		return configured(s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(raft.ServerID(req.Name), 0, enqueueTimeout) }))
 	}
 	return reply{Failed: fmt.Sprintf("unknown request %d", req.Kind)}
+}
+
+// passOn leaves it to the next leader to take this one's vote. If this node alone stored that change and stopped, no leader
+// could be elected again: hashicorp/raft lets it stand for no election, and it refuses the others for their shorter logs.
+func (s *Store) passOn(ctx context.Context) reply {
+	if err := s.StepDown(ctx, s.Voters()); err != nil {
+		return reply{Failed: "the leader keeps its vote: " + err.Error()}
+	}
+	return reply{Retry: true}
 }
 
 func (s *Store) verify() raft.Future { return s.raft.VerifyLeader() }

@@ -123,6 +123,11 @@ func (s *Store) AddVoter(ctx context.Context, p Peer) error {
 
 // RemoveMember takes a node out of the group. Repeating it is harmless.
 func (s *Store) RemoveMember(ctx context.Context, name string) error {
+	if leader, _ := s.Leader(); leader == name { // unlike a removal, this request may be repeated at its successor
+		if _, err := s.ask(ctx, request{Kind: kindDemote, Name: name}); err != nil {
+			return fmt.Errorf("remove %s from the metadata group: %w", name, err)
+		}
+	}
 	err := s.changeMember(ctx, request{Kind: kindRemove, Name: name})
 	if errors.Is(err, errInDoubt) {
 		if known, asking := s.KnowsMember(ctx, name); asking == nil && !known {

@@ -22,6 +22,9 @@ var errIncomplete = errors.New("not everything has arrived")
 // accountFor waits until the mover has counted every queue after a move, and prints what has become of its messages.
 func accountFor(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
 	account, err := awaitAccount(ctx, node, change.VHost)
+	if err == nil {
+		err = notReversed(ctx, node, change)
+	}
 	if err != nil {
 		return err
 	}
@@ -38,14 +41,32 @@ func recount(ctx context.Context, node Client, change admin.AdoptionChange) erro
 	if err != nil || len(all) == 0 { // it was deleted
 		return err
 	}
-	if all[0].Phase != string(parameter.Settled) || (all[0].Home == info.HomeOld) != change.Back {
-		return errors.New("somebody has moved it again")
+	if movedAgain(all[0], change) {
+		return errMovedAgain
 	}
 	if _, err := admin.MoveAdoption.Ask(ctx, node, change); err != nil {
 		return err
 	}
 	account, err := awaitAccount(ctx, node, change.VHost)
+	if err == nil {
+		err = notReversed(ctx, node, change)
+	}
 	return cmp.Or(err, judgeAccount(account, change))
+}
+
+var errMovedAgain = errors.New("somebody has moved it again")
+
+func movedAgain(a info.Adoption, change admin.AdoptionChange) bool {
+	return a.Phase != string(parameter.Settled) || (a.Home == info.HomeOld) != change.Back
+}
+
+// notReversed comes after an account. If the move was reversed while the command waited, that is the account of the other direction.
+func notReversed(ctx context.Context, node Client, change admin.AdoptionChange) error {
+	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
+	if err == nil && len(all) == 1 && movedAgain(all[0], change) {
+		return errorf(exitUnavailable, "vhost '%s': %v; see warren adopt status", change.VHost, errMovedAgain)
+	}
+	return err
 }
 
 // awaitAccount returns the account when it is complete, or if the mover keeps none.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -60,5 +61,25 @@ func TestLossWithTwoRisksNeedsBoth(t *testing.T) {
 		if faults := faultsOf(account, admin.AdoptionChange{Accept: strings.Split(accept, ",")}); len(faults) != want {
 			t.Errorf("--accept %s leaves the faults %q", accept, faults)
 		}
+	}
+}
+
+// reversedNode has completed the way back.
+type reversedNode struct{ admin.Node }
+
+func (reversedNode) Close() error { return nil }
+
+func TestAccountOfTheWayBackDoesNotPassForThatOfTheSwitch(t *testing.T) {
+	node := reversedNode{admin.NewHandlers(nil, []admin.Handler{
+		admin.AdoptionAccount.By(func(context.Context, admin.AdoptionQuery) (admin.NodeAdoption, error) {
+			return admin.NodeAdoption{Accounts: true, Complete: true}, nil
+		}),
+		admin.ListAdoptions.From(func(context.Context, admin.AdoptionQuery) ([]info.Adoption, error) {
+			return []info.Adoption{{VHost: "/", Home: info.HomeOld, Phase: "settled"}}, nil
+		}),
+	})}
+	err := accountFor(t.Context(), new(call), node, admin.AdoptionChange{VHost: "/"})
+	if err == nil || !strings.Contains(err.Error(), "moved it again") {
+		t.Errorf("the switch ends with %v", err)
 	}
 }

@@ -46,7 +46,7 @@ type space struct {
 
 	mu       vfs.DiskLock // one measurement at a time
 	reserved bool         // the file of reserved space is there
-	lent     bool         // its space is the janitor's for now
+	lent     bool         // the janitor has borrowed the reserve; see promiseGain
 	forStart bool         // so is the one for the next start
 	tight    atomic.Bool  // what can be given back is wanted
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/info"
@@ -62,11 +64,15 @@ type Masters struct {
 
 	rebalancing sync.Mutex
 	largeRead   chan struct{} // has room for one; see ReadHistory
+	smallReads  *semaphore.Weighted
 }
 
 // New makes the Masters of node self.
 func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers) *Masters {
-	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p, largeRead: make(chan struct{}, 1)}
+	return &Masters{
+		self: self, log: log, metadata: m, copies: c, peers: p,
+		largeRead: make(chan struct{}, 1), smallReads: semaphore.NewWeighted(sharedHistoryBytes),
+	}
 }
 
 func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {

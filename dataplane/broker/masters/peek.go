@@ -18,6 +18,13 @@ const mostPeekedBytes = 32 << 20
 // mostHistoryBytes leaves as much room for the properties of a full history as its bodies have.
 const mostHistoryBytes = 256 << 20
 
+// Histories within mostPeekedBytes share sharedHistoryBytes. One whose size is not known yet counts as unreadHistoryBytes: a reader
+// finds out only after one more step that it has passed the limit.
+const (
+	sharedHistoryBytes = 128 << 20
+	unreadHistoryBytes = mostPeekedBytes + 16<<20
+)
+
 // successorTimeout is how long a peek waits for the successor of a master that has met damage.
 const successorTimeout = 20 * time.Second
 
@@ -30,10 +37,10 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
 }
 
-// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. To bound the node's memory, only one caller at
-// a time gets more than Peek would give.
+// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. To bound the node's memory, callers wait for
+// room, and only one at a time gets more than Peek would give.
 func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
-	all, err := m.Peek(ctx, q, 0, count, math.MaxInt)
+	all, err := m.readSmallHistory(ctx, q, count)
 	if !errors.Is(err, ErrPeekTooLarge) {
 		return all, err
 	}
@@ -43,11 +50,37 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for the replay of another large history: %w", ctx.Err())
 	}
-	all, err = m.peekWithin(ctx, q, 0, count, math.MaxInt, mostHistoryBytes)
+	all, err = m.peekWithin(ctx, m.latest(q), 0, count, math.MaxInt, mostHistoryBytes)
 	if errors.Is(err, ErrPeekTooLarge) {
 		err = fmt.Errorf("its messages have more than %d MiB with their properties; purge %s first", mostHistoryBytes>>20, nameOf(q))
 	}
 	return all, err
+}
+
+func (m *Masters) readSmallHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
+	if err := m.smallReads.Acquire(ctx, unreadHistoryBytes); err != nil {
+		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
+	}
+	all, err := m.Peek(ctx, m.latest(q), 0, count, math.MaxInt)
+	held := int64(sizeOf(all))
+	m.smallReads.Release(unreadHistoryBytes - held)
+	context.AfterFunc(ctx, func() { m.smallReads.Release(held) })
+	return all, err
+}
+
+// latest is for a caller that has waited: the queue may have another master by now.
+func (m *Masters) latest(q *state.Queue) *state.Queue {
+	if now, exists := m.record(q.ID); exists {
+		return now
+	}
+	return q
+}
+
+func sizeOf(all []queuehost.Peeked) (bytes int) {
+	for _, p := range all {
+		bytes += len(p.Body) + len(p.Properties)
+	}
+	return bytes
 }
 
 func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.Peeked, error) {
@@ -69,10 +102,7 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 		if err != nil {
 			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
 		}
-		for _, p := range a.Messages {
-			size += len(p.Body) + len(p.Properties)
-		}
-		if size > mostBytes {
+		if size += sizeOf(a.Messages); size > mostBytes {
 			return nil, ErrPeekTooLarge
 		}
 		out = append(out, a.Messages...)
@@ -96,11 +126,7 @@ func (m *Masters) peekAtSuccessor(
 		case <-ctx.Done():
 			return q, queuehost.PeekAnswer{}, fmt.Errorf("a message is damaged, and no other copy took over: %w", ctx.Err())
 		}
-		m.metadata.View(func(s *state.State) {
-			if now, exists := s.QueueByID(q.ID); exists {
-				q = now
-			}
-		})
+		q = m.latest(q)
 		if a, err := m.copies.Peek(ctx, q.Master, step); err == nil && !a.Damaged {
 			return q, a, nil
 		}

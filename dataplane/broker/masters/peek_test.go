@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/queuehost"
@@ -62,6 +63,41 @@ func TestPeekInSteps(t *testing.T) {
 		c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1, Reason: state.ReasonFailure}}})
 		if _, err := m.Peek(t.Context(), c.Queue(q.ID), 0, 5, 0); !errors.Is(err, ErrQueueDown) {
 			t.Errorf("a queue that is down: %v", err)
+		}
+	})
+}
+
+// heavy is a master with one message of 30 MiB.
+type heavy struct {
+	*cluster
+	body []byte
+}
+
+func (h heavy) Peek(context.Context, string, queuehost.PeekRequest) (queuehost.PeekAnswer, error) {
+	return queuehost.PeekAnswer{Messages: []queuehost.Peeked{{Body: h.body}}}, nil
+}
+
+func TestSimultaneousReplaysShareTheirMemory(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newMasters(t)
+		q := c.Declare("q", "b")
+		m.copies = heavy{c, make([]byte, 30<<20)}
+		const binds = 20
+		replaying := make(chan context.CancelFunc, binds)
+		for range binds {
+			ctx, end := context.WithCancel(t.Context())
+			go func() {
+				if all, err := m.ReadHistory(ctx, q, 1); err != nil || len(all) != 1 {
+					t.Errorf("%d messages, %v", len(all), err)
+				}
+				replaying <- end
+			}()
+		}
+		for left := binds; left > 0; left-- {
+			if synctest.Wait(); len(replaying) != min(left, 3) {
+				t.Fatalf("%d of %d replays hold 30 MiB each", len(replaying), left)
+			}
+			(<-replaying)()
 		}
 	})
 }

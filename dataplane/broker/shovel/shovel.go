@@ -82,7 +82,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		return c.Note(ctx, n)
 	}}
 	s.position.tenure, s.position.first = tenure{j.Key, p.Term}, p.Term == p.Version
-	return complete(j, s, p.Term > p.Version)
+	return complete(j, s, p.Term > p.Version || p.Doubt)
 }
 
 // StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
@@ -100,23 +100,40 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
 	first.count, first.sizes = counted, &bridge.Sizes{}
 	attempts := 0
+	var lost lostConnection
+	if takenOver {
+		lost = lostConnection{at: time.Now(), doubt: j.Wait}
+	}
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
 		s := first
 		s.progress, s.attempt = progress, attempts
 		if attempts == 0 {
 			s.recallPosition()
+			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
+				counted.short, takenOver, lost.at = true, true, time.Now()
+			}
 		}
 		attempts++
 		err := s.run(ctx)
+		if err == nil && settings.WholeQueue && counted.short {
+			err = s.awaitReturns(ctx, lost)
+		}
 		if err == nil && settings.WholeQueue && counted.short && !counted.lacking {
-			*counted = count{most: int64(attempts * settings.Prefetch)}
+			if *counted = (count{most: int64(attempts * settings.Prefetch)}); takenOver {
+				counted.most = math.MaxInt64 // any number of nodes may have held a prefetch each
+			}
 			err = s.run(ctx)
 		}
 		for err == nil && counted.lacking {
 			*counted = count{most: math.MaxInt64}
 			err = s.run(ctx)
 		}
-		counted.short = counted.short || err != nil && counted.known
+		if err != nil && counted.known {
+			counted.short = true
+			if s.from != nil { // an attempt that did not reach the source has taken nothing
+				lost.at = time.Now()
+			}
+		}
 		return err
 	}
 	return j

@@ -110,6 +110,7 @@ func httpAPIWorks(t *testing.T, c *cluster.Cluster) {
 		{2, "GET", "queues/web/there?columns=type,arguments,consumer_utilisation,effective_policy_definition", "", 200,
 			`{"arguments":{},"consumer_utilisation":0,"effective_policy_definition":{},"type":"classic"}`},
 		{2, "GET", "aliveness-test/%2F", "", 200, `{"status":"ok"}`},
+		{2, "PUT", "topic-permissions/%2F/guest", `{"exchange":null,"write":"^a","read":"^a"}`, 400, "not null"},
 		{2, "GET", "health/checks/node-is-mirror-sync-critical", "", 200, `{"status":"ok"}`},
 		{3, "DELETE", "users/web", "", 204, ""},
 		{3, "DELETE", "vhosts/web", "", 204, ""},

@@ -197,6 +197,9 @@ func (r *request) putTopicPermission() (any, error) {
 	if err == nil {
 		exchange, err = b.text("exchange")
 	}
+	if err == nil && !b.has("exchange") { // it would stand for the default exchange, and leave the one that was meant open
+		err = badRequest("exchange must be a string, not null")
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -121,6 +121,11 @@ func (c *checker) queue(d admin.Definition) error {
 		c.stays(o, declare.SameQueue(was, declaration, state.Owner{}))
 		return nil
 	}
+	if !c.o.Single && state.IsHoldingQueue(q.Name) {
+		c.leaveOut(o, errors.New("its name is reserved for the queue of a delayed or history exchange"),
+			"nothing: such an exchange declares it for itself")
+		return nil
+	}
 	if !c.o.Single && node.Types.Pending && !node.Types.RefuseQuorum {
 		node.Types.QuorumAsMirrored = true // a file must not be refused in the middle of an upgrade
 	}

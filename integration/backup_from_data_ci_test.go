@@ -161,3 +161,26 @@ func TestBackupFromDataNotesADeletedQueueThatADiskStillHas(t *testing.T) {
 	out, _ := c.Shell(fmt.Sprint("bin/warren backup create ", p.root, "/rescue --from-data ", c.DataDir(1), " ", c.DataDir(3))).CombinedOutput()
 	p.says(string(out), "have their deletion")
 }
+
+func TestBackupFromDataTellsOfMessagesThatWereSetAside(t *testing.T) {
+	t.Parallel()
+	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
+	declareQueue(t, c, 1, "orders")
+	publishOrders(t, c, 1, 0, 20)
+	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
+	cluster.Eventually(t, hang, "the queue has mirrors", func() bool {
+		return strings.Count(c.Tool("rabbitmqctl", 1, "-q", "list_queues", "mirror_pids").Stdout, "@") == 2
+	})
+	publishOrders(t, c, 1, 20, 50)
+	c.Kill(1)
+	c.StartNode(1)
+	cluster.Eventually(t, hang, "the old master has set its messages aside", func() bool {
+		return strings.Contains(c.Tool("rabbitmqctl", 1, "salvage").Stdout, "orders")
+	})
+	create := "warren backup create /backup/rescue --from-data"
+	for _, node := range []int{2, 3, 1} {
+		c.StopNode(node)
+		create += " " + c.DataDir(node)
+	}
+	p.says(p.shell(c, create, 69), "is partial", "set aside in "+c.DataDir(1)+" (20)")
+}

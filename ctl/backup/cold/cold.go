@@ -72,7 +72,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if out.Backup, err = describe(nodes[0].metadata, o); err != nil {
 		return nil, err
 	}
-	out.Notes = append(out.Notes, leftOut(nodes)...)
+	out.Notes = slices.Concat(out.Notes, leftOut(nodes), setAside(nodes))
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
@@ -148,6 +148,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
+		lacks = cmp.Or(lacks, setAsideOf(q.ID, nodes))
 		if out.Queues = append(out.Queues, q); lacks != "" {
 			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
 		}
@@ -157,6 +158,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	}
 	out.Missing = append(out.Missing, nameless(nodes)...)
 	out.Missing = append(out.Missing, proof.unheardOf()...)
+	out.Notes = append(out.Notes, earlierLosses(out.Backup)...)
 	return nil
 }
 

@@ -35,6 +35,9 @@ type dataDir struct {
 	doubt string
 	// setBack: its messages are older than the rest of it.
 	setBack bool
+	// aside are the messages that its queues went on without, unless asideFault says why they are not known.
+	aside      []store.AsideSet
+	asideFault error
 }
 
 // IsDataDir reports whether a path looks like the data directory of a node.
@@ -62,6 +65,7 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {
 		return nil, err
 	}
+	d.aside, d.asideFault = unsalvaged(d.store)
 	for _, id := range d.store.IDs() {
 		d.queues[id] = true
 	}

@@ -1,0 +1,64 @@
+package cold
+
+import (
+	"fmt"
+	"slices"
+
+	"warren/ctl/backup/archive"
+	"warren/dataplane/backingqueue/store"
+)
+
+// A backup has what the queues hold. The messages that they went on without may have their last copy on the disks that
+// the operator is about to empty, so the backup says where they are.
+
+const salvageCure = "keep that directory: 'rabbitmqctl salvage' publishes them on a node that runs on it"
+
+// unsalvaged are the sets of a store with messages that have not been published again.
+func unsalvaged(s *store.Store) ([]store.AsideSet, error) {
+	all, err := s.Asides()
+	return slices.DeleteFunc(all, func(set store.AsideSet) bool { return set.Published >= set.Messages }), err
+}
+
+// setAsideOf says where messages of a queue were set aside; empty: nowhere.
+func setAsideOf(id uint64, dirs []*dataDir) string {
+	for _, d := range dirs {
+		if slices.ContainsFunc(d.aside, func(set store.AsideSet) bool { return uint64(set.Queue) == id }) {
+			return fmt.Sprintf("messages that it went on without are set aside in %s; %s", d.path, salvageCure)
+		}
+	}
+	return ""
+}
+
+// setAside notes the directories with messages that were set aside.
+func setAside(dirs []*dataDir) (notes []string) {
+	for _, d := range dirs {
+		left := 0
+		for _, set := range d.aside {
+			left += set.Messages - set.Published
+		}
+		if d.asideFault != nil {
+			notes = append(notes, fmt.Sprintf("this backup leaves out what is set aside in %s, which cannot be read: %v",
+				d.path, d.asideFault))
+		} else if left > 0 {
+			notes = append(notes, fmt.Sprintf("this backup leaves out the messages that are set aside in %s (%d); %s",
+				d.path, left, salvageCure))
+		}
+	}
+	return notes
+}
+
+// earlierLosses notes the queues that are whole in a backup, although the cluster has counted a loss of theirs.
+func earlierLosses(b *archive.Backup) []string {
+	var lossy []archive.Name
+	for _, q := range b.Queues {
+		named := func(m archive.Missing) bool { return m.Name == q.Name }
+		if (q.Lost > 0 || q.LossEpoch > 0) && !slices.ContainsFunc(b.Missing, named) {
+			lossy = append(lossy, q.Name)
+		}
+	}
+	if len(lossy) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the cluster had lost messages before, which only an older backup can have: of %s, and of %d other queues",
+		lossy[0], len(lossy)-1)}
+}

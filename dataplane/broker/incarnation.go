@@ -87,7 +87,9 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		host.ReplaceLeader = nil
 	}
 	inc.queues = queuehost.New(ctx, host)
-	inc.proxies = queueproxy.New(ctx, queueproxy.Config{Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go})
+	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
+		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm,
+	})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = devices.New(ctx, inc.devicesConfig())

@@ -10,5 +10,16 @@ type Message struct {
 	Body       []byte
 	Persistent bool  // delivery-mode 2
 	Priority   uint8 // from the properties
-	Expiry     int64 // absolute, Unix milliseconds; 0: never (mirroring.md: expiry travels as an absolute time)
+	// FansOut: it takes much memory in all the queues that this node is sending it to. That is neither sent nor stored.
+	FansOut bool
+	Expiry  int64 // absolute, Unix milliseconds; 0: never (mirroring.md: expiry travels as an absolute time)
+}
+
+// fanOutBytes is the size of all its copies from which on a message for several queues fans out.
+const fanOutBytes = 256 << 10
+
+// For returns the message as it is sent to each of so many queues.
+func (m Message) For(queues int) Message {
+	m.FansOut = queues > 2 && queues*(len(m.Body)+len(m.Properties)) >= fanOutBytes
+	return m
 }

@@ -17,6 +17,8 @@ type Config struct {
 	// NextSession numbers sessions; over the attachments that a node has for a queue one after the other, it must grow.
 	// Nil: the attachment counts by itself, which is enough where it lives as long as the node.
 	NextSession func() uint64
+	// Turns may be nil: then no message waits for its turn.
+	Turns Turns
 }
 
 // Attachment is this node's half of one queue. See the package comment for how to drive it.
@@ -351,5 +353,6 @@ type originState struct {
 type keptPublish struct {
 	message message.Message
 	size    int64
+	turn    Turn
 	void    bool // answered with a nack; holds the number's place
 }

@@ -19,6 +19,7 @@ type letter struct {
 	ref     uint64
 	id      backingqueue.OriginID
 	message message.Message
+	turn    Turn
 	done    bool // answered; its origin stays open until CloseLetter
 	tried   bool // it may have been sent to a master before
 	kept    bool // by its source, if it is refused
@@ -74,6 +75,7 @@ func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 // ForgetLetter drops the letter without a word: its source is master elsewhere, or will send it again.
 func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
+		a.endTurn(&l.turn)
 		delete(a.letters, id)
 		delete(a.letterRefs, l.ref)
 	}
@@ -101,8 +103,10 @@ func (a *Attachment) nameLetter(l *letter) {
 	a.openLetters.Origins = append(a.openLetters.Origins, l.origin())
 }
 
+func (a *Attachment) awaitsAnswer(l *letter) bool { return !l.done && a.letters[l.id] == l }
+
 func (a *Attachment) sendLetter(l *letter) {
-	if l.waits = false; l.done || a.letters[l.id] != l {
+	if l.waits = false; !a.awaitsAnswer(l) {
 		return
 	}
 	a.nameLetter(l)
@@ -113,7 +117,7 @@ func (a *Attachment) sendLetter(l *letter) {
 		a.send(p)
 	}
 	l.tried = true
-	p.Items = append(p.Items, protocol.PublishItem{Ref: l.ref, Number: 1, Message: l.message})
+	p.Items = append(p.Items, protocol.PublishItem{Ref: l.ref, Number: 1, Message: l.message.For(1)})
 	size := protocol.Size(&l.message)
 	a.openLetterBytes += size
 	a.room -= size
@@ -125,6 +129,7 @@ func (a *Attachment) letterResult(r protocol.Result) {
 	if l == nil || l.done {
 		return
 	}
+	a.endTurn(&l.turn)
 	l.done, l.message = true, message.Message{}
 	answer := Output{Kind: Lettered, Letter: l.id}
 	if r.Nack {

@@ -24,13 +24,22 @@ func (a *Attachment) pump() {
 		return
 	}
 	for a.unsentLetters.Len() > 0 && a.room > 0 {
+		if l := *a.unsentLetters.At(0); a.awaitsAnswer(l) && !a.takeTurn(&l.message, &l.turn) {
+			break
+		}
 		a.sendLetter(a.unsentLetters.Pop())
 	}
 	for a.unsent.Len() > 0 && a.room > 0 && a.credit.Count > 0 && a.credit.Bytes > 0 {
-		o := a.unsent.Pop()
+		o := *a.unsent.At(0)
 		if o.sent >= o.kept.Len() {
-			continue // answered in the meantime
+			a.unsent.Pop() // answered in the meantime
+			continue
 		}
+		k := o.kept.At(o.sent)
+		if !a.takeTurn(&k.message, &k.turn) {
+			return
+		}
+		a.unsent.Pop()
 		if !o.attached {
 			o.attached = true
 			a.seal()
@@ -38,7 +47,6 @@ func (a *Attachment) pump() {
 				{Ref: o.ref, ID: o.id, Lowest: o.base + uint64(o.sent), Tried: o.tried},
 			}})
 		}
-		k := o.kept.At(o.sent)
 		if most := a.largest[a.master]; most > 0 && k.size > most {
 			a.unsentBytes -= k.size - protocol.Overhead
 			a.nack(o, o.base+uint64(o.sent), o.base+uint64(o.sent))
@@ -49,7 +57,7 @@ func (a *Attachment) pump() {
 		}
 		item := protocol.PublishItem{Ref: o.ref, Number: o.base + uint64(o.sent), Void: k.void}
 		if !k.void {
-			item.Message = k.message
+			item.Message = k.message.For(1)
 		}
 		o.tried = max(o.tried, item.Number)
 		a.openPublish.Items = append(a.openPublish.Items, item)
@@ -108,6 +116,7 @@ func (a *Attachment) nack(o *originState, first, last uint64) {
 		for n <= last && !o.kept.At(int(n-o.base)).void {
 			k := o.kept.At(int(n - o.base))
 			a.keptBytes -= k.size - protocol.Overhead
+			a.endTurn(&k.turn)
 			*k = keptPublish{size: protocol.Overhead, void: true}
 			n++
 		}
@@ -125,6 +134,7 @@ func (a *Attachment) dropAnswered(o *originState) {
 }
 
 func (a *Attachment) popKept(o *originState) {
+	a.endTurn(&o.kept.At(0).turn)
 	k := o.kept.Pop()
 	a.keptCount--
 	a.keptBytes -= k.size

@@ -114,7 +114,7 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 		if o.lines[t] != nil {
 			o.wait(l, t)
 		} else {
-			o.publish(l, t, a.message, again)
+			o.publish(l, t, a.message.For(len(a.targets)), again)
 		}
 	}
 	o.keepIfLost(l)

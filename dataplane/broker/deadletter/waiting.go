@@ -206,7 +206,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	}
 	a := o.address(&stored, l.died)
 	if slices.Contains(a.targets, target) {
-		o.publish(l, target, a.message, true)
+		o.publish(l, target, a.message.For(len(a.targets)), true)
 		return
 	}
 	delete(l.missing, target)

@@ -126,6 +126,7 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 }
 
 func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
+	m = m.For(len(targets))
 	for _, p := range targets {
 		c.publishTo(p, seq, m)
 		c.cork(p)

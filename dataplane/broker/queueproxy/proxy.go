@@ -36,14 +36,12 @@ func (p *Proxy) ID() backingqueue.ID { return p.id }
 func (p *Proxy) Quorum() bool { return p.quorum.Load() }
 
 func newProxy(t *Table, id backingqueue.ID) *Proxy {
-	return &Proxy{
-		table: t, id: id,
-		core: origin.New(origin.Config{
-			Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
-		}),
-		channels: map[origin.Channel]*Channel{},
-		replies:  map[uint64]chan *origin.Reply{},
-	}
+	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
+	p.core = origin.New(origin.Config{
+		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
+		Turns: &turnTaker{turns: t.turns, proxy: p},
+	})
+	return p
 }
 
 // Taken says that the client of a consumer has read deliveries: the master may send more.

@@ -36,6 +36,8 @@ type Config struct {
 	Go func(func())
 	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
 	Limits origin.Limits
+	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
+	Calm func() <-chan struct{}
 }
 
 // maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as
@@ -49,6 +51,7 @@ type Table struct {
 	cfg      Config
 	sessions atomic.Uint64 // later proxies of a queue get higher numbers
 	internal atomic.Uint64 // channels that no client has
+	turns    *turns
 
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
@@ -65,10 +68,12 @@ type pendingReady struct {
 
 // New makes an empty table. Calls to queues end with ctx.
 func New(ctx context.Context, cfg Config) *Table {
-	return &Table{
+	t := &Table{
 		ctx: ctx, cfg: cfg,
 		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, largest: map[protocol.NodeID]int64{}, pending: map[backingqueue.ID]pendingReady{},
 	}
+	t.turns = newTurns(t)
+	return t
 }
 
 // Proxy finds or makes the proxy of a queue. That of a queue that does not exist answers everything with that.

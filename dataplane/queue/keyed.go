@@ -183,7 +183,11 @@ func (p *Process) change(seq uint64, m *message.Message) {
 	case old != nil && p.restoreOf(seq) != nil && p.restoreOf(seq) != p.restoreOf(old.seq): // a backup is older than any row
 		t.spend(seq)
 	case change == Put || change == Hold:
-		p.displace(old, seq)
+		var next *message.Message
+		if change == Hold {
+			next = m
+		}
+		p.displace(old, seq, next)
 		r := &row{key: strings.Clone(key), seq: seq, size: rowSize(m), held: change == Hold}
 		t.byKey.Set(r.key, r)
 		t.bytes += r.size

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"strings"
 
 	"warren/dataplane/backingqueue"
@@ -46,10 +47,18 @@ func (p *Process) readAllRows() {
 }
 
 // displace removes a row, which may be nil, for the message at a position. A held message whose release may still come from the backup leaves.
-func (p *Process) displace(old *row, by uint64) {
-	if old != nil && old.held && p.awaitsRestore(old) && p.restoreOf(by) == nil {
+// So does one whose client has forgotten it: next, if not nil, is held in its place and is no repeat.
+func (p *Process) displace(old *row, by uint64, next *message.Message) {
+	if old != nil && old.held && (p.awaitsRestore(old) && p.restoreOf(by) == nil || next != nil && p.differs(old, next)) {
 		p.releaseRows([]*row{old}, 0)
 	} else {
 		p.rows.drop(old)
 	}
+}
+
+// differs leaves out the properties, which a node writes anew for each repeat.
+func (p *Process) differs(r *row, m *message.Message) bool {
+	e, ok, err := p.b.Get(r.seq)
+	p.fail("read a message", err)
+	return ok && (e.Message.RoutingKey != m.RoutingKey || !bytes.Equal(e.Message.Body, m.Body))
 }

@@ -79,3 +79,21 @@ func (r *rig) wantSent(want []string) {
 		r.t.Fatalf("the table has sent %q, want %q", sent, want)
 	}
 }
+
+func TestHeldMessageIsSentWhenAnotherTakesItsKey(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		r := newRig(t, queue.Options{Keys: spelled{}})
+		for _, change := range []string{"put s", "hold s/1 old", "hold s/1 old", "hold s/1 new", "hold s/1 new"} {
+			r.pub("c", 1, change)
+			r.stable()
+		}
+		if failover { // the next master sends it again, and its targets know it
+			r.wantSent([]string{"old"})
+			r.letters = nil
+			r.failover("b", len(r.b.log), true)
+		}
+		r.wantSent([]string{"old"})
+		r.pub("c", 1, "release s/1")
+		r.wantSent([]string{"old", "new"})
+	}
+}

@@ -31,7 +31,10 @@ const (
 	requestTimeout = time.Minute
 	// callTimeout is how long one queue may keep the mover waiting for an answer.
 	callTimeout = 15 * time.Second
-	moverName   = "warren adopt"
+	// metadataWritten is when all nodes of RabbitMQ have a new queue in their files. Mnesia's log stays in the process for
+	// two seconds, and a crash of all nodes would take the queue with the messages that it has confirmed.
+	metadataWritten = 3 * time.Second
+	moverName       = "warren adopt"
 )
 
 // old is a virtual host of the old cluster, through AMQP and the management plugin's HTTP API.
@@ -275,7 +278,11 @@ func (o old) declare(ctx context.Context, t topology) error {
 	if err != nil {
 		return fmt.Errorf("encode definitions for the old cluster: %w", err)
 	}
-	return o.request(ctx, http.MethodPost, "definitions", body, nil)
+	err = o.request(ctx, http.MethodPost, "definitions", body, nil)
+	if err == nil && slices.ContainsFunc(t.Queues, func(q queue) bool { return q.Durable }) {
+		pause(ctx, metadataWritten)
+	}
+	return err
 }
 
 func (o old) unbind(ctx context.Context, all []binding) error {

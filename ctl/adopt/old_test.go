@@ -1,0 +1,25 @@
+package adopt
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/metadata/parameter"
+)
+
+func TestNewQueueOfTheOldClusterIsNotUsedBeforeItIsWritten(t *testing.T) {
+	t.Parallel()
+	declared := make(chan time.Time, 1)
+	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { declared <- time.Now() }))
+	defer web.Close()
+	o := old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(answered)}
+	var q queue
+	q.Name, q.Durable = "new", true
+	bt.Check(t, o.declare(t.Context(), topology{Queues: []queue{q}}))
+	if waited := time.Since(<-declared); waited < metadataWritten {
+		t.Errorf("the move goes on after %v", waited)
+	}
+}

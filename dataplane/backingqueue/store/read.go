@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ const (
 	// windowMin and windowMax bound what is read ahead while a backlog is read in order, in bytes.
 	windowMin = 16 << 10
 	windowMax = 256 << 10
+	// mostRead bounds the records above windowMax that all queues together are reading, in bytes. A larger one is read alone.
+	mostRead = 32 << 20
 )
 
 // window is a piece of a file read ahead. Messages alias its buffer, which is never written again.
@@ -127,12 +130,11 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 		} else {
 			w.ahead = 0
 		}
-		b := make([]byte, n)
-		got, frames, err := h.q.readAt(s.file, b, int64(s.off))
-		if got < int(s.size) {
+		b, frames, err := h.q.readWindow(s, n)
+		if len(b) < int(s.size) {
 			return backingqueue.Entry{}, errors.Join(io.ErrUnexpectedEOF, err)
 		}
-		w.file, w.off, w.frames, w.b = s.file, s.off, frames, b[:got]
+		w.file, w.off, w.frames, w.b = s.file, s.off, frames, b
 	}
 	i := s.off - w.off
 	w.end = s.off + s.size
@@ -149,6 +151,19 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 			h.q.path(s.file), s.off, r.Entry.Seq, r.Queue, backingqueue.ErrDamaged)
 	}
 	return r.Entry, nil
+}
+
+// readWindow reads up to n bytes from a slot on. After a failover every queue reads its head at the same moment, so large
+// records wait for each other before they take memory.
+func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
+	if n > windowMax {
+		weight := min(int64(n), mostRead)
+		_ = q.st.largeReads.Acquire(context.Background(), weight) // it fails only when its context ends
+		defer q.st.largeReads.Release(weight)
+	}
+	b := make([]byte, n)
+	got, frames, err := q.readAt(s.file, b, int64(s.off))
+	return b[:got], frames, err
 }
 
 func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, error) {

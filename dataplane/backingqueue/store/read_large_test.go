@@ -2,10 +2,16 @@ package store
 
 import (
 	"bytes"
+	"log/slog"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"weak"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/vfs"
 )
 
 // A queue that is read no further must not keep its last message in memory.
@@ -34,5 +40,62 @@ func TestReaderLetsGoOfALargeMessage(t *testing.T) {
 			}
 		}
 		runtime.KeepAlive(q)
+	})
+}
+
+// heldReads is a disk on which large reads wait for a word.
+type heldReads struct {
+	vfs.FS
+	waiting *atomic.Int64
+	proceed chan struct{}
+}
+
+type heldFile struct {
+	vfs.File
+	disk heldReads
+}
+
+func (d heldReads) Create(path string) (vfs.File, error) {
+	f, err := d.FS.Create(path)
+	return heldFile{f, d}, err
+}
+
+func (f heldFile) ReadAt(b []byte, off int64) (int, error) {
+	if len(b) > windowMax {
+		f.disk.waiting.Add(1)
+		<-f.disk.proceed
+	}
+	return f.File.ReadAt(b, off)
+}
+
+func TestQueuesReadFewLargeMessagesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := heldReads{vfs.NewMem(), new(atomic.Int64), make(chan struct{})}
+		s, err := Open(Options{Dir: "/store", FS: disk, Cache: 1, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		var readers sync.WaitGroup
+		for id := range backingqueue.ID(5) {
+			q, _, err := s.Open(id+1, backingqueue.Options{Durable: true})
+			if err == nil {
+				_, err = q.Append(testEntry(1, mostRead/3))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait() // it is written, and has left the cache
+			readers.Go(func() {
+				if e, _, err := q.Get(1); len(e.Message.Body) != mostRead/3 {
+					t.Errorf("%d bytes, %v", len(e.Message.Body), err)
+				}
+			})
+		}
+		if synctest.Wait(); disk.waiting.Load() != 2 {
+			t.Errorf("%d queues are reading", disk.waiting.Load())
+		}
+		close(disk.proceed)
+		readers.Wait()
 	})
 }

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
@@ -74,6 +76,8 @@ type Store struct {
 	cached atomic.Int64 // of these, the disk has so many as well, or will have them with the next commit
 	// published says that a master has taken a publish since the last commit.
 	published atomic.Bool
+	// largeReads has the bytes of the large records that are being read; see queue.readWindow.
+	largeReads *semaphore.Weighted
 
 	owner    journal.Ownership // tells this store's files from those of others
 	format   atomic.Int32      // version of the format of new files
@@ -126,6 +130,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{
 		o: o, fs: o.FS, log: o.Log, queues: map[backingqueue.ID]*queue{},
 		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
+		largeReads: semaphore.NewWeighted(mostRead),
 	}
 	s.budget.Store(o.Budget)
 	s.format.Store(int32(o.Format))

@@ -143,6 +143,13 @@ func (s *syncing) step() error {
 	if c.host.cfg.LowOnMemory() || ok && (s.paced(p) || !s.room()) {
 		return nil
 	}
+	if ok && p.BytesAhead > syncPart {
+		if !c.host.budget.BeginRead() {
+			s.lookAgain()
+			return nil
+		}
+		defer c.host.budget.EndRead()
+	}
 	more, err := c.replica.SyncStep()
 	s.count()
 	if now, still := c.replica.Syncing(); ok && still && now.Bytes > p.Bytes {
@@ -218,16 +225,21 @@ func (s *syncing) room() bool {
 	if budget.Room(s.underway, throughput) {
 		return true
 	}
-	if !s.waits {
-		s.waits = true
-		budget.Later(func() {
-			s.c.do(func() error {
-				s.waits = false
-				return nil
-			})
-		})
-	}
+	s.lookAgain()
 	return false
+}
+
+func (s *syncing) lookAgain() {
+	if s.waits {
+		return
+	}
+	s.waits = true
+	s.c.host.budget.Later(func() {
+		s.c.do(func() error {
+			s.waits = false
+			return nil
+		})
+	})
 }
 
 // figures adds how far a synchronisation has come.

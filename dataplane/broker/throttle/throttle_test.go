@@ -144,3 +144,13 @@ func TestPaceOverARestart(t *testing.T) {
 		t.Error("it does not wait for as long as it said")
 	}
 }
+
+func TestFewSynchronisationsReadAtOnce(t *testing.T) {
+	var s Budget
+	if !s.BeginRead() || !s.BeginRead() || s.BeginRead() {
+		t.Fatal("it is not two that may read")
+	}
+	if s.EndRead(); !s.BeginRead() || s.BeginRead() {
+		t.Error("it is not one that may follow another")
+	}
+}

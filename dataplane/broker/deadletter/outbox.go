@@ -186,7 +186,10 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		return Pending, at
 	}
 	unretained := code == protocol.ErrRefused && o.retains(target)
-	if refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained; refused || code == protocol.ErrDown {
+	refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained
+	// A queue without a majority does not answer until it is deleted, and another may have been bound in its place by then.
+	replaced := code == protocol.ErrDeleted && o.to.Due && l.parked
+	if refused || replaced || code == protocol.ErrDown {
 		if refused { // the target would refuse a repeat for as long as it remembers the letter
 			o.targets.Confirm(target, id)
 		}

@@ -219,3 +219,43 @@ func TestExpiredLetterOverTheEndOfATerm(t *testing.T) {
 	o.Retry(source, toX)
 	f.expect(t, "forget 5/2.30 to 1", "forget 5/2.30 to 2")
 }
+
+func TestDueMessageIsRoutedAnewWhenItsSilentTargetIsDeleted(t *testing.T) {
+	properties, err := amqp.AppendProperties(nil, amqp.Properties{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	due := queue.Letter{Position: at, Reason: queue.ReasonExpired, Message: message.Message{Properties: properties}}
+	for name, bound := range map[string][]*state.Queue{"another queue": {queueNamed(2, "new")}, "none": nil} {
+		o, f := newOutbox()
+		o.source = stored{f, due}
+		to := declare.DeadLetters{On: true, Exchange: "x", Due: true}
+		f.routes["/x"] = []*state.Queue{queueNamed(1, "old")}
+		o.Send(source, to, &due, time.Unix(1, 0))
+		for range silentAfter + 1 {
+			o.Retry(source, to)
+		}
+		f.expect(t, "publish 5/2.30 to 1")
+		f.routes["/x"] = bound
+		if answer, _ := o.Answered(1, letter5, protocol.ErrDeleted); answer != Retry {
+			t.Fatalf("%s: the answer is %d", name, answer)
+		}
+		for range maxPause {
+			o.Retry(source, to)
+		}
+		if done, _ := o.Take(); (len(done) == 1) != (bound == nil) || o.Busy() != (bound != nil) {
+			t.Errorf("%s: done %v, busy %t", name, done, o.Busy())
+		}
+		if bound != nil {
+			f.expect(t, "publish 5/2.30 to 2")
+		}
+	}
+}
+
+// stored is a source with one letter.
+type stored struct {
+	*fakeTargets
+	letter queue.Letter
+}
+
+func (s stored) LetterAt(protocol.Position) (queue.Letter, bool) { return s.letter, true }

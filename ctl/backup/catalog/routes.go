@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"warren/dataplane/broker/declare"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -43,13 +44,22 @@ func routes(o Object) bool {
 func standsIn(now, wanted Object) bool {
 	if x, ok := command[*state.DeclareExchange](wanted); ok {
 		other, ok := command[*state.DeclareExchange](now)
-		return ok && other.Type == x.Type
+		return ok && other.Type == x.Type && delayedType(other) == delayedType(x)
 	}
 	if q, ok := command[*state.DeclareQueue](wanted); ok {
 		other, ok := command[*state.DeclareQueue](now)
 		return ok && (other.Durable || !q.Durable) && declaresStream(other) == declaresStream(q)
 	}
 	return true
+}
+
+// delayedType is the type by which a delayed exchange routes; empty for any other exchange.
+func delayedType(x *state.DeclareExchange) (name string) {
+	if x.Type == state.DelayedExchange {
+		args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
+		name, _ = args["x-delayed-type"].(string)
+	}
+	return name
 }
 
 func declaresStream(q *state.DeclareQueue) bool {

@@ -1,0 +1,31 @@
+package adopt
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"warren/metadata/parameter"
+)
+
+func TestMoverWaitsForTheConnectionOfItsSilentPredecessor(t *testing.T) {
+	const mover = `[{"name":"a -> b","vhost":"v","user":"guest","client_properties":{"connection_name":"warren adopt"}}]`
+	for name, c := range map[string]struct {
+		connections string
+		since       time.Duration
+		want        error
+	}{
+		"a mover":            {mover, time.Second, errPredecessor},
+		"without statistics": {`[{"name":"a -> b","vhost":"v","user":"guest"}]`, time.Second, errPredecessor},
+		"a client":           {`[{"name":"a -> b","vhost":"v","user":"guest","client_properties":{"product":"pika"}}]`, time.Second, nil},
+		"long ago":           {mover, time.Minute, nil},
+	} {
+		j := &job{inDoubtSince: time.Now().Add(-c.since)}
+		var r record
+		r.Phase = parameter.Copying
+		err := j.predecessorGone(t.Context(), r, listing(t, map[string]string{"/api/connections": c.connections}))
+		if !errors.Is(err, c.want) || j.inDoubtSince.IsZero() != (c.want == nil) {
+			t.Errorf("%s: %v; in doubt since %v", name, err, j.inDoubtSince)
+		}
+	}
+}

@@ -56,6 +56,9 @@ type creation struct {
 	queues  map[uint64]*source
 	watched map[string]bool // nodes
 	notes   []string
+	cuts    int
+	// deleted are the queues that held messages during the last cut, and were gone at its end.
+	deleted []archive.Name
 	// unfit are the errors of data files that the backup would have built on, by file.
 	unfit sync.Map
 }
@@ -252,6 +255,10 @@ func (c *creation) describe(b *archive.Backup) {
 	b.Finished = time.Now().UTC().Truncate(time.Second)
 	byName := func(a, b *source) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
 	b.Queues, b.Caveats = []archive.Queue{}, caveats(b, c.cluster.info)
+	if len(c.deleted) > 0 {
+		b.Caveats = append(b.Caveats, fmt.Sprintf("queues with messages kept being deleted, in the end %d such as %s; if their messages "+
+			"were moved to other queues just before, this backup may lack them", len(c.deleted), c.deleted[0]))
+	}
 	for _, q := range slices.SortedFunc(maps.Values(c.queues), byName) {
 		name := archive.Name{VHost: q.VHost, Name: q.Name}
 		if reason := q.missing(); reason != "" {

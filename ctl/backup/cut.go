@@ -16,8 +16,13 @@ import (
 // between watch and mark for every queue. A moving message is in some queue at that moment, because it reaches its target before it
 // leaves its source. The backup takes all that each queue held between its watch and its mark.
 
-// maxListings is how often the cut looks for new queues that pass messages on.
-const maxListings = 5
+const (
+	// maxListings is how often the cut looks for new queues.
+	maxListings = 5
+	// cutsForDeletions is how many cuts are repeated for deleted queues that are not known to have passed messages on.
+	// A shovel may have come and gone meanwhile, but most such queues were only consumed.
+	cutsForDeletions = 4
+)
 
 var (
 	errMoved      = errors.New("messages left the queue for others faster than they could be read")
@@ -57,18 +62,21 @@ func (c *creation) faulty() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }
 
-// watch has all queues watched. Its last listing is the moment of the cut: the queues that it finds new pass nothing on.
+// watch has all queues watched. Its last listing is the moment of the cut: it finds no new queue, or at least none that passes
+// messages on.
 func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 	added := c.readable()
 	for listings := 0; ; listings++ {
 		if err := c.survey(ctx, added, true); err != nil {
 			return err
 		}
-		if listings > 0 && !slices.ContainsFunc(added, func(q *source) bool { return q.Moves }) {
+		if listings > 0 && len(added) == 0 {
 			return nil
 		}
 		if listings == maxListings {
-			added[0].fail(errKeepComing)
+			if i := slices.IndexFunc(added, func(q *source) bool { return q.Moves }); i >= 0 {
+				added[i].fail(errKeepComing)
+			}
 			return nil
 		}
 		now, err := c.listQueues(ctx, b)
@@ -113,13 +121,13 @@ func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*sou
 	if err != nil {
 		return err
 	}
+	c.cuts++
+	c.deleted = nil
 	for _, q := range queues {
 		record, exists := now[q.ID]
 		switch {
-		case !exists && q.Moves && !q.idle:
-			q.fail(errDeleted)
 		case !exists:
-			delete(c.queues, q.ID)
+			c.judgeDeleted(q)
 		case record.Master != q.reader && !slices.Contains(record.Mirrors, q.reader):
 			q.fail(errCopyLeft)
 		case q.gone && (q.Moves || record.Moves):
@@ -127,6 +135,22 @@ func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*sou
 		}
 	}
 	return nil
+}
+
+// judgeDeleted decides on a queue that was deleted during the cut. Its messages may have gone to a queue that is too new
+// for the cut, or had been marked already.
+func (c *creation) judgeDeleted(q *source) {
+	switch {
+	case q.idle:
+		delete(c.queues, q.ID)
+	case q.Moves && c.cuts >= maxCuts:
+		q.fault, q.givenUp = nil, errDeleted
+	case q.Moves || c.cuts <= cutsForDeletions:
+		q.fail(errDeleted)
+	default:
+		delete(c.queues, q.ID)
+		c.deleted = append(c.deleted, archive.Name{VHost: q.VHost, Name: q.Name})
+	}
 }
 
 // unwatch ends the session on the nodes. It is a courtesy: sessions expire.

@@ -1,0 +1,36 @@
+package simulation
+
+import (
+	"fmt"
+	"testing"
+
+	snap "warren/dataplane/snapshot"
+)
+
+// Just before the marks, the messages go on to a queue that the cut does not know, and their old one is deleted.
+func TestBackupFollowsMessagesOutOfADeletedQueue(t *testing.T) {
+	for moves, want := range map[int]uint64{1: 3, 4: 3, 5: 0} {
+		t.Run(fmt.Sprint(moves), func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := tool{node: serving(t, 1, 1).Nodes[0], dir: t.TempDir()}
+				ch, at := b.node.channel(), 0
+				name := func(i int) string { return fmt.Sprint("q", i) }
+				declareQueue(t, ch, name(0), nil)
+				publishSized(t, ch, name(0), 0, 3, 10)
+				b.before = func(_ string, args any) {
+					if _, marks := args.(snap.MarkRequest); !marks || at == moves {
+						return
+					}
+					declareQueue(t, ch, name(at+1), nil)
+					publishSized(t, ch, name(at+1), 0, len(b.node.takeAll(name(at))), 10)
+					_, err := ch.QueueDelete(name(at), false, false, false)
+					must(t, err)
+					at++
+				}
+				if made := b.create(); made.Messages() != want || (len(made.Caveats) > 0) != (want == 0) {
+					t.Errorf("after %d moves the backup has %d messages, and the caveats %q", moves, made.Messages(), made.Caveats)
+				}
+			})
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+	"golang.org/x/sys/unix"
 
 	"warren/ctl/admin"
 )
@@ -150,5 +151,30 @@ func TestStagedMasterDiesAsItsSuccessorLosesItsPlace(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		master.Kill()
 		last.takes("0", true)
+	})
+}
+
+// The word of a delivery is lost with a link. The master's node links again, but its disk has failed, so nothing repeats it.
+func TestStagedMasterLinksAgainWithoutItsQueues(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		master.seesInSync(1)
+		ch := master.channel()
+		mendLeader, resume := leader.disk.hang(), mirror.suspend() // no majority declares anybody down
+		_, _, err := ch.Get("q", false)
+		must(t, err)
+		mendMaster := master.disk.fail(unix.EIO)
+		must(t, ch.Publish("", "q", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent}))
+		c.logs(`link down" node=` + mirror.Name() + " peer=" + master.Name())
+		resume()
+		c.logs(`link up" node=` + mirror.Name() + " peer=" + master.Name())
+		mendMirror := mirror.disk.hang()
+		mendMaster()
+		c.logs(`link down" node=` + mirror.Name() + " peer=" + master.Name() + ".*goodbye")
+		mendMirror()
+		mendLeader()
+		mirror.takes("0", true)
 	})
 }

@@ -65,7 +65,10 @@ type endings struct {
 	pulses map[string]pulse
 	links  map[string]ending // the newest of each node
 	dead   map[string]uint64 // incarnations of each node up to this one were seen to end with their process
-	news   chan struct{}     // closed by the next change
+	// mute are the incarnations that have linked again and sent no heartbeat since. If their disks have failed, nothing
+	// repeats what was lost with the link before.
+	mute map[string]uint64
+	news chan struct{} // closed by the next change
 }
 
 type ending struct {
@@ -76,7 +79,7 @@ type ending struct {
 func newEndings(heartbeat time.Duration) *endings {
 	return &endings{
 		missed: heartbeat + heartbeatSlack, pulses: map[string]pulse{}, links: map[string]ending{}, dead: map[string]uint64{},
-		news: make(chan struct{}),
+		mute: map[string]uint64{}, news: make(chan struct{}),
 	}
 }
 
@@ -86,6 +89,23 @@ func (e *endings) note(change func()) {
 	change()
 	close(e.news)
 	e.news = make(chan struct{})
+}
+
+func (e *endings) linkUp(peer link.PeerID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if last, had := e.links[peer.Node]; had && last.incarnation == peer.Incarnation && last.cause != link.CauseGoodbye {
+		e.mute[peer.Node] = peer.Incarnation
+	}
+}
+
+// serves notes that an incarnation sends heartbeats.
+func (e *endings) serves(peer link.PeerID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.mute[peer.Node] == peer.Incarnation {
+		delete(e.mute, peer.Node)
+	}
 }
 
 func (e *endings) linkDown(peer link.PeerID, cause link.CauseKind) {
@@ -101,7 +121,9 @@ func (e *endings) look(of state.Place) (all, known bool, news <-chan struct{}) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	last := e.links[of.Node]
-	switch {
+	switch mute, is := e.mute[of.Node]; {
+	case is && mute == of.Incarnation:
+		return false, true, e.news
 	case last.incarnation < of.Incarnation:
 		return false, false, e.news // the link stands
 	case last.incarnation > of.Incarnation:

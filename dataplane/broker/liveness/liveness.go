@@ -88,6 +88,7 @@ func (p *Peers) Serve(d Detector) {
 	links.Handle(link.ProtoLife, p.lifelines.Serve)
 	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
 		p.endings.heartbeat(from.Node)
+		p.endings.serves(from)
 		d.HandleHeartbeat(from.Node, body)
 	})
 	links.HandleFrame(FrameReport, func(from link.PeerID, body []byte) {
@@ -133,6 +134,7 @@ func readPlace(body []byte) (state.Place, error) {
 
 // LinkUp opens the connection that will prove the end of the peer's process; see link.Watcher.
 func (p *Peers) LinkUp(peer link.PeerID) {
+	p.endings.linkUp(peer)
 	addr := p.cfg.Address(peer.Node)
 	if info, ok := p.cfg.Links.Peer(peer.Node); ok && info.Hello.Addr != "" {
 		addr = info.Hello.Addr // as the peer itself says

@@ -147,8 +147,10 @@ func TestPaceOverARestart(t *testing.T) {
 
 func TestFewSynchronisationsReadAtOnce(t *testing.T) {
 	var s Budget
-	if !s.BeginRead() || !s.BeginRead() || s.BeginRead() {
-		t.Fatal("it is not two that may read")
+	for i, want := range []bool{true, true, false} {
+		if s.BeginRead() != want {
+			t.Fatalf("reader %d may read: %t", i+1, !want)
+		}
 	}
 	if s.EndRead(); !s.BeginRead() || s.BeginRead() {
 		t.Error("it is not one that may follow another")

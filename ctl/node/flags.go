@@ -96,6 +96,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease3: {
 			"0.3.0", "Everything that version 0.3 stores or sends and older versions cannot read",
 		},
+		state.FeatureRelease4: {
+			"0.4.0", "Everything that version 0.4 stores or sends and older versions cannot read",
+		},
 	}
 }
 

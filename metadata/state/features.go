@@ -48,12 +48,15 @@ const (
 	FeatureUnwritten = "warren_unwritten"
 	// FeatureRelease3: everything that version 0.3 adds to disk and wire. From this version on, a release has one flag.
 	FeatureRelease3 = "warren_0_3"
+	// FeatureRelease4: everything that version 0.4 adds to disk and wire.
+	FeatureRelease4 = "warren_0_4"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
 func SupportedFeatures() []string {
 	return []string{
 		FeatureRelease3,
+		FeatureRelease4,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

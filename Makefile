@@ -32,7 +32,7 @@ version: ## print the version that a build gets
 	@echo $(VERSION)
 
 # After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
-bin/warren: go.mod go.sum $(shell find ctl dataplane metadata -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
+bin/warren: go.mod go.sum $(shell find ctl dataplane metadata retry -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
 	$(BUILD)
 
 PREFIX ?= /usr/local

@@ -1,0 +1,32 @@
+package retry
+
+import (
+	"context"
+	"sync"
+)
+
+// Question lets one caller at a time ask on behalf of all. Unlike with singleflight, each caller judges for itself
+// whether an answer is recent enough: a question that began before its call may not be. The zero value is ready for use.
+type Question struct {
+	once   sync.Once
+	permit chan struct{}
+}
+
+// Ask returns nil at once if answered is true. Otherwise it waits for the caller that is asking, and calls ask unless
+// that caller's answer will do. The error is that of ask or of ctx.
+func (q *Question) Ask(ctx context.Context, answered func() bool, ask func() error) error {
+	if answered() {
+		return nil
+	}
+	q.once.Do(func() { q.permit = make(chan struct{}, 1) })
+	select {
+	case q.permit <- struct{}{}:
+		defer func() { <-q.permit }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if answered() {
+		return nil
+	}
+	return ask()
+}

@@ -4,11 +4,14 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"crypto/sha1"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -25,20 +28,24 @@ func (c *Conn) Upgrade() error {
 	w := &response{conn: c.Conn, reader: bufio.NewReader(limited), header: http.Header{}}
 	request, err := http.ReadRequest(w.reader)
 	switch {
+	case limited.N == MaxRequest && !errors.Is(err, os.ErrDeadlineExceeded): // a health check may also end with a reset
+		return fmt.Errorf("%w before the request: %w", io.EOF, err)
 	case errors.Is(err, io.EOF):
 		return err
 	case err != nil && limited.N == 0:
 		return w.refuse(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request has more than %d bytes", MaxRequest))
 	case err != nil: // its text may quote a password
 		return w.refuse(http.StatusBadRequest, "this port serves WebSockets, and the client has sent no whole HTTP request")
-	case request.URL.Path != c.options.Path:
+	case !c.options.serves(request.URL.Path):
 		return w.refuse(http.StatusNotFound, "the path of the WebSocket is "+c.options.Path)
-	case !c.options.allows(request.Header.Get("Origin")):
-		return w.refuse(http.StatusForbidden, fmt.Sprintf("the origin %.200q is not allowed", request.Header.Get("Origin")))
+	case !c.options.allows(originOf(request)):
+		return w.refuse(http.StatusForbidden, fmt.Sprintf("the origin %.200q is not allowed", originOf(request)))
 	case c.options.NeedSubprotocol && !c.options.agrees(request.Header.Values("Sec-WebSocket-Protocol")):
 		return w.refuse(http.StatusBadRequest, "the client must offer the subprotocol "+strings.Join(c.options.Subprotocols, " or "))
 	}
 	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin is checked
+	accept.OnPingReceived = c.answerPing
+	w.key = conform(request)
 	if c.options.Compress {
 		accept.CompressionMode = library.CompressionNoContextTakeover // which keeps no memory between messages
 	}
@@ -48,6 +55,41 @@ func (c *Conn) Upgrade() error {
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
 	c.authorization = request.Header.Get("Authorization")
 	return nil
+}
+
+// serves reads Path as RabbitMQ's web server does: a slash at the end means nothing, a segment that begins with a colon
+// stands for any one, and [...] for the rest.
+func (o *Options) serves(asked string) bool {
+	have := strings.Split(path.Clean("/"+asked), "/")
+	wanted := strings.Split(path.Clean(o.Path), "/")
+	for i, segment := range wanted {
+		if segment == "[...]" {
+			return true
+		}
+		if i == len(have) || segment != have[i] && !strings.HasPrefix(segment, ":") {
+			return false
+		}
+	}
+	return len(have) == len(wanted)
+}
+
+// originOf also knows the header of the drafts 7 and 8.
+func originOf(r *http.Request) string {
+	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
+}
+
+// conform rewrites what RabbitMQ takes and the library would refuse: any method, a key of any form, and the drafts 7 and 8, whose
+// frames are the standard's. It returns the client's key.
+func conform(r *http.Request) (key string) {
+	const keyHeader, versionHeader = "Sec-WebSocket-Key", "Sec-WebSocket-Version"
+	r.Method, key = http.MethodGet, r.Header.Get(keyHeader)
+	if len(r.Header.Values(keyHeader)) > 0 {
+		r.Header.Set(keyHeader, base64.StdEncoding.EncodeToString(make([]byte, 16)))
+	}
+	if version := r.Header.Get(versionHeader); version == "7" || version == "8" {
+		r.Header.Set(versionHeader, "13")
+	}
+	return key
 }
 
 // agrees says whether one of the subprotocols is among a client's offers.
@@ -72,6 +114,7 @@ type response struct {
 	conn   net.Conn
 	reader *bufio.Reader
 	header http.Header
+	key    string // the client's
 	status int
 	body   bytes.Buffer
 }
@@ -87,6 +130,8 @@ func (r *response) Write(b []byte) (int, error) { return r.body.Write(b) }
 
 // Hijack implements http.Hijacker.
 func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	proof := sha1.Sum([]byte(r.key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) // RFC 6455, section 4.2.2
+	r.header.Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(proof[:]))
 	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.conn)), r.send()
 }
 

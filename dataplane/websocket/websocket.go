@@ -48,7 +48,11 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: nc, options: l.options}, nil
+	return newConn(nc, l.options), nil
+}
+
+func newConn(nc net.Conn, o *Options) *Conn {
+	return &Conn{Conn: nc, options: o, writing: make(chan struct{}, 1)}
 }
 
 // Conn is the server's end of a WebSocket. Upgrade comes before Read and Write. A deadline that passes ends it.
@@ -57,7 +61,9 @@ type Conn struct {
 	options       *Options
 	authorization string
 	socket        *library.Conn
-	message       io.Reader // that is being read
+	message       io.Reader     // that is being read
+	writing       chan struct{} // full while a message or a pong is being written
+	pongs         pongs
 }
 
 // NetConn is the connection below the WebSocket.
@@ -104,6 +110,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if c.options.Binary || !utf8.Valid(b) {
 		kind = library.MessageBinary
 	}
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	if err := c.socket.Write(context.Background(), kind, b); err != nil {
 		return 0, err
 	}

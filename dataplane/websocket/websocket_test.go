@@ -13,9 +13,9 @@ import (
 // dialEcho connects to a server that takes only binary messages and sends them back. ended yields why it has stopped.
 func dialEcho(t *testing.T, offers ...string) (client *library.Conn, status int, ended chan error) {
 	near, far := net.Pipe()
-	server := &Conn{Conn: far, options: &Options{
+	server := newConn(far, &Options{
 		Path: "/ws", Subprotocols: []string{"mqtt"}, NeedSubprotocol: true, RefuseText: true, Binary: true,
-	}}
+	})
 	ended = make(chan error, 1)
 	go func() {
 		defer far.Close()

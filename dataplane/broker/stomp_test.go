@@ -209,9 +209,8 @@ func TestSTOMPTransactions(t *testing.T) {
 		fails(t, err, "1 of its 1 messages were refused")
 		fails(t, s.ask("COMMIT", "", "transaction", "t"), "Invalid transaction identifier")
 		s.must("BEGIN", "", "transaction", "t").settle("ACK", tasks[0], "transaction", "t")
-		fails(t, s.ask("SEND", "1", "destination", "/queue/else", "persistent", "yes", "transaction", "t"), "true or false")
+		fails(t, s.ask("SEND", "1", "destination", "/queue/else", "priority", "high", "transaction", "t"), "a number")
 		fails(t, s.ask("COMMIT", "", "transaction", "t"), "1 of its frames got an ERROR")
-		fails(t, s.must("BEGIN", "", "transaction", "t").ask("BEGIN", "", "transaction", "t"), "has begun already")
 		s.must("BEGIN", "", "transaction", "u").settle("ACK", tasks[0], "transaction", "u")
 		s.settle("ACK", tasks[0], "transaction", "u")
 		check(t, s.Tell("SEND", nil, "destination", "/amq/queue/tasks", "transaction", "u"))
@@ -273,12 +272,11 @@ func TestSTOMPBadFramesGetAnError(t *testing.T) {
 			"Unknown destination": {"SEND", "destination", "/nowhere/a"},
 			"not a valid topic":   {"SEND", "destination", "/topic/a/b"},
 			"at most 255 bytes":   {"SEND", "destination", "/queue/" + strings.Repeat("q", 256)},
-			"no line breaks":      {"SEND", "destination", "/queue/a\nb"},
-			"from 0 to 255":       {"SEND", "destination", "/topic/t", "priority", "256"},
-			"true or false":       {"SEND", "destination", "/topic/t", "persistent", "yes"},
+			"from 0 to 255":       {"SEND", "destination", "/topic/t", "priority", "high"},
+			"true or false":       {"SUBSCRIBE", "destination", "/topic/t", "durable", "yes"},
 			"'message-id' is not": {"SEND", "destination", "/topic/t", "message-id", "1"},
 			"client-individual":   {"SUBSCRIBE", "destination", "/topic/u", "ack", "never"},
-			"offset=NUMBER":       {"SUBSCRIBE", "destination", "/topic/u", "x-stream-offset", "soon"},
+			"offset=NUMBER":       {"SUBSCRIBE", "destination", "/topic/u", "x-stream-offset", "offset=soon"},
 			"'id' is required":    {"SUBSCRIBE", "destination", "/topic/u", "durable", "true"},
 			"No subscription":     {"UNSUBSCRIBE", "id", "other"},
 			"include a valid":     {"ACK", "id", "7"},

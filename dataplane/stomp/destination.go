@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"strings"
-	"unicode/utf8"
 )
 
 // Kinds of destinations, by what they begin with.
@@ -37,20 +36,24 @@ func parseDestination(text, topics string) (destination, error) {
 		d.exchange = topics
 	}
 	if err == nil && !(validName(d.exchange) && validName(d.key)) {
-		err = complain("Invalid destination", "Names and routing keys are UTF-8 of at most %d bytes\n", maxName)
+		err = complain("Invalid destination", "Names and routing keys have at most %d bytes\n", maxName)
 	}
-	if err == nil && d.kind == toQueue && strings.ContainsAny(d.key, "\r\n") { // the declaration would drop them, and the route not
-		err = complain("Invalid destination", "The name of a queue has no line breaks\n")
+	if d.kind == toQueue { // a declaration drops them, and so must the route
+		d.key = withoutLineBreaks(d.key)
+	}
+	if err == nil && d.kind == toQueue && d.key == "" {
+		err = complain("Invalid destination", "Destination cannot be blank")
 	}
 	return d, err
 }
 
-func validName(name string) bool { return len(name) <= maxName && utf8.ValidString(name) }
+func validName(name string) bool { return len(name) <= maxName }
+
+func withoutLineBreaks(name string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(name, "\n", ""), "\r", "")
+}
 
 func splitDestination(text string) (destination, error) {
-	if text == "" {
-		return destination{}, complain("Invalid destination", "Destination cannot be blank")
-	}
 	if !strings.Contains(text, "/") {
 		return destination{kind: toQueue, key: unescapeName(text)}, nil
 	}

@@ -1,6 +1,7 @@
 package stomp
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -31,25 +32,29 @@ func (f *frame) text(name, otherwise string) string {
 	return otherwise
 }
 
-// flag reads a boolean header. Clients in Python write True and False.
-func (f *frame) flag(name string, otherwise bool) (bool, error) {
-	switch value := f.text(name, strconv.FormatBool(otherwise)); value {
+// flag reads a boolean header. As in RabbitMQ, one with another value counts as absent.
+func (f *frame) flag(name string, otherwise bool) bool { return boolean(f.text(name, ""), otherwise) }
+
+// boolean also knows True and False, which clients in Python write. 1 is not true: persistent:1 is what a transient MESSAGE says.
+func boolean(value string, otherwise bool) bool {
+	switch value {
 	case "true", "True":
-		return true, nil
+		return true
 	case "false", "False":
-		return false, nil
-	default:
-		return false, invalidHeader(name, value, "true or false")
+		return false
 	}
+	return otherwise
 }
 
-// number reads the value of a header.
-func number(name, value string, least, most int64) (int64, error) {
+func isBoolean(value string) bool { return boolean(value, true) == boolean(value, false) }
+
+// nearest reads the value of a header for which RabbitMQ takes any integer.
+func nearest(name, value string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	if err != nil || n < least || n > most {
+	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		return 0, invalidHeader(name, value, fmt.Sprintf("a number from %d to %d", least, most))
 	}
-	return n, nil
+	return min(max(n, least), most), nil
 }
 
 // complaint is an ERROR frame about one frame. As in RabbitMQ, the connection goes on after it.

@@ -38,10 +38,9 @@ func textProperty(p *amqp.Properties, name string) (field *string, flag uint16) 
 
 // propertiesOf translates the headers of a SEND. Those that are no property become headers of text, as in RabbitMQ,
 // receipt and content-length among them.
-func propertiesOf(f *frame) (amqp.Properties, error) {
-	p := amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{}}
-	persistent, err := f.flag("persistent", false)
-	if persistent {
+func propertiesOf(f *frame) (p amqp.Properties, err error) {
+	p = amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{}}
+	if f.flag("persistent", false) {
 		p.DeliveryMode, p.Present = 2, p.Present|amqp.PropDeliveryMode
 	}
 	for _, h := range f.headers {
@@ -50,15 +49,17 @@ func propertiesOf(f *frame) (amqp.Properties, error) {
 		}
 		var n int64
 		switch field, flag := textProperty(&p, h.name); {
+		case field != nil && len(h.value) > maxName && h.name != "user-id" && h.name != "expiration":
+			p.Headers[h.name] = h.value // no property is so long; clients of STOMP see no difference
 		case field != nil && len(h.value) > maxName:
 			err = invalidHeader(h.name, h.value, "at most 255 bytes long")
 		case field != nil:
 			*field, p.Present = h.value, p.Present|flag
 		case h.name == "priority":
-			n, err = number(h.name, h.value, 0, math.MaxUint8)
+			n, err = nearest(h.name, h.value, 0, math.MaxUint8)
 			p.Priority, p.Present = uint8(n), p.Present|amqp.PropPriority
 		case h.name == "timestamp":
-			n, err = number(h.name, h.value, 0, math.MaxInt64)
+			n, err = nearest(h.name, h.value, 0, math.MaxInt64)
 			p.Timestamp, p.Present = amqp.Timestamp(n), p.Present|amqp.PropTimestamp
 		case h.name == "message-id":
 			err = complain("Invalid header", "'message-id' is not allowed on 'SEND'.\n")

@@ -86,7 +86,7 @@ func bestVersion(accepted string) (best string) {
 // heartBeats are the broker's intervals for those that a client offers: whole seconds, as in RabbitMQ.
 func heartBeats(offer string) (send, receive time.Duration, err error) {
 	interval := func(text string) time.Duration {
-		ms, invalid := number("", text, 0, math.MaxInt32)
+		ms, invalid := nearest("", text, 0, math.MaxInt32)
 		if invalid != nil {
 			err = invalidHeader("heart-beat", offer, "two numbers of milliseconds, such as 10000,10000")
 		}

@@ -153,9 +153,9 @@ func (p *parser) readBody(f *frame) (err error) {
 		f.body, err = p.readUntilNUL(most, f.command == "SEND")
 		return err
 	}
-	size, err := number("content-length", text, 0, math.MaxInt64)
+	size, err := nearest("content-length", text, -1, math.MaxInt64)
 	switch {
-	case err != nil:
+	case err != nil || size < 0:
 		return malformed("content-length is not a number of bytes")
 	case size > most:
 		return tooLarge(size)

@@ -103,7 +103,7 @@ func (c *conn) setPrefetch(f *frame) error {
 	if !present {
 		return nil
 	}
-	n, err := number("prefetch-count", text, 0, math.MaxUint16)
+	n, err := nearest("prefetch-count", text, 0, math.MaxUint16)
 	if err != nil {
 		return err
 	}
@@ -271,11 +271,10 @@ func (c *conn) settlementOf(f *frame) (s settlement, err error) {
 	if f.command == "ACK" {
 		return s, nil
 	}
-	requeue, err := f.flag("requeue", c.cfg.NackRequeue)
-	if s.outcome = door.Rejected; requeue {
+	if s.outcome = door.Rejected; f.flag("requeue", c.cfg.NackRequeue) {
 		s.outcome = door.Requeued
 	}
-	return s, err
+	return s, nil
 }
 
 func cutLast(id string) (before, after string) {

@@ -42,8 +42,10 @@ func (c *conn) begin(f *frame) error {
 	if err != nil {
 		return err
 	}
-	if c.transactions[name] != nil {
-		return complain("Bad transaction", "Transaction %q has begun already\n", name)
+	if c.transactions[name] != nil { // as in RabbitMQ, it begins anew
+		if _, err := c.endTransaction(f); err != nil {
+			return err
+		}
 	}
 	if c.transactions == nil {
 		c.transactions = map[string]*transaction{}
@@ -79,7 +81,7 @@ func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
 // spoil notes that a frame has got an ERROR. A client need not wait for answers before its COMMIT, so the rest of that
 // frame's transaction must not be carried out.
 func (c *conn) spoil(f *frame) {
-	if tx, _ := c.transactionOf(f); tx != nil && f.command != "BEGIN" {
+	if tx, _ := c.transactionOf(f); tx != nil {
 		tx.refused++
 	}
 }

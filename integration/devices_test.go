@@ -160,7 +160,7 @@ func TestRetainedMessagesAreListedAndDeleted(t *testing.T) {
 	if got := f.Ctl(1, "list_retained_messages", "--silent", "a/+/state"); got != "a/1/state\t2\tnever\na/2/state\t2\tnever\n" {
 		t.Errorf("the list is %q", got)
 	}
-	for _, args := range [][]string{{}, {""}, {"a/#/b"}, {"-p", "none", "#"}} {
+	for _, args := range [][]string{{}, {""}, {"-p", "none", "#"}} {
 		if r := f.Tool("rabbitmqctl", 1, append([]string{"delete_retained_messages"}, args...)...); r.Code == 0 {
 			t.Errorf("delete_retained_messages %q: %+v", args, r)
 		}

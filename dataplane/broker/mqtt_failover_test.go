@@ -183,7 +183,7 @@ func TestMQTTWillEndsWithItsRightJustBeforeItIsDue(t *testing.T) {
 			n[0].do(&state.PutUser{User: state.User{Name: user, PasswordHash: state.HashPassword([4]byte{}, user)}},
 				&state.SetPermission{Permission: state.Permission{User: user, Vhost: "/", Configure: ".*", Write: ".*", Read: ".*"}})
 			h := lasting(user)
-			h.user, h.password, h.will = user, user, note("will", user, 1)
+			h.user, h.password, h.will, h.expiry = user, user, note("will", user, 1), 30
 			h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: 1}}
 			n[0].device(h).Close()
 			time.Sleep(900 * time.Millisecond)

@@ -209,13 +209,17 @@ func TestMQTTProperties(t *testing.T) {
 	})
 }
 
-func TestMQTTPassesOverKeysThatAreNoTopics(t *testing.T) {
+func TestMQTTMakesTopicsOfKeysThatAreNone(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		d, other := n[0].device(hello{}).on("#", 1), n[0].client()
 		for _, key := range []string{"", "s.#", "s.a+b", "s.\n", "s.t"} {
 			check(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
 		}
-		d.gets("s.t")
+		for i, m := range d.gets("s.#", "s.a+b", "s.\n", "s.t") {
+			if want := []string{"s/_", "s/a_b", "s/ ", "s/t"}[i]; m.Topic != want {
+				t.Errorf("the topic is %q, want %q", m.Topic, want)
+			}
+		}
 	})
 }
 
@@ -485,7 +489,6 @@ func TestMQTTLogins(t *testing.T) {
 			{hello{user: "guest", password: "wrong"}, packet.BadCredentials, 4}, {hello{user: "guest"}, packet.BadCredentials, 4},
 			{hello{user: "missing:guest", password: "guest"}, packet.BadCredentials, 4},
 			{hello{user: "closed:guest", password: "guest"}, packet.NotAuthorized, 5},
-			{hello{id: "a\nb"}, packet.InvalidClientID, 2}, {hello{id: strings.Repeat("x", 234)}, packet.InvalidClientID, 2},
 		} {
 			_, err := n[0].tryDevice(row.hello)
 			refusedWith(t, err, row.v5)
@@ -511,21 +514,15 @@ func TestMQTTBadInputEndsOnlyItsConnection(t *testing.T) {
 	withMQTT(t, 1, "mqtt.max_packet_size_authenticated = 100000", func(t *testing.T, n []*member) {
 		bystander := n[0].device(hello{}).on("#", 1)
 		for bad, want := range map[*packet.Packet]packet.Reason{
-			note("a/+", "", 0): packet.InvalidTopic, note(strings.Repeat("a", 256), "", 0): packet.InvalidTopic,
-			note("", "", 0): packet.ProtocolError, note("\xff", "", 0): packet.Malformed, note("a", "", 3): packet.Malformed,
-			note("a\n", "", 0): packet.Malformed, note("a\uffff", "", 0): packet.Malformed,
+			note(strings.Repeat("a", 256), "", 0): packet.InvalidTopic, note("a", "", 3): packet.Malformed,
 
-			with(note("a", "", 0), packet.Property{ID: packet.UserProperty, Text: "k", Value: "a\tb"}): packet.Malformed,
-			note("a", strings.Repeat("x", 100_000), 0):                                                 packet.TooLarge,
-			with(note("a", "", 0), packet.Property{ID: packet.TopicAlias, Number: 17}):                 packet.InvalidAlias,
-			with(note("", "", 0), packet.Property{ID: packet.TopicAlias, Number: 1}):                   packet.ProtocolError,
-			with(note("a", "", 0), packet.Property{ID: packet.WillDelay}):                              packet.Malformed,
-			with(&packet.Packet{Type: packet.Disconnect}, packet.Property{ID: 0x11, Number: 1}):        packet.ProtocolError,
-			with(note("a", "", 0), packet.Property{ID: 0x03, Text: strings.Repeat("x", 33<<10)}):       packet.TooLarge,
-			subscribe(packet.Filter{Text: "a/#/b"}):                                                    packet.InvalidFilter,
-			subscribe(packet.Filter{Text: "$share/g"}):                                                 packet.InvalidFilter,
-			subscribe(packet.Filter{Text: "$share/g/a", NoLocal: true}):                                packet.ProtocolError,
-			{Type: packet.Connect, Login: &packet.Login{Version: packet.V5}}:                           packet.ProtocolError, {Type: packet.PingResp}: packet.ProtocolError,
+			note("a", strings.Repeat("x", 100_000), 0):                                           packet.TooLarge,
+			with(note("a", "", 0), packet.Property{ID: packet.TopicAlias, Number: 17}):           packet.InvalidAlias,
+			with(note("", "", 0), packet.Property{ID: packet.TopicAlias, Number: 1}):             packet.ProtocolError,
+			with(note("a", "", 0), packet.Property{ID: 0x04}):                                    packet.Malformed,
+			with(note("a", "", 0), packet.Property{ID: 0x03, Text: strings.Repeat("x", 33<<10)}): packet.TooLarge,
+			subscribe(packet.Filter{Text: "a", QoS: 3}):                                          packet.Malformed,
+			{Type: packet.Connect, Login: &packet.Login{Version: packet.V5}}:                     packet.ProtocolError, {Type: packet.PingResp}: packet.ProtocolError,
 		} {
 			d := n[0].device(hello{})
 			_, err := d.ask(bad, 0)

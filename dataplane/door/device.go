@@ -81,6 +81,9 @@ type DeviceMemory interface {
 	Recall(ctx context.Context, clean bool, seize func() error) (Memory, error)
 	// Describe says for how long the memory outlasts the connection, and whether the session has queues. 0 ends it at Close.
 	Describe(expiry time.Duration, subscribed bool)
+	// Remember has a session without queues known to its next connection. It waits a moment for that to be stored. If it cannot
+	// be, the connection goes on.
+	Remember(ctx context.Context)
 	// Forget ends what Recall has read.
 	Forget()
 	// Hold keeps a message, in place of any other of this packet identifier, until Release sends it on, once.
@@ -103,7 +106,7 @@ const NeverExpires = time.Duration(1<<63 - 1)
 
 // Memory is what earlier connections of a device have left.
 type Memory struct {
-	Known      bool // a session has used QoS 2, and has not ended
+	Known      bool // a session has used QoS 2 or was remembered, and has not ended
 	Subscribed bool // it had queues
 	Sent       []Sent
 }

@@ -38,7 +38,8 @@ type conn struct {
 	// These do not change after the login.
 	version  packet.Version
 	id       string
-	maxSize  int // of a packet that the client takes
+	bridge   bool // its subscriptions have No Local and Retain As Published
+	maxSize  int  // of a packet that the client takes
 	channel  *door.Channel
 	device   door.Device
 	settings door.Table // for operators
@@ -211,6 +212,7 @@ func (c *conn) handle(p *packet.Packet) error {
 	case packet.Unsubscribe:
 		return c.unsubscribe(p)
 	case packet.PingReq:
+		c.rememberSession()
 		c.out.send(&packet.Packet{Type: packet.PingResp})
 	case packet.Disconnect:
 		return c.disconnect(p)

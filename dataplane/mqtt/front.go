@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"maps"
-	"strings"
 	"time"
 
 	"warren/dataplane/door"
@@ -58,7 +57,7 @@ func (c *conn) Details() door.Table {
 // reasonText makes a reason string of an error's text, which may quote anything.
 func reasonText(text string) string {
 	const longest = 512
-	return strings.ReplaceAll(strings.ToValidUTF8(text[:min(len(text), longest)], "?"), "\x00", "?")
+	return packet.AsText(text[:min(len(text), longest)])
 }
 
 // connAckReason replaces the reasons that only later packets can have.

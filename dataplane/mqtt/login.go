@@ -70,7 +70,7 @@ func (c *conn) identify(p *packet.Packet) error {
 	if method, asked := p.Properties.Find(packet.AuthMethod); asked {
 		return packet.Errorf(packet.BadAuthMethod, "there is no authentication method %.40q: send a name and a password", method.Text)
 	}
-	c.id = l.ClientID
+	c.id, c.bridge = knownID(l.ClientID), l.Bridge
 	switch {
 	case c.id == "" && !l.Clean && c.version < packet.V5:
 		return packet.Errorf(packet.InvalidClientID, "a session that is not clean needs a client identifier")
@@ -83,7 +83,7 @@ func (c *conn) identify(p *packet.Packet) error {
 	case !l.Clean:
 		c.session.expiry = c.cfg.MaxSessionExpiry
 	}
-	return checkClientID(c.id)
+	return nil
 }
 
 func (c *conn) logIn(l *packet.Login) error {

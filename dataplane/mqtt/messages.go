@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/door"
@@ -92,7 +93,7 @@ func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publi
 	}
 	if own := forSubscribers(p.Properties); len(own) > 0 {
 		cfg.storeProperties(&stored, own)
-		if !slices.Equal(cfg.storedProperties(&stored), own) {
+		if makeSafe(own); !slices.Equal(cfg.storedProperties(&stored), own) {
 			e.properties = own.Append(nil)
 		}
 	}
@@ -123,6 +124,16 @@ func forSubscribers(all packet.Properties) (own packet.Properties) {
 	return own
 }
 
+// makeSafe replaces the characters for which a subscriber would close its connection. Other protocols get the original.
+func makeSafe(own packet.Properties) {
+	own.AsText()
+	for i := range own {
+		if own[i].ID == packet.ResponseTopic {
+			own[i].Text = asTopic(own[i].Text)
+		}
+	}
+}
+
 func setHeader(p *amqp.Properties, name string, value any) {
 	if p.Headers == nil {
 		p.Headers = amqp.Table{}
@@ -147,7 +158,7 @@ func (cfg *Config) storeProperties(stored *amqp.Properties, own packet.Propertie
 			stored.Present |= amqp.PropCorrelationID
 		case p.ID == packet.CorrelationData:
 			setHeader(stored, headerCorrelation, p.Text)
-		case p.ID == packet.UserProperty && short && !taken && !isReserved(p.Text):
+		case p.ID == packet.UserProperty && short && utf8.ValidString(p.Text) && !taken && !isReserved(p.Text):
 			setHeader(stored, p.Text, p.Value)
 		}
 	}
@@ -209,6 +220,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 	if len(e.properties) > 0 {
 		out, exact = packet.DecodeMessageProperties(e.properties)
 		out = forSubscribers(out)
+		makeSafe(out) // any client of AMQP can send the header
 	}
 	if !exact {
 		stored, _ := amqp.DecodeProperties(m.Properties)
@@ -226,7 +238,7 @@ func withTopic(m message.Message) *message.Message {
 	if original, _ := amqp.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
 		m.RoutingKey = original
 	} else {
-		m.RoutingKey = strings.ReplaceAll(strings.ReplaceAll(m.RoutingKey, "+", "_"), "#", "_")
+		m.RoutingKey = asTopic(m.RoutingKey)
 	}
 	return &m
 }

@@ -15,6 +15,7 @@ func (c *conn) publish(p *packet.Packet) error {
 	if err != nil {
 		return err
 	}
+	c.rememberSession()
 	if p.QoS > 0 {
 		if err := c.await((*outbox).mayPublish); err != nil {
 			return err
@@ -69,9 +70,6 @@ func (c *conn) awaitRoom(wait <-chan struct{}) error {
 
 // keyOfPublish is the routing key of a PUBLISH, which may have a topic alias.
 func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
-	if _, has := p.Properties.Find(packet.SubscriptionID); has {
-		return "", packet.Errorf(packet.ProtocolError, "a client's PUBLISH cannot have a subscription identifier")
-	}
 	property, aliased := p.Properties.Find(packet.TopicAlias)
 	alias := uint16(property.Number)
 	switch {
@@ -94,9 +92,6 @@ func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
 
 // acceptMessage has the door check a PUBLISH or a will. A deferred one reaches its queues from the device's memory.
 func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accepted door.Accepted, err error) {
-	if answerTo, _ := p.Properties.Find(packet.ResponseTopic); strings.ContainsAny(answerTo.Text, "+#") {
-		return accepted, packet.Errorf(packet.ProtocolError, "the response topic %.80q has a wildcard", answerTo.Text)
-	}
 	if err := c.client.CheckSize(uint64(len(p.Payload))); err != nil {
 		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
 	}
@@ -108,7 +103,7 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	if err != nil {
 		return accepted, c.reasonOf(err)
 	}
-	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p)
+	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p, key)
 	err = c.call(func(ch *door.Channel) (err error) {
 		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
 			return err
@@ -124,8 +119,9 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	return accepted, nil
 }
 
-func (c *conn) retains(p *packet.Packet) bool {
-	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0)
+// retains is false for a key that no row can have.
+func (c *conn) retains(p *packet.Packet, key string) bool {
+	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0) && key != "" && !strings.Contains(key, "\x00")
 }
 
 // noteReceived refuses a client of MQTT 5 that releases too few messages. It cannot be made to wait: its PUBRELs would wait, too.

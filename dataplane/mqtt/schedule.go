@@ -22,6 +22,7 @@ type outgoing struct {
 	extras extras
 	terms
 	flight  *flight // nil with QoS 0
+	key     string  // the routing key as the client can take it
 	retain  bool
 	skipped bool // it only gives its consumer's window back
 }
@@ -119,7 +120,7 @@ func (o *outbox) prepareRetained() {
 	if s.hides(m) {
 		return
 	}
-	out := outgoing{arrival: arrival{message: m}, extras: extrasOf(m), retain: true}
+	out := outgoing{arrival: arrival{message: m}, extras: extrasOf(m), key: o.safeKey(m.RoutingKey), retain: true}
 	out.qos = min(s.qos, out.extras.qos(m))
 	if s.id != 0 {
 		out.ids = []uint32{s.id}
@@ -135,7 +136,7 @@ func (o *outbox) prepareArrival(a arrival) {
 	if a.from != nil && a.message.RoutingKey == a.from.queue && !isTopic(a.from.queue) {
 		a.message = withTopic(*a.message)
 	}
-	out := outgoing{arrival: a, extras: extrasOf(a.message)}
+	out := outgoing{arrival: a, extras: extrasOf(a.message), key: o.safeKey(a.message.RoutingKey)}
 	var wanted bool
 	out.terms, wanted = o.subscriptions.termsOf(a.message, a.from, out.extras.publisher == o.conn.id)
 	if out.qos > 0 {
@@ -154,8 +155,8 @@ func (o *outbox) prepareArrival(a arrival) {
 		o.launch(out.flight, a.delivery)
 	case !wanted, a.redelivered && (a.delivery == 0 || out.extras.qos(a.message) == 0): // QoS 0 is at most once
 		o.skip(&out, door.Acked)
-	case !isTopic(a.message.RoutingKey):
-		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty, has a wildcard, or is not UTF-8")
+	case out.key == "":
+		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty")
 		o.skip(&out, door.Rejected)
 	case out.qos > 0:
 		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
@@ -180,6 +181,14 @@ func (out *outgoing) fingerprint() string {
 // isTopic is false for a key for which a client would close its connection, and then again at each redelivery.
 func isTopic(key string) bool {
 	return key != "" && packet.IsText(key) && !strings.ContainsAny(key, "+#")
+}
+
+// safeKey makes a topic of any key but the empty one. A client that has subscribed to that very text can take it as it is.
+func (o *outbox) safeKey(key string) string {
+	if isTopic(key) || o.subscriptions.byName[key] != nil && !slices.Contains(strings.Split(key, "."), "#") && !strings.Contains(key, "/") {
+		return key
+	}
+	return asTopic(key)
 }
 
 // skip settles a message that is not sent.

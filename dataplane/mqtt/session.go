@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/mqtt/packet"
 )
 
 // shortestExpiry is that of the queues of a resumed session that ends with its connection. It holds only if the node dies.
@@ -17,8 +16,10 @@ const shortestExpiry = time.Second
 type session struct {
 	expiry uint32 // seconds for which it outlasts the connection, or Forever
 	// lasting: it is in replicated queues and in the device's memory. So is one that was resumed, also if it has no expiry now.
-	lasting bool
-	queues  [2]*source // by QoS; nil where it has none
+	lasting    bool
+	queues     [2]*source // by QoS; nil where it has none
+	remembered bool       // rememberSession has run
+	subscribes bool       // the client has sent a SUBSCRIBE
 }
 
 // life is the session's expiry as the device takes it.
@@ -89,6 +90,21 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 		}
 	}
 	return present, err
+}
+
+// rememberSession makes a lasting session without queues present at its next CONNECT. A client that heard otherwise would drop
+// its unanswered messages. It comes with the first PUBLISH or PINGREQ, or the connection's end, and so costs a client nothing that
+// subscribes first.
+func (c *conn) rememberSession() {
+	s := &c.session
+	if s.remembered || s.expiry == 0 || s.hasQueues() {
+		return
+	}
+	s.remembered = true
+	// A user who may not publish must not cause a table.
+	if c.device.May(door.Question{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
+		c.device.Remember(c.ctx)
+	}
 }
 
 // isWhole reports whether a session still has all queues that its own ones name. Each expires by itself, and a failover starts the
@@ -233,7 +249,8 @@ func (c *conn) lastSteps() (context.Context, context.CancelFunc) {
 func (c *conn) changeExpiry(seconds uint32) (err error) {
 	s := &c.session
 	if s.expiry == 0 && seconds > 0 {
-		return packet.Errorf(packet.ProtocolError, "a session that began without an expiry cannot get one in DISCONNECT")
+		c.client.Log.Warn("session expiry in DISCONNECT has no effect", "client_id", c.id, "reason", "the CONNECT had none")
+		return nil
 	}
 	for _, from := range s.queues {
 		if from != nil && seconds < s.expiry {
@@ -259,6 +276,9 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 
 // endSession closes what openVHost has opened. The device's claim ends last, so the next connection finds everything in order.
 func (c *conn) endSession() {
+	if c.open && !c.session.subscribes { // after a SUBSCRIBE that failed, the client must hear that it has to repeat it
+		c.rememberSession()
+	}
 	if c.channel != nil {
 		c.settle(c.out.takeSettlements()...)
 		c.flush()

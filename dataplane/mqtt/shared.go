@@ -16,14 +16,12 @@ import (
 const groupExpiry = 10 * time.Second
 
 func (c *conn) subscribeShared(s, old *subscription) error {
-	switch {
-	case s.noLocal:
-		return packet.Errorf(packet.ProtocolError, "a shared subscription cannot have the option No Local")
-	case !c.device.RoutesByTopic(c.cfg.Exchange):
+	if !c.device.RoutesByTopic(c.cfg.Exchange) {
 		return packet.Errorf(packet.NoSharing, "shared subscriptions need a topic exchange as mqtt.exchange")
 	}
-	// What one member leaves unfinished goes to another, so "exactly once" cannot be promised.
-	s.qos = min(s.qos, 1)
+	// What one member leaves unfinished goes to another, so "exactly once" cannot be promised. What it passed over
+	// as its own, no other would get.
+	s.qos, s.noLocal = min(s.qos, 1), false
 	if old != nil {
 		s.from = old.from
 	}

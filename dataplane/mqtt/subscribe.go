@@ -3,16 +3,17 @@ package mqtt
 import (
 	"maps"
 	"reflect"
-	"strings"
 
 	"warren/dataplane/door"
 	"warren/dataplane/mqtt/packet"
 )
 
-// subscribe holds all messages back until the SUBACK is sent, and the retained ones. As in RabbitMQ, a refusal ends the connection.
+// subscribe holds all messages back until the SUBACK is sent, and the retained ones. As in RabbitMQ, a refusal ends the connection,
+// but not that of a filter which RabbitMQ would have taken.
 func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	c.flush()
 	c.out.pause()
+	c.session.subscribes = true
 	answer := packet.Packet{Type: packet.SubAck, ID: p.ID}
 	var retained []*subscription
 	for _, f := range p.Filters {
@@ -22,11 +23,15 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 			s, isNew, failure = c.subscribeTo(f, p.Properties.Number(packet.SubscriptionID, 0))
 		}
 		if failure != nil {
-			answer.Reasons = append(answer.Reasons, c.reasonOf(failure).Reason)
+			reason := c.reasonOf(failure).Reason
+			if answer.Reasons = append(answer.Reasons, reason); reason == packet.InvalidFilter {
+				c.client.Log.Warn("subscription refused", "client_id", c.id, "error", failure)
+				failure = nil
+			}
 			continue
 		}
 		answer.Reasons = append(answer.Reasons, packet.Reason(s.qos))
-		if s.shared == "" && (f.RetainHandling == packet.RetainedAlways || f.RetainHandling == packet.RetainedIfNew && isNew) {
+		if s.shared == "" && s.key != "" && (f.RetainHandling == packet.RetainedAlways || f.RetainHandling == packet.RetainedIfNew && isNew) {
 			retained = append(retained, s)
 		}
 	}
@@ -64,7 +69,9 @@ func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
 }
 
 func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew bool, err error) {
-	s = &subscription{options: options{qos: f.QoS, noLocal: f.NoLocal, retainAsPublished: f.RetainAsPublished, id: id}}
+	s = &subscription{options: options{
+		qos: f.QoS, noLocal: f.NoLocal || c.bridge, retainAsPublished: f.RetainAsPublished || c.bridge, id: id,
+	}}
 	if err := c.parse(s, f.Text); err != nil {
 		return nil, false, err
 	}
@@ -86,11 +93,12 @@ func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew b
 
 // parse gives a subscription the key of a filter.
 func (c *conn) parse(s *subscription, filter string) (err error) {
-	if strings.HasPrefix(filter, sharePrefix) {
-		s.shared = filter
-		if filter, err = sharedFilter(filter); err != nil {
-			return err
-		}
+	inner, err := sharedFilter(filter)
+	switch {
+	case err != nil || filter == "":
+		return err
+	case inner != "":
+		s.shared, filter = filter, inner
 	}
 	s.key, err = c.cfg.FilterKey(filter)
 	return err

@@ -1,9 +1,12 @@
 package mqtt
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"regexp"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
@@ -44,58 +47,67 @@ func (cfg *Config) TopicOf(key string) string {
 // filterOf is the topic filter of a binding key.
 func (cfg *Config) filterOf(key string) string { return strings.ReplaceAll(cfg.TopicOf(key), "*", "+") }
 
-// publishKey is keyOf for a topic that a client publishes to.
+// publishKey is keyOf for a topic that a client publishes to. As in RabbitMQ, any text is one.
 func (cfg *Config) publishKey(topic string) (string, error) {
 	key := cfg.keyOf(topic)
-	switch {
-	case topic == "":
-		return "", packet.Errorf(packet.ProtocolError, "the message has no topic")
-	case strings.ContainsAny(topic, "+#"):
-		return "", packet.Errorf(packet.InvalidTopic, "the topic %.80q has a wildcard; only subscriptions may", topic)
-	case len(key) > maxKey:
+	if len(key) > maxKey {
 		return "", packet.Errorf(packet.InvalidTopic, "the topic %.80q is longer than %d bytes", topic, maxKey)
 	}
 	return key, nil
 }
 
-// FilterKey is keyOf for a filter that a client subscribes to.
+// FilterKey is keyOf for a filter that is not empty. As in RabbitMQ, the key decides what is a wildcard: each whole word between dots.
 func (cfg *Config) FilterKey(filter string) (string, error) {
 	key := cfg.keyOf(filter)
 	if key == "" || len(key) > maxKey {
 		return "", packet.Errorf(packet.InvalidFilter, "the topic filter %.80q must have 1 to %d bytes", filter, maxKey)
 	}
-	for rest, more := filter, true; more; {
-		var level string
-		level, rest, more = strings.Cut(rest, "/")
-		if strings.ContainsAny(level, "+#") && level != "+" && (level != "#" || more) {
-			return "", packet.Errorf(packet.InvalidFilter,
-				"the topic filter %.80q is malformed: + stands for one whole level, and # for the last ones", filter)
-		}
-	}
 	return key, nil
 }
 
-// sharedFilter returns the filter of a shared subscription without its group.
+var withoutWildcards = strings.NewReplacer("+", "_", "#", "_")
+
+// asTopic replaces the characters for which a client would close its connection, and then again at each redelivery.
+func asTopic(text string) string {
+	if strings.ContainsAny(text, "+#") {
+		text = withoutWildcards.Replace(text)
+	}
+	return packet.AsText(text)
+}
+
+// sharedFilter returns the filter of a shared subscription without its group; "" if the text is an ordinary filter.
 func sharedFilter(text string) (string, error) {
-	group, filter, _ := strings.Cut(strings.TrimPrefix(text, sharePrefix), "/")
+	rest, prefixed := strings.CutPrefix(text, sharePrefix)
+	group, filter, _ := strings.Cut(rest, "/")
 	switch {
-	case group == "" || filter == "" || strings.ContainsAny(group, "+#") || hasControl(text):
-		return "", packet.Errorf(packet.InvalidFilter, "%.80q is not of the form %sGROUP/FILTER", text, sharePrefix)
-	case len(sharedQueue(text)) > maxKey:
-		return "", packet.Errorf(packet.InvalidFilter, "%.80q is longer than %d bytes", text, maxKey-len(state.SessionPrefix))
+	case !prefixed || group == "" || filter == "" || strings.ContainsAny(group, "+#"):
+		return "", nil
+	case len(sharedQueue(text)) > maxKey || !packet.IsText(text):
+		return "", packet.Errorf(packet.InvalidFilter, "%.80q is longer than %d bytes, or has a control character",
+			text, maxKey-len(state.SessionPrefix))
 	}
 	return filter, nil
 }
 
-func hasControl(s string) bool { return strings.ContainsFunc(s, unicode.IsControl) }
-
-// checkClientID refuses what would not make the name of a queue that is the client's alone.
-func checkClientID(id string) error {
-	if len(id) > maxClientID || hasControl(id) || strings.HasPrefix(id, sharePrefix) {
-		return packet.Errorf(packet.InvalidClientID,
-			"the client identifier %.80q is longer than %d bytes, has a control character, or begins with %s", id, maxClientID, sharePrefix)
+// knownID is the name under which the broker knows a client: its identifier, if that makes the name of a queue that is the
+// client's alone. Permissions see this name, too, so a client gains nothing that it could not get by sending it.
+func knownID(id string) string {
+	var b strings.Builder
+	for at := 0; at < len(id); {
+		r, size := utf8.DecodeRuneInString(id[at:])
+		if unicode.IsControl(r) || r == utf8.RuneError && size == 1 || at == 0 && strings.HasPrefix(id, sharePrefix) {
+			fmt.Fprintf(&b, "%%%02X", id[at:at+size])
+		} else {
+			b.WriteString(id[at : at+size])
+		}
+		at += size
 	}
-	return nil
+	if b.Len() <= maxClientID {
+		return b.String()
+	}
+	sum := sha256.Sum256([]byte(id))
+	suffix := fmt.Sprintf("~%x", sum[:16])
+	return strings.ToValidUTF8(b.String()[:maxClientID-len(suffix)], "") + suffix
 }
 
 // SessionQueue is RabbitMQ's name of the queue of a client's subscriptions with a QoS. QoS 2 shares that of QoS 1.
@@ -111,7 +123,7 @@ func ClientOf(queue string) (clientID string, ok bool) {
 	rest, _ := strings.CutPrefix(queue, state.SessionPrefix)
 	clientID = rest[:max(0, len(rest)-len("qos0"))]
 	own := queue == SessionQueue(clientID, 0) || queue == SessionQueue(clientID, 1)
-	return clientID, own && checkClientID(clientID) == nil
+	return clientID, own && knownID(clientID) == clientID
 }
 
 // sharedQueue is the queue of a shared subscription. Its name falls under the permissions that sessions' queues need.

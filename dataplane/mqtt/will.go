@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"slices"
 	"time"
 
 	"warren/dataplane/door"
@@ -13,21 +14,21 @@ type will struct {
 	delay   time.Duration
 }
 
-// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose user may not publish it is let in.
+// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is let in.
 func (c *conn) keepWill(p *packet.Packet) error {
 	if p == nil {
 		return nil
 	}
-	key, err := c.cfg.publishKey(p.Topic)
-	if err != nil {
-		return err
-	}
 	w := &will{delay: time.Duration(p.Properties.Number(packet.WillDelay, 0)) * time.Second}
-	w.message, err = c.acceptMessage(p, key, true)
+	key, err := c.cfg.publishKey(p.Topic)
+	if err == nil {
+		w.message, err = c.acceptMessage(p, key, true)
+	}
 	if err == nil {
 		err = c.mayPublish(w)
 	}
-	if err != nil && c.reasonOf(err).Reason == packet.NotAuthorized {
+	hopeless := []packet.Reason{packet.NotAuthorized, packet.InvalidTopic, packet.TooLarge}
+	if err != nil && slices.Contains(hopeless, c.reasonOf(err).Reason) {
 		c.client.Log.Warn("will has no effect", "client_id", c.id, "error", err)
 		return nil
 	}
@@ -35,7 +36,7 @@ func (c *conn) keepWill(p *packet.Packet) error {
 		return err
 	}
 	c.will = w
-	return c.device.KeepWill(c.ctx, w.message.Message(), c.retains(p), c.willDelay())
+	return c.device.KeepWill(c.ctx, w.message.Message(), c.retains(p, key), c.willDelay())
 }
 
 // willDelay ends with the session at the latest.

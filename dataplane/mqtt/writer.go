@@ -150,7 +150,7 @@ func (w *writer) noteSent() {
 // publish writes a message, or gathers it. One that is larger than the client takes is rejected, as the standard says.
 func (w *writer) publish(out *outgoing) {
 	m := out.message
-	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(m.RoutingKey), Payload: m.Body, QoS: out.qos, Retain: out.retain}
+	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(out.key), Payload: m.Body, QoS: out.qos, Retain: out.retain}
 	if out.flight != nil {
 		p.ID, p.Dup = out.flight.ID, out.redelivered
 	}

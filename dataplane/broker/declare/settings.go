@@ -1,6 +1,8 @@
 package declare
 
 import (
+	"strings"
+
 	"warren/dataplane/amqp"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
@@ -18,9 +20,13 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 	if q.Type == state.Stream {
 		return Settings{Settings: queue.Settings{Majority: true, Retention: retention(args, q.Effective)}}
 	}
+	policies := q.Effective
+	if strings.HasPrefix(q.Name, state.FanOutPrefix) { // it stands for subscribers that have no queue, and so no policy
+		policies = nil
+	}
 	for _, a := range queueArguments {
 		if a.set != nil {
-			a.set(&s, merged{key: a.key, args: args, policies: q.Effective, policyFirst: q.Type == state.Quorum})
+			a.set(&s, merged{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
 	s.DeadLetter = s.DeadLetters.On

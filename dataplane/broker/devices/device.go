@@ -34,6 +34,7 @@ type Device struct {
 	expiry     time.Duration
 	subscribed bool
 	remembered bool // the table has the session's row
+	owned      bool // the row has had children, and so names its user
 	renewal    *time.Timer
 }
 

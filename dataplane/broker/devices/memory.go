@@ -30,6 +30,8 @@ const (
 	queueMargin = 24 * time.Hour
 	// leavingWait is how long a connection waits for the will of the one before it to arrive, which its own messages must follow.
 	leavingWait = time.Second
+	// rememberWait is how long a first message waits for its session's row. It does not depend on that row.
+	rememberWait = time.Second
 	// retriedWait outlasts the longest pause between two attempts of a released message.
 	retriedWait = 3 * time.Second
 )
@@ -43,13 +45,14 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 	// Masters take changes from a node until they know that it is down, and keep what its consumers held.
 	s.cfg.Node.AwaitEverywhere(ctx)
 	var wills []string
+	var owned bool
 	rows := queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
 	leaving, err := s.walk(ctx, d.id.VHost, state.SessionTable, rows, func(r *queuehost.Row) error {
 		part := r.Key[len(d.id.ClientID):]
 		switch {
 		case part == sessionPart:
-			m.Known, m.Subscribed = true, isSet(r.Body)
-			if len(r.Body) > 1 && !m.Subscribed && string(r.Body[1:]) != d.user {
+			m.Known, m.Subscribed, owned = true, isSet(r.Body), len(r.Body) > 1
+			if owned && !m.Subscribed && string(r.Body[1:]) != d.user {
 				return seize()
 			}
 		case strings.HasPrefix(part, sentPart) && len(r.Body) > 0:
@@ -64,7 +67,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 		return m, err
 	}
 	d.mu.Lock()
-	d.remembered = m.Known
+	d.remembered, d.owned = m.Known, owned
 	d.mu.Unlock()
 	sent, err := d.endWills(ctx, wills, clean, seize)
 	if err == nil && (leaving || sent) {
@@ -117,23 +120,44 @@ func (d *Device) Describe(expiry time.Duration, subscribed bool) {
 	defer d.mu.Unlock()
 	changed := d.expiry != expiry || d.subscribed != subscribed || d.renewal == nil
 	d.expiry, d.subscribed = expiry, subscribed
-	if d.remembered && changed {
-		d.renew()
+	switch {
+	case d.remembered && subscribed && !d.owned: // its queues say all that the row did
+		d.forget()
+	case d.remembered && changed:
+		d.renew(d.onFailure())
 	}
 }
 
-// remember writes the session's row before its first child. The caller holds mu.
-func (d *Device) remember() {
-	if !d.remembered {
-		d.remembered = true
-		d.renew()
+// Remember implements door.Device. The row names no user: it guards nothing.
+func (d *Device) Remember(ctx context.Context) {
+	answer := make(chan bool, 1)
+	d.mu.Lock()
+	if d.remembered {
+		d.mu.Unlock()
+		return
+	}
+	d.remembered = true
+	d.renew(func(ok bool) { answer <- ok })
+	d.mu.Unlock()
+	select {
+	case <-answer:
+	case <-time.After(rememberWait):
+	case <-ctx.Done():
+	}
+}
+
+// own writes the session's row with its user before its first child. The caller holds mu.
+func (d *Device) own() {
+	if !d.owned {
+		d.remembered, d.owned = true, true
+		d.renew(d.onFailure())
 	}
 }
 
 // renew writes the session's row, and has that repeated in time. The caller holds mu.
-func (d *Device) renew() {
+func (d *Device) renew(done func(bool)) {
 	period := min(max(d.expiry/2, soonestRenewal), latestRenewal)
-	d.writeSession(2 * period)
+	d.writeSession(2*period, done)
 	if d.renewal != nil {
 		d.renewal.Stop()
 	}
@@ -141,26 +165,34 @@ func (d *Device) renew() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.remembered && !d.closed {
-			d.renew()
+			d.renew(d.onFailure())
 		}
 	})
 }
 
-func (d *Device) writeSession(margin time.Duration) {
-	m := message.Message{Body: append(flag(d.subscribed), d.user...)}
+func (d *Device) writeSession(margin time.Duration, done func(bool)) {
+	m := message.Message{Body: flag(d.subscribed)}
+	if d.owned {
+		m.Body = append(m.Body, d.user...)
+	}
 	if d.subscribed {
 		margin += queueMargin
 	}
 	if d.expiry != door.NeverExpires {
 		m.Expiry = d.service.cfg.Node.Time() + d.expiry.Milliseconds() + margin.Milliseconds()
 	}
-	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, d.failUnless)
+	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
 }
 
-// failUnless ends a connection whose session would be forgotten.
-func (d *Device) failUnless(stored bool) {
-	if !stored {
-		d.sink.Fail(notStored(d.id.VHost))
+// onFailure returns what ends a connection whose exchanges with QoS 2 would be forgotten. The caller holds mu.
+func (d *Device) onFailure() func(stored bool) {
+	if !d.owned {
+		return nil
+	}
+	return func(stored bool) {
+		if !stored {
+			d.sink.Fail(notStored(d.id.VHost))
+		}
 	}
 }
 
@@ -179,7 +211,7 @@ func (d *Device) leaveMemory() {
 	case d.expiry == 0:
 		d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, nil)
 	default:
-		d.writeSession(0)
+		d.writeSession(0, d.onFailure())
 	}
 }
 
@@ -187,8 +219,12 @@ func (d *Device) leaveMemory() {
 func (d *Device) Forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.remembered = false
-	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.failUnless)
+	d.forget()
+}
+
+func (d *Device) forget() {
+	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.onFailure())
+	d.remembered, d.owned = false, false
 }
 
 // Hold implements door.Device.
@@ -221,7 +257,7 @@ func (d *Device) changeChild(part string, id uint16, c tables.Change, done func(
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if creates(c.Kind) && !d.closed {
-		d.remember()
+		d.own()
 	}
 	c.Key = d.id.ClientID + part + strconv.Itoa(int(id))
 	d.change(c, done)

@@ -1,6 +1,7 @@
 package packet
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 )
@@ -37,21 +38,18 @@ func ReadHead(from io.ByteReader) (Head, error) {
 }
 
 // Decode reads the rest of a packet. A payload is a part of body. A CONNECT has its own version, which its Login tells as far as
-// it was read, also after an error. The error is an *Error.
+// it was read, also after an error. The error is an *Error. Like RabbitMQ, it passes over the flags and properties that mean
+// nothing where they stand.
 func Decode(h Head, body []byte, v Version) (Packet, error) {
 	r, p := reader{rest: body}, Packet{Type: h.Type}
-	flags := h.flags
-	if v == V31 && fixedFlags(h.Type) != 0 { // that version repeats these packets with DUP
-		flags &^= flagDup
-	}
-	if h.Type != Publish && flags != fixedFlags(h.Type) {
+	if h.Type == Connect && h.flags != 0 { // such as the first byte of TLS
 		r.fail(Malformed, "its flags are 0x%X", h.flags)
 	}
 	switch h.Type {
 	case Connect:
 		r.connect(&p)
 	case Publish:
-		r.publish(&p, flags, v)
+		r.publish(&p, h.flags, v)
 	case Subscribe, Unsubscribe, SubAck, UnsubAck:
 		r.list(&p, v)
 	case ConnAck:
@@ -59,7 +57,7 @@ func Decode(h Head, body []byte, v Version) (Packet, error) {
 		p.Reason = Reason(r.byte())
 		p.Properties = r.propertiesOf(p.Type, v)
 	case PubAck, PubRec, PubRel, PubComp:
-		p.ID = r.id()
+		p.ID = r.short()
 		r.outcome(&p, v)
 	case Disconnect, Auth:
 		r.outcome(&p, v)
@@ -83,14 +81,6 @@ func (r *reader) propertiesOf(t Type, v Version) Properties {
 	return r.properties(t)
 }
 
-func (r *reader) id() uint16 {
-	id := r.short()
-	if id == 0 {
-		r.fail(ProtocolError, "its packet identifier is 0")
-	}
-	return id
-}
-
 // outcome reads a reason and properties, which may both be left out.
 func (r *reader) outcome(p *Packet, v Version) {
 	if v == V5 && len(r.rest) > 0 {
@@ -110,16 +100,16 @@ func (r *reader) qos(bits byte) byte {
 
 func (r *reader) publish(p *Packet, flags byte, v Version) {
 	p.QoS, p.Dup, p.Retain = r.qos(flags>>1), flags&flagDup != 0, flags&flagRetain != 0
-	p.Topic = r.forwardedText()
+	p.Topic = r.text()
 	if p.QoS > 0 {
-		p.ID = r.id()
+		p.ID = r.short()
 	}
 	p.Properties = r.propertiesOf(Publish, v)
 	p.Payload = r.take(len(r.rest))
 }
 
 func (r *reader) list(p *Packet, v Version) {
-	p.ID = r.id()
+	p.ID = r.short()
 	p.Properties = r.propertiesOf(p.Type, v)
 	if p.Type == SubAck || p.Type == UnsubAck {
 		for len(r.rest) > 0 {
@@ -127,49 +117,56 @@ func (r *reader) list(p *Packet, v Version) {
 		}
 		return
 	}
-	for len(r.rest) > 0 {
+	// What follows the last whole filter is passed over: some clients end an UNSUBSCRIBE with a QoS.
+	for r.hasFilter(p.Type) {
 		f := Filter{Text: r.text()}
 		if p.Type == Subscribe {
 			r.options(&f, v)
 		}
 		p.Filters = append(p.Filters, f)
 	}
-	if len(p.Filters) == 0 {
+	r.rest = nil
+	if len(p.Filters) == 0 && p.Type == Subscribe {
 		r.fail(ProtocolError, "it has no topic filter")
 	}
 }
 
+func (r *reader) hasFilter(of Type) bool {
+	if len(r.rest) < 2 {
+		return false
+	}
+	size := 2 + int(binary.BigEndian.Uint16(r.rest))
+	return size < len(r.rest) || size == len(r.rest) && of == Unsubscribe
+}
+
 func (r *reader) options(f *Filter, v Version) {
 	bits := r.byte()
-	f.QoS, f.RetainHandling = r.qos(bits), bits>>4
-	f.NoLocal, f.RetainAsPublished = bits&flagNoLocal != 0, bits&flagRetainAsPublished != 0
-	if f.RetainHandling > RetainedNever || v < V5 && bits > 3 {
-		r.fail(Malformed, "the options of %.80q are 0x%02X", f.Text, bits)
+	f.QoS, f.RetainHandling = r.qos(bits), min(bits>>4&3, RetainedNever)
+	if v == V5 {
+		f.NoLocal, f.RetainAsPublished = bits&flagNoLocal != 0, bits&flagRetainAsPublished != 0
 	}
 }
 
 func (r *reader) connect(p *Packet) {
 	name := string(r.binary())
-	l := &Login{Version: Version(r.byte())}
+	level := r.byte()
+	l := &Login{Version: Version(level &^ flagBridge), Bridge: level&flagBridge != 0}
 	p.Login = l
 	switch {
 	case name != protocolName(V31) && name != protocolName(V5):
 		r.fail(Malformed, "its protocol is %.20q", name)
 	case l.Version < V31 || l.Version > V5 || name != protocolName(l.Version):
-		r.fail(UnsupportedVersion, "%s has no level %d here; the versions are 3.1, 3.1.1 and 5", name, l.Version)
+		r.fail(UnsupportedVersion, "%s has no level %d here; the versions are 3.1, 3.1.1 and 5", name, level)
 	}
 	flags := r.byte()
 	l.Clean, l.HasUser, l.HasPassword = flags&flagClean != 0, flags&flagUser != 0, flags&flagPassword != 0
-	if flags&1 != 0 || flags&flagWill == 0 && flags&0x38 != 0 && l.Version != V31 {
-		r.fail(Malformed, "its flags are 0x%02X", flags)
-	}
 	l.KeepAlive = r.short()
 	p.Properties = r.propertiesOf(Connect, l.Version)
 	l.ClientID = r.text()
 	if flags&flagWill != 0 {
 		l.Will = &Packet{Type: Publish, QoS: r.qos(flags >> 3), Retain: flags&flagWillRetain != 0}
 		l.Will.Properties = r.propertiesOf(will, l.Version)
-		l.Will.Topic = r.forwardedText()
+		l.Will.Topic = r.text()
 		l.Will.Payload = r.binary()
 	}
 	if l.HasUser {

@@ -99,7 +99,7 @@ func appendConnect(b []byte, p *Packet) []byte {
 	if l.Will != nil {
 		flags |= flagWill | l.Will.QoS<<3 | flagIf(l.Will.Retain, flagWillRetain)
 	}
-	b = append(appendText(b, protocolName(l.Version)), byte(l.Version), flags)
+	b = append(appendText(b, protocolName(l.Version)), byte(l.Version)|flagIf(l.Bridge, flagBridge), flags)
 	b = appendProperties(appendShort(b, l.KeepAlive), p.Properties, l.Version)
 	b = appendText(b, l.ClientID)
 	if l.Will != nil {

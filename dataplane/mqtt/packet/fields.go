@@ -52,34 +52,31 @@ func (r *reader) varint() (n uint32) {
 	return 0
 }
 
-func (r *reader) text() string {
-	text := string(r.binary())
-	if !isWellFormed(text) {
-		r.fail(Malformed, "the text %.80q is not UTF-8, or has a zero byte", text)
-	}
-	return text
-}
-
-// forwardedText reads a text that other clients will be sent.
-func (r *reader) forwardedText() string {
-	text := r.text()
-	if strings.ContainsFunc(text, isDisallowed) {
-		r.fail(Malformed, "the text %.80q has a control character or a noncharacter", text)
-	}
-	return text
-}
+// text takes any bytes, as RabbitMQ does. What other clients are sent goes through AsText.
+func (r *reader) text() string { return string(r.binary()) }
 
 // IsText reports whether a string may be sent to a client as text.
-func IsText(s string) bool { return isWellFormed(s) && !strings.ContainsFunc(s, isDisallowed) }
+func IsText(s string) bool {
+	return len(s) <= 0xFFFF && utf8.ValidString(s) && !strings.ContainsFunc(s, isDisallowed)
+}
+
+// AsText replaces what IsText objects to: a line break or a tab by a space, and anything else by an underscore.
+func AsText(s string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case !isDisallowed(r):
+			return r
+		case unicode.IsSpace(r):
+			return ' '
+		}
+		return '_'
+	}, strings.ToValidUTF8(s, "_"))
+}
 
 // isDisallowed is true for the code points at which a client may close its connection (MQTT 5, section 5.4.9). Mosquitto's library
 // does, at each redelivery, so one such message would block a persistent session for good.
 func isDisallowed(r rune) bool {
 	return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r)
-}
-
-func isWellFormed(s string) bool {
-	return len(s) <= 0xFFFF && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
 }
 
 func appendVarint(b []byte, n uint32) []byte { return binary.AppendUvarint(b, uint64(n)) }

@@ -118,6 +118,7 @@ type Packet struct {
 // Login is what a CONNECT says besides its properties.
 type Login struct {
 	Version              Version
+	Bridge               bool // the client is another broker, and says so as Mosquitto does
 	ClientID             string
 	Clean                bool
 	KeepAlive            uint16 // seconds
@@ -146,6 +147,8 @@ const (
 	flagRetain, flagDup = 0x01, 0x08
 
 	flagClean, flagWill, flagWillRetain, flagPassword, flagUser = 0x02, 0x04, 0x20, 0x40, 0x80
+
+	flagBridge = 0x80 // in the protocol level
 
 	flagNoLocal, flagRetainAsPublished = 0x04, 0x08
 )

@@ -27,14 +27,18 @@ const (
 	RequestProblemInfo  PropertyID = 0x17
 	WillDelay           PropertyID = 0x18
 	RequestResponseInfo PropertyID = 0x19
+	ResponseInfo        PropertyID = 0x1A
 	ServerReference     PropertyID = 0x1C
 	ReasonString        PropertyID = 0x1F
 	ReceiveMaximum      PropertyID = 0x21
 	TopicAliasMaximum   PropertyID = 0x22
 	TopicAlias          PropertyID = 0x23
 	MaximumQoS          PropertyID = 0x24
+	RetainAvailable     PropertyID = 0x25
 	UserProperty        PropertyID = 0x26
 	MaximumPacketSize   PropertyID = 0x27
+	WildcardsAvailable  PropertyID = 0x28
+	IDsAvailable        PropertyID = 0x29
 	SharedAvailable     PropertyID = 0x2A
 )
 
@@ -47,6 +51,15 @@ type Property struct {
 
 // Properties are in the order of their packet.
 type Properties []Property
+
+// AsText makes the properties safe to send: it applies the function of that name to their texts.
+func (ps Properties) AsText() {
+	for i, p := range ps {
+		if form := rules[p.ID].form; form == text || form == pair {
+			ps[i].Text, ps[i].Value = AsText(p.Text), AsText(p.Value)
+		}
+	}
+}
 
 // Find returns the first property of a kind.
 func (ps Properties) Find(id PropertyID) (Property, bool) {
@@ -79,7 +92,7 @@ const (
 	pair
 )
 
-// rule says where a property may stand, and which numbers it may have.
+// rule says where a property has a meaning, and with which numbers.
 type rule struct {
 	form      form
 	in        uint32 // a bit for each Type
@@ -108,33 +121,40 @@ var rules = [...]rule{
 	RequestProblemInfo:  {oneByte, in(Connect), 0, 1},
 	WillDelay:           {fourBytes, in(will), 0, math.MaxUint32},
 	RequestResponseInfo: {oneByte, in(Connect), 0, 1},
+	ResponseInfo:        {form: text, in: in(ConnAck)},
 	ServerReference:     {form: text, in: in(ConnAck, Disconnect)},
 	ReasonString:        {form: text, in: in(ConnAck, PubAck, PubRec, PubRel, PubComp, SubAck, UnsubAck, Disconnect, Auth)},
 	ReceiveMaximum:      {twoBytes, in(Connect, ConnAck), 1, math.MaxUint16},
 	TopicAliasMaximum:   {twoBytes, in(Connect, ConnAck), 0, math.MaxUint16},
 	TopicAlias:          {twoBytes, in(Publish), 0, math.MaxUint16},
 	MaximumQoS:          {oneByte, in(ConnAck), 0, 1},
+	RetainAvailable:     {oneByte, in(ConnAck), 0, 1},
+	WildcardsAvailable:  {oneByte, in(ConnAck), 0, 1},
+	IDsAvailable:        {oneByte, in(ConnAck), 0, 1},
 	SharedAvailable:     {oneByte, in(ConnAck), 0, 1},
 	UserProperty:        {form: pair, in: math.MaxUint32},
 	MaximumPacketSize:   {fourBytes, in(Connect, ConnAck), 1, math.MaxUint32},
 }
 
-// properties reads those of a packet of a type, with their length.
+// properties reads those of a packet of a type, with their length. Of one that is wrongly repeated, the last counts.
 func (r *reader) properties(of Type) (ps Properties) {
 	size := r.varint()
 	if size > MaxProperties {
 		r.fail(TooLarge, "its properties have %d bytes, more than %d", size, MaxProperties)
 	}
 	inner := reader{rest: r.take(int(size))}
-	var seen uint64
+	var places [len(rules)]int // in ps, from 1
 	for len(inner.rest) > 0 {
-		p := inner.property(of)
+		p := inner.property()
 		repeats := p.ID == UserProperty || p.ID == SubscriptionID && of == Publish
-		if seen&(1<<p.ID) != 0 && !repeats {
-			inner.fail(ProtocolError, "it has the property 0x%02X twice", byte(p.ID))
+		switch {
+		case inner.err != nil || !p.means(of):
+		case places[p.ID] > 0 && !repeats:
+			ps[places[p.ID]-1] = p
+		default:
+			ps = append(ps, p)
+			places[p.ID] = len(ps)
 		}
-		seen |= 1 << p.ID
-		ps = append(ps, p)
 	}
 	if inner.err != nil {
 		r.fail(inner.err.Reason, "%s", inner.err.Text)
@@ -142,28 +162,28 @@ func (r *reader) properties(of Type) (ps Properties) {
 	return ps
 }
 
-func (r *reader) property(of Type) Property {
+func (p *Property) means(in Type) bool {
+	rule := &rules[p.ID]
+	return rule.in&(1<<in) != 0 && rule.low <= p.Number && p.Number <= rule.high
+}
+
+func (r *reader) property() Property {
 	p := Property{ID: PropertyID(r.byte())}
-	if int(p.ID) >= len(rules) || rules[p.ID].in&in(of) == 0 {
-		r.fail(Malformed, "%v cannot have the property 0x%02X", of, byte(p.ID))
+	if int(p.ID) >= len(rules) || rules[p.ID].form == 0 {
+		r.fail(Malformed, "there is no property 0x%02X", byte(p.ID))
 		return p
 	}
 	rule := &rules[p.ID]
 	switch rule.form {
 	case varint:
 		p.Number = r.varint()
-	case text:
-		p.Text = r.forwardedText()
-	case bytes:
-		p.Text = string(r.binary())
+	case text, bytes:
+		p.Text = r.text()
 	case pair:
-		p.Text = r.forwardedText()
-		p.Value = r.forwardedText()
+		p.Text = r.text()
+		p.Value = r.text()
 	default:
 		p.Number = r.number(int(rule.form))
-	}
-	if p.Number < rule.low || p.Number > rule.high {
-		r.fail(ProtocolError, "the property 0x%02X is %d, and must be from %d to %d", byte(p.ID), p.Number, rule.low, rule.high)
 	}
 	return p
 }

@@ -1,0 +1,224 @@
+package broker
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/dataplane/mqtt/mqtttest"
+	"warren/dataplane/mqtt/packet"
+	"warren/metadata/state"
+)
+
+// Clients that bend the standards, and that RabbitMQ serves.
+
+// converse sends bytes to the MQTT port, and expects these in return.
+func (m *member) converse(sent, want string) {
+	m.t.Helper()
+	nc, err := m.Dial(m.t.Context(), "tcp", m.name+":1883")
+	check(m.t, err)
+	defer nc.Close()
+	_, err = io.WriteString(nc, sent)
+	check(m.t, err)
+	if got := readFor(nc, 5*time.Second); got != want {
+		m.t.Errorf("%q is answered with %q, want %q", sent, got, want)
+	}
+}
+
+func TestMQTTCarelessPackets(t *testing.T) {
+	connect := func(flags string) string { return "\x10\x0d\x00\x04MQTT\x04" + flags + "\x00\x3c\x00\x01d" }
+	const accepted = "\x20\x02\x00\x00"
+	withMQTT(t, 1, "loopback_users = none", func(t *testing.T, n []*member) {
+		for _, flags := range []string{"\x0a", "\x1a", "\x22", "\x03"} {
+			n[0].converse(connect(flags), accepted)
+		}
+		for sent, want := range map[string]string{
+			"\x82\x06\x00\x00\x00\x01a\x00":                         "\x90\x03\x00\x00\x00",
+			"\x8b\x06\x00\x01\x00\x01a\xc1":                         "\x90\x03\x00\x01\x01",
+			"\x32\x05\x00\x01a\x00\x00":                             "\x40\x02\x00\x00",
+			"\xa2\x06\x00\x00\x00\x01a\x01":                         "\xb0\x02\x00\x00",
+			"\x42\x02\x00\x00\xc2\x00":                              "\xd0\x00",
+			"\x82\x05\x00\x01\x00\x00\x00\x30\x03\x00\x00x\xc0\x00": "\x90\x03\x00\x01\x00\xd0\x00",
+		} {
+			n[0].converse(connect("\x02")+sent, accepted+want)
+		}
+	})
+}
+
+func TestMQTTFiltersAreBindingKeys(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		writer := n[0].device(hello{}).put(retained("meters/7/state", "old", 1))
+		var readers []*device
+		for qos := range byte(2) {
+			for _, filter := range []string{"meters.#", "meters.+.state", "meters/#/state", "#.state"} {
+				readers = append(readers, n[0].device(hello{}).on(filter, qos))
+			}
+		}
+		deaf := n[0].device(hello{}).on("", 1).on("meters#", 0).on("$share/g", 1)
+		refusedWith(t, deaf.trySubscribe(packet.Filter{Text: strings.Repeat("x", 256)}), packet.InvalidFilter)
+		writer.put(note("meters.7.state", "new", 1))
+		for _, d := range readers {
+			d.gets("old", "new")
+		}
+		deaf.gets()
+	})
+}
+
+func TestMQTTTextsThatWouldCloseASubscriber(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		other := n[0].client().declare("q", nil)
+		check(t, other.QueueBind("q", "#", "amq.topic", false, nil))
+		all, exact, writer := n[0].device(hello{}).on("#", 1), n[0].device(hello{}).on("a\n", 1), n[0].device(hello{})
+		m := retained("a\n", "x", 1)
+		m.Properties = packet.Properties{
+			{ID: packet.WillDelay}, {ID: packet.PayloadFormat, Number: 2}, {ID: packet.SubscriptionID, Number: 1},
+			{ID: packet.ResponseTopic, Text: "first"}, {ID: packet.ResponseTopic, Text: "b/#"},
+			{ID: packet.UserProperty, Text: "k", Value: "a\tb\xff"},
+		}
+		writer.put(m)
+		want := packet.Properties{{ID: packet.ResponseTopic, Text: "b/_"}, {ID: packet.UserProperty, Text: "k", Value: "a b_"}}
+		for d, topic := range map[*device]string{all: "a ", exact: "a\n", n[0].device(hello{}).on("+", 1): "a "} {
+			if got := d.gets("x")[0]; got.Topic != topic || !slices.Equal(got.Properties, want) {
+				t.Errorf("got %+v, want %q with %+v", got, topic, want)
+			}
+		}
+		if got := other.take("q"); got.RoutingKey != "a\n" || got.Headers["k"] != "a\tb\xff" {
+			t.Errorf("AMQP gets %+v", got)
+		}
+		writer.put(note("#", "y", 1))
+		if got := all.gets("y")[0].Topic; got != "_" {
+			t.Errorf("a subscriber gets the topic %q", got)
+		}
+	})
+}
+
+func TestMQTTAnyClientIdentifierHasItsSession(t *testing.T) {
+	long := strings.Repeat("é", 200)
+	ids := []string{"d", "d\n", "d\x00s", "d\xff", "$share/g/a", long + "1", long + "2"}
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		for i, id := range ids {
+			n[0].device(lasting(id)).isPresent(false).on(fmt.Sprint(i), 1).leave()
+		}
+		for i, id := range ids {
+			n[0].device(hello{}).put(note(fmt.Sprint(i), id, 1))
+			n[0].device(lasting(id)).isPresent(true).gets(id)
+		}
+	})
+}
+
+func TestMQTTCarelessWillsAndFarewells(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		watcher := n[0].device(hello{}).on("#", 1)
+		for _, topic := range []string{"", strings.Repeat("x", 256), "state/#"} {
+			n[0].device(hello{version: packet.V311, will: retained(topic, topic, 1)}).Close()
+		}
+		n[0].device(hello{will: note("a", "withdrawn", 1)}).
+			leave(packet.Property{ID: packet.SessionExpiry, Number: 1}, packet.Property{ID: packet.ReasonString, Text: "two\nlines"})
+		watcher.gets("state/#")
+	})
+}
+
+func TestMQTTBridgeDoesNotGetItsOwnMessages(t *testing.T) {
+	withMQTT(t, 1, "loopback_users = none", func(t *testing.T, n []*member) {
+		nc, err := n[0].Dial(t.Context(), "tcp", n[0].name+":1883")
+		check(t, err)
+		bridge := &device{Client: mqtttest.New(socket{nc}, packet.V311), t: t}
+		defer bridge.Close()
+		login := &packet.Login{Version: packet.V311, Bridge: true, ClientID: "bridge"}
+		bridge.must(&packet.Packet{Type: packet.Connect, Login: login}, packet.ConnAck)
+		bridge.on("#", 0).put(note("a", "own", 1))
+		n[0].device(hello{}).put(retained("a", "foreign", 1))
+		if !bridge.gets("foreign")[0].Retain {
+			t.Error("the other broker is not told to retain the message")
+		}
+	})
+}
+
+func TestMQTTPoliciesLeaveSubscribersWithoutAQueueAlone(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		reader := n[0].device(hello{}).on("a", 0)
+		n[0].policy(".", `{"max-length-bytes":1,"overflow":"reject-publish"}`)
+		writer := n[0].device(hello{})
+		for range 500 {
+			check(t, writer.Send(note("a", "burst", 1)))
+		}
+		reader.gets(slices.Repeat([]string{"burst"}, 500)...)
+	})
+}
+
+func TestMQTTSessionOfAPublisherIsPresent(t *testing.T) {
+	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
+		n[0].device(lasting("sensor")).isPresent(false).put(note("a", "1", 1))
+		goes()
+		n[1].comeBack(lasting("sensor")).isPresent(true)
+	})
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].device(lasting("subscriber")).on("a", 1).put(note("b", "", 1)).leave()
+		if slices.Contains(n[0].queueNames(), state.SessionTable) {
+			t.Error("a session with a queue has caused a table")
+		}
+		n[0].device(lasting("d")).put(note("b", "", 1)).on("a", 1).leave()
+		n[0].tableIsEmpty(state.SessionTable)
+
+		n[0].do(&state.PutUser{User: state.User{Name: "heir", PasswordHash: state.HashPassword([4]byte{}, "heir")}},
+			&state.SetPermission{Permission: state.Permission{User: "heir", Vhost: "/", Write: "topic"}})
+		brief := hello{id: "sensor", resume: true, expiry: 30}
+		heir := hello{id: "sensor", resume: true, expiry: 30, user: "heir", password: "heir"}
+		for _, ends := range []func(){func() { time.Sleep(time.Minute) }, func() { n[0].device(hello{id: "sensor"}).leave() }} {
+			n[0].device(brief).isPresent(false).Close() // its first message has not arrived
+			n[0].device(heir).isPresent(true).leave()
+			ends()
+		}
+		n[0].device(brief).isPresent(false)
+	})
+}
+
+func TestSTOMPCarelessHeaders(t *testing.T) {
+	withSTOMP(t, "", func(t *testing.T, m *member) {
+		s, long := m.stomp("heart-beat", "-1,-1"), strings.Repeat("x", 300)
+		s.on("/topic/caf\xe9", "prefetch-count", "100000", "x-queue-name", "", "x-stream-offset", "soon")
+		for _, value := range []string{"1", "0", ""} {
+			s.must("SEND", value, "destination", "/topic/caf\xe9", "persistent", value, "priority", "256", "correlation-id", long)
+			hasHeaders(t, s.gets(value)[0], "persistent", "", "priority", "255", "correlation-id", long)
+		}
+		s.must("SEND", "kept", "destination", "/queue/a\n", "persistent", "0")
+		if q := m.queue("a"); q == nil || !q.Durable || q.Exclusive {
+			t.Errorf("the queue is %+v", q)
+		}
+		m.client().empties("a", "kept")
+
+		away := m.stomp().on("/topic/t", "durable", "true", "auto-delete", "0", "x-queue-name", "backlog").must("DISCONNECT", "")
+		away.Close()
+		s.must("BEGIN", "", "transaction", "t")
+		check(t, s.Tell("SEND", []byte("dropped"), "destination", "/topic/t", "transaction", "t"))
+		s.must("BEGIN", "", "transaction", "t").must("COMMIT", "", "transaction", "t").put("/topic/t", "while away")
+		m.client().empties("backlog", "while away")
+	})
+}
+
+func TestWebSocketPingOfASlowSubscriber(t *testing.T) {
+	withSTOMP(t, "", func(t *testing.T, m *member) {
+		nc, err := m.Dial(t.Context(), "tcp", m.name+":15674")
+		check(t, err)
+		defer nc.Close()
+		send := func(first byte, text string) {
+			fmt.Fprintf(nc, "%s%s", []byte{first, 0x80 | byte(len(text)), 0, 0, 0, 0}, text)
+		}
+		fmt.Fprint(nc, "GET /ws/ HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n",
+			"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: short\r\n\r\n")
+		if status, _ := bufio.NewReader(nc).ReadString('\n'); !strings.Contains(status, " 101 ") {
+			t.Fatal(status)
+		}
+		send(0x81, "CONNECT\n\n\x00SUBSCRIBE\ndestination:/queue/q\n\n\x00")
+		m.stomp().put("/queue/q", append(slices.Repeat([]string{strings.Repeat("x", 1<<20)}, 9), "the last")...)
+		send(0x89, "ping")
+		time.Sleep(time.Minute)
+		if got := readFor(nc, time.Minute); !strings.Contains(got, "\x8a\x04ping") || !strings.Contains(got, "the last") {
+			t.Errorf("%d bytes end with %q", len(got), got[max(0, len(got)-20):])
+		}
+	})
+}

@@ -9,9 +9,10 @@ import (
 	"warren/ctl/logtail"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
+	"warren/metadata/state"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features and those that ask for
+// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, Observe and those that ask for
 // something other than a start are set.
 type Config struct {
 	Node       string // full name
@@ -47,6 +48,8 @@ type Config struct {
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports; nil: all of this version.
 	Features []string
+	// Observe is told of the changes of the metadata as the node applies them, and must not block. May be nil.
+	Observe func(index uint64, changes []state.Change)
 	// Recover asks for the recovery of a node instead of running it; nil: run it.
 	Recover *Recovery
 	// Check asks to read what a start would read, and no more.

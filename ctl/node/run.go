@@ -71,7 +71,12 @@ func Run(ctx context.Context, cfg launch.Config) error {
 			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg, certificatesInUse(n, w)}, n, w} }
 			var ledgers adopt.Ledgers
 			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p, &ledgers) }
-			settings.Observe = w.observe
+			settings.Observe = func(index uint64, at time.Time, changes []state.Change) {
+				w.observe(index, at, changes)
+				if cfg.Observe != nil {
+					cfg.Observe(index, changes)
+				}
+			}
 			settings.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, adapt(n).node()) }
 			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
 				return admin.AnswerCall(admin.WithActor(ctx, "another node"), adapt(n).node(), request)

@@ -1,0 +1,104 @@
+package overlay
+
+import (
+	_ "embed" // for replaySource
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+//go:embed replay.go.txt
+var replaySource string
+
+// edit changes a text that occurs once in a file of Go's sources. In the new text, $ stands for the old.
+type edit struct{ file, old, new string }
+
+// edits lead each decision that Go leaves to chance or to real time to replay.go.txt.
+var edits = []edit{
+	// Random numbers, which include the order of maps; the order of select, and of timers that are due together.
+	{"runtime/rand.go", "globalRand.state.Init(*seed)", "clear(seed[:]); $"},
+	{"runtime/rand.go", "func rand() uint64 {", "$ if Replaying() { return replayRand() };"},
+	{"runtime/select.go", "cheaprandn(", "replayRandn("},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = replayRand32()"},
+
+	// The order of goroutines.
+	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "$ if replayPut(gp, next) { return };"},
+	{"runtime/proc.go", "func globrunqput(gp *g) {", "$ if replayPut(gp, false) { return };"},
+	{"runtime/proc.go", "func runqempty(pp *p) bool {", "$ if replayRunnable() { return false };"},
+	{"runtime/proc.go", "\t// Poll network.\n", "if replayRunnable() { return replayGet(), false, false }; $"},
+
+	// Real time: preemption, also in system calls, and the fairness of mutexes.
+	{"runtime/proc.go", "func retake(now int64) uint32 {", "$ if replay.on { return 0 };"},
+	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "$ if replay.on { return 1 };"},
+
+	// The collector.
+	{"runtime/mgc.go", "func GC() {", "$ if Replaying() { replayCollect(); return };"},
+	{"runtime/synctest.go", "bubble.now = next", "$; unlock(&bubble.mu); replayIdle(); lock(&bubble.mu)"},
+	{
+		"runtime/malloc.go", "func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {",
+		"$ replayAllocates(size, typ);",
+	},
+
+	// All keys that are pointers have one hash, so a table of them cannot be split.
+	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 15"},
+
+	// Nodes send each other their process's number, whose length decides when a slow line has carried it.
+	{"os/exec.go", "func Getpid() int {", "$ if runtime.Replaying() { return 1 };"},
+}
+
+const mapHashDeclaration = `package maps
+
+import (
+	"internal/abi"
+	"unsafe"
+)
+
+//go:linkname replayHash
+//go:noescape
+func replayHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr
+`
+
+// hook tells the simulation that it has this runtime.
+const hook = `package simulation
+
+import "runtime"
+
+func init() { startReplay = runtime.StartReplay }
+`
+
+// Runtime returns the changes to the Go in goroot by which a seed decides a whole history of the module in root. The
+// error says which of them does not fit that version of Go.
+func Runtime(goroot, root string) (Files, error) {
+	src := filepath.Join(goroot, "src")
+	maps := filepath.Join(src, "internal", "runtime", "maps")
+	files := Files{
+		filepath.Join(src, "runtime", "replay.go"):                         replaySource,
+		filepath.Join(maps, "replay.go"):                                   mapHashDeclaration,
+		filepath.Join(root, "integration", "simulation", "replay_hook.go"): hook,
+	}
+	for _, e := range edits {
+		if err := files.replace(filepath.Join(src, e.file), e.old, strings.ReplaceAll(e.new, "$", e.old)); err != nil {
+			return nil, err
+		}
+	}
+	hashing, err := os.ReadDir(maps)
+	if err != nil {
+		return nil, fmt.Errorf("list the sources of maps: %w", err)
+	}
+	for _, entry := range hashing {
+		path := filepath.Join(maps, entry.Name())
+		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		text, err := files.read(path)
+		if err != nil {
+			return nil, err
+		}
+		if text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, "); strings.Contains(text, ".Hasher(") {
+			return nil, fmt.Errorf("%s hashes keys in a way that is not known", path)
+		}
+		files[path] = text
+	}
+	return files, nil
+}

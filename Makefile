@@ -10,7 +10,7 @@ TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rab
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # Build tags of the tests that `make test` leaves out.
-TAGS = ci,soak,compare,upgrade,browser
+TAGS = ci,soak,compare,upgrade,browser,replay
 
 export CGO_ENABLED = 0
 export GO
@@ -18,7 +18,7 @@ export GO
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
-	simulate simulate-fixed upgrade-test bench bench-growth bench-full bench-mqtt bench-parts console-test \
+	simulate simulate-fixed simulate-scenarios simulate-coverage replay shrink upgrade-test bench bench-growth bench-full bench-mqtt bench-parts console-test \
 	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-mqtt compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
@@ -110,15 +110,37 @@ soak: ## run the tests that take longer than `make test` may (hours)
 	.ci/tagged soak -timeout 12h -v
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
-# large the cluster is (three and five in turn).
+# large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
 HISTORIES ?= 100
 FAULTS    ?= 8
 SIMULATE_TIMEOUT ?= 0
+# The overlay changes Go's runtime for this build alone, so that a seed decides everything.
+SIMULATION = overlay=$$($(GO) run ./integration/simulation/overlay/write) && SEED=$(or $(SEED),1) FAULTS=$(FAULTS) \
+	$(GO) test -C integration/simulation "$$overlay" -tags ci,replay -vet=off -timeout $(SIMULATE_TIMEOUT) -count=1
 simulate: ## play random histories of a whole cluster in one process, with faults of network, disks and power
-	GOGC=400 SEED=$(or $(SEED),1) SEEDS=$(HISTORIES) FAULTS=$(FAULTS) $(GO) test -cpu 1 -timeout $(SIMULATE_TIMEOUT) -count=1 -v -run 'TestHistories$$' ./integration/simulation
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestHistories$$'
 
-simulate-fixed: ## play the histories that CI plays
+# These two take SCENARIO=, a file, or the variables above, with KIND= (queues, devices, adoption, restore) and ROUTE=.
+replay: HISTORIES = 1
+replay: ## play a history RUNS= times, draw it, and show the first event in which two runs differ (AGAINST= an earlier trace)
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestReplay$$'
+
+shrink: ## take faults, clients and operators from a failing history, and tell what is left (BUDGET= seconds)
+	@$(SIMULATION) -run 'TestShrink$$'
+
+simulate-scenarios: ## play the scenarios in integration/simulation/testdata, each under SCHEDULES= orders of goroutines
+	@$(SIMULATION) -v -run 'TestScenarios$$'
+
+simulate-fixed: ## play the histories that CI plays, and some of them twice
 	$(MAKE) simulate SEED=1 HISTORIES=20 SIMULATE_TIMEOUT=20m
+	$(MAKE) replay SEED=21 HISTORIES=3 FAULTS=20 SIMULATE_TIMEOUT=20m
+
+COVERED = warren/dataplane/gm,warren/dataplane/mirror,warren/dataplane/broker/shovel,warren/dataplane/broker/federation,warren/ctl/adopt,warren/ctl/backup
+simulate-coverage: HISTORIES = 8
+simulate-coverage: ## print which shares of the ring, the bridges, adoption and restore the random histories execute
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -coverpkg $(COVERED) -coverprofile $(CURDIR)/bin/simulation.cover \
+		-run '^Test(|Feature|Adoption)Histories$$|^TestRestoreOfRandomClusters$$'
+	@.ci/shares bin/simulation.cover
 
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...

@@ -18,7 +18,7 @@ func newAttemptJudge(j *judge) *attemptJudge {
 }
 
 func (a *attemptJudge) event(e *Event) {
-	if q := a.t.queue(e.Queue); e.Kind != Delivered || q.Members == 0 || q.Stream || q.Repeats {
+	if q := a.t.queue(e.Queue); e.Kind != Delivered || q.Members == 0 || q.Stream || q.mayRepeat() {
 		return
 	}
 	at := place{e.Queue, e.Message}
@@ -32,7 +32,7 @@ func (a *attemptJudge) event(e *Event) {
 		a.complain(e, fmt.Sprintf("its delivery count is %d, and it lacks the mark of a repeated delivery", e.Attempts))
 	}
 	a.tally(e, a.high, e.Attempts > want, "higher")
-	if again && before.Session == e.Session { // a master that was cut off together with a consumer told nobody
+	if again && !untoldAttempt.allows(before.Session != e.Session) {
 		a.tally(e, a.low, e.Attempts < want, "lower")
 	}
 }
@@ -43,7 +43,7 @@ func (a *attemptJudge) tally(e *Event, streaks map[string]int, wrong bool, how s
 		return
 	}
 	streaks[e.Queue]++
-	if streaks[e.Queue] == mostInDoubt+1 {
+	if streaks[e.Queue] == 1+countsUnderWay.count(mostInDoubt) {
 		a.complain(e, fmt.Sprintf("more than %d delivery counts in a row are %s than the deliveries that were seen", mostInDoubt, how))
 	}
 }

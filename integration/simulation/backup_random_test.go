@@ -20,17 +20,15 @@ import (
 // into one, two and five nodes while the tool and nodes crash. SEED= is the first cluster, SEEDS= how many.
 func TestRestoreOfRandomClusters(t *testing.T) {
 	t.Parallel()
-	first := number("SEED", 1)
-	for seed := first; seed < first+number("SEEDS", 1); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { inBubble(t, func(t *testing.T) { restoreRandomCluster(t, uint64(seed)) }) })
-	}
+	playSeeds(t, plot{kind: restoreKind}, 1)
 }
 
 func named(name string) func(*config.Config) {
 	return func(c *config.Config) { c.ClusterName = name }
 }
 
-func restoreRandomCluster(t *testing.T, seed uint64) {
+func restoreRandomCluster(t *testing.T, sc *Scenario) {
+	seed := sc.Seed
 	rng := rand.New(rand.NewPCG(seed, 46))
 	old, dir := serving(t, seed, 3, named("old")), t.TempDir()
 	apps := randomCluster(t, rng, old)

@@ -42,8 +42,7 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 				want(q, e.Message, "confirmed")
 			}
 		case Rejected:
-			// A rejection may get lost with the consumer's connection; the message comes again then.
-			if !confirmed[e.Message] || last[place{e.Queue, e.Message}] != i {
+			if !confirmed[e.Message] || lostConsumer.allows(last[place{e.Queue, e.Message}] != i) {
 				continue
 			}
 			for _, q := range t.queue(e.Queue).Letters {
@@ -136,7 +135,7 @@ func (j *judge) event(e *Event) {
 	case Returned:
 		delete(j.held, at)
 	case Counted:
-		if most := j.t.queue(e.Queue).Limit; most > 0 && e.Count > most+1 { // one may have come back
+		if most := j.t.queue(e.Queue).Limit; most > 0 && e.Count > most {
 			j.complain(e, fmt.Sprintf("%d messages are ready, at most %d may", e.Count, most))
 		}
 	case Delivered:
@@ -148,7 +147,7 @@ func (j *judge) complain(e *Event, text string) {
 	j.wrong = append(j.wrong, fmt.Sprintf("%s in %s at %s: %s", e.Message, e.Queue, e.At, text))
 }
 
-// connected says whether a session goes on for long enough after e that its end is no excuse.
+// connected says whether a session goes on for so long after e that its node cannot have given it up by then.
 func (j *judge) connected(session int, e *Event) bool {
 	end, over := j.lost[session]
 	return !over || end > e.At+noticed
@@ -166,19 +165,19 @@ func (j *judge) delivered(e *Event, at place) {
 		j.complain(e, "it was not published to this queue")
 	}
 	first := !e.Redelivered
-	if q := j.t.queue(e.Queue); q.Repeats {
+	if q := j.t.queue(e.Queue); q.mayRepeat() {
 		first = q.InOrder && !j.seen[at] && !j.marked[at] // a marked one may be the first copy, which a lost consumer held
 	} else {
 		j.once(e, at)
 	}
-	j.untold[at], j.seen[at] = !j.seen[at] && j.diedWith(e), true
+	j.untold[at], j.seen[at] = untoldDelivery.allows(!j.seen[at] && j.diedWith(e)), true
 	j.prefetch(e)
 	j.expiry(e, published)
 	delay := j.t.route(e.Message.Publisher).Delay
-	if e.At < published+delay-skew {
+	if e.At < published+delay-sharedTime.grants(skew) {
 		j.complain(e, fmt.Sprintf("it came before its time: it was published at %s", published))
 	}
-	if direct && first && delay == 0 { // delayed messages that wait for a target have no order
+	if direct && first && !delayedOrder.allows(delay > 0) {
 		j.order(e)
 	}
 	if j.t.queue(e.Queue).Ranked {
@@ -186,8 +185,7 @@ func (j *judge) delivered(e *Event, at place) {
 	}
 }
 
-// prefetch checks how much a consumer holds. An earlier delivery that was never confirmed may have been lost with its master, and the
-// next master then cannot count it.
+// prefetch checks how much a consumer holds.
 func (j *judge) prefetch(e *Event) {
 	if e.Count <= 1 {
 		delete(j.unsafe, e.Session)
@@ -195,7 +193,7 @@ func (j *judge) prefetch(e *Event) {
 	if e.Count-j.unsafe[e.Session] > e.Limit {
 		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
 	}
-	if !j.safe[e.Message] {
+	if uncountedDelivery.allows(!j.safe[e.Message]) {
 		j.unsafe[e.Session]++
 	}
 }
@@ -203,8 +201,7 @@ func (j *judge) prefetch(e *Event) {
 // lastTrip is the longest way of a packet in an undisturbed history.
 const lastTrip = 4 * time.Millisecond
 
-// diedWith says whether a node crashed within lastTrip of a delivery, and the consumer lost its connection. The master may not have told
-// its mirrors of it then (reliability.md).
+// diedWith says whether a node crashed within lastTrip of a delivery, and the consumer lost its connection.
 func (j *judge) diedWith(e *Event) bool {
 	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= lastTrip })
 }
@@ -216,20 +213,20 @@ const waking = time.Second
 func (j *judge) once(e *Event, at place) {
 	if first := !e.Redelivered && !j.unmarked[at]; first {
 		j.unmarked[at] = true
-		// It can wait in a suspended node until after its repetition. That node then closes its connections.
-		if j.seen[at] && !j.connected(e.Session, e) {
+		if lateDelivery.allows(j.seen[at] && !j.connected(e.Session, e)) {
 			return
 		}
 	}
-	// So can a repetition. The later one has its mark then, and the node closes its connections as soon as it wakes.
-	if end, over := j.lost[e.Session]; over && end <= e.At+waking && e.Redelivered && j.repeated[at] {
+	// A late repetition has its mark, and the node closes its connections as soon as it wakes.
+	end, over := j.lost[e.Session]
+	if lateDelivery.allows(over && end <= e.At+waking && e.Redelivered && j.repeated[at]) {
 		return
 	}
 	j.repeated[at] = e.Redelivered
-	if by, ok := j.acked[at]; ok && j.connected(by, e) {
+	if by, ok := j.acked[at]; ok && !lostConsumer.allows(!j.connected(by, e)) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
 	}
-	if by, ok := j.held[at]; ok && j.connected(by, e) {
+	if by, ok := j.held[at]; ok && !lostConsumer.allows(!j.connected(by, e)) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has it and is still connected", by))
 	}
 	j.held[at] = e.Session
@@ -274,7 +271,7 @@ func (j *judge) rank(e *Event) {
 // expiry checks the time of a message that expires, or has. What counts is when it was asked for: the network may hold up the answer.
 func (j *judge) expiry(e *Event, published time.Duration) {
 	confirmed, sure := j.confirmed[e.Message]
-	if ttl := j.t.queue(e.Queue).TTL; ttl > 0 && sure && e.At-e.Waited > confirmed+ttl+skew {
+	if ttl := j.t.queue(e.Queue).TTL; ttl > 0 && sure && e.At-e.Waited > confirmed+ttl+sharedTime.grants(skew) {
 		j.complain(e, fmt.Sprintf("it has expired: it was confirmed at %s, and asked for at %s", confirmed, e.At-e.Waited))
 	}
 	for _, q := range j.t.Queues {
@@ -309,12 +306,12 @@ func Unserved(events []Event, publishers []string) []string {
 	return slices.DeleteFunc(slices.Clone(publishers), func(p string) bool { return served[p] })
 }
 
-// Confessions are the lines of a log in which nodes admit a defect or a loss. Where disks rot, a node may lose what another still has.
+// Confessions are the lines of a log in which nodes admit a defect or a loss.
 func Confessions(log string, rot bool) (lines []string) {
 	for line := range strings.Lines(log) {
 		has := func(text string) bool { return strings.Contains(line, text) }
-		ended := has("has ended by itself") && !has(unix.EIO.Error()) && !has(unix.ENOSPC.Error()) // no node starts on a disk that takes nothing
-		if ended || has("protocol invariant violated") || has("are damaged") || !rot && has("messages_lost=") {
+		ended := has("has ended by itself") && !unwritableDisk.allows(has(unix.EIO.Error()) || has(unix.ENOSPC.Error()))
+		if ended || has("protocol invariant violated") || has("are damaged") || has("messages_lost=") && !rottenCopy.allows(rot) {
 			lines = append(lines, line)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -64,11 +65,17 @@ func (s *clients) serve(q *Queue, rng *rand.Rand) {
 	}
 }
 
-// startBystanders starts the clients that use no route.
-func (s *clients) startBystanders(seeds *rand.Rand) {
-	for _, client := range []func(*rand.Rand){s.private, s.contend, s.contend} {
+// bystanders are the clients that use no route, by the names that scenarios have for them.
+var bystanders = map[string]func(*clients, *rand.Rand){
+	"exclusive queues": (*clients).private, "first contender": (*clients).contend, "second contender": (*clients).contend,
+}
+
+func allBystanders() []string { return slices.Sorted(maps.Keys(bystanders)) }
+
+func (s *clients) startBystanders(seeds *rand.Rand, names []string) {
+	for _, name := range names {
 		rng := fork(seeds)
-		s.senders.Go(func() { client(rng) })
+		s.senders.Go(func() { bystanders[name](s, rng) })
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"runtime/pprof"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"warren/ctl/node"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/link"
+	"warren/integration/simulation/trace"
 )
 
 const (
@@ -32,6 +34,15 @@ const (
 	cookie      = "simulation"
 	memoryLimit = 1 << 30
 )
+
+// The clock that limits the time of a match is one goroutine for the whole process. In a bubble it would make that
+// bubble's time and end depend on the others. So it starts outside, and sleeps: no match takes virtual time.
+func init() {
+	regexp2.SetTimeoutCheckPeriod(1000 * time.Hour)
+	first := regexp2.MustCompile("a", 0)
+	first.MatchTimeout = time.Hour    // later matches need not extend the clock
+	_, _ = first.MatchString("start") // it cannot time out
+}
 
 // Options of a Cluster.
 type Options struct {
@@ -57,6 +68,8 @@ type Cluster struct {
 	all    sync.WaitGroup // every process that was ever started
 	far    *Cluster       // another one on the same network; nil: there is none
 	onKill func()         // may be nil
+
+	witness witness
 }
 
 // Node is a machine of the cluster and its present process.
@@ -81,7 +94,7 @@ type run struct {
 // New makes the machines of a cluster; no node runs yet. The test must be in a bubble. What runs at its end is killed.
 func New(t testing.TB, o Options) *Cluster {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x77617272656e))
-	c := &Cluster{t: t, o: o, net: newNetwork(rng, o.Path), log: newJournal(t)}
+	c := &Cluster{t: recording.watch(t), o: o, net: newNetwork(rng, o.Path), log: newJournal(t)}
 	c.client = c.net.machine("client", newDisk(rng, Speed{})).start()
 	c.build("n", rng)
 	t.Cleanup(c.close)
@@ -142,8 +155,7 @@ func (c *Cluster) close() {
 	for _, each := range clusters {
 		each.all.Wait()
 	}
-	regexp2.StopTimeoutClock() // its goroutine would wait until patterns could have timed out
-	if c.t.Failed() {
+	if c.t.Failed() && recording == nil {
 		c.t.Logf("log of the nodes:\n%s", c.log.text())
 	}
 }
@@ -167,11 +179,11 @@ func (n *Node) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &run{p: n.Machine.start(), stop: cancel, done: make(chan struct{})}
 	n.run = r
-	tail := logtail.New(voice{r.p, n.c.log})
+	tail := logtail.New(voice{r.p, n.Name(), n.c.log})
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
 		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cmp.Or(n.cookie, cookie)), Version: "simulation",
-		Machine: r.p, Features: n.features,
+		Machine: r.p, Features: n.features, Observe: n.c.witness.observe,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {
@@ -304,14 +316,19 @@ func (c *Cluster) await(limit time.Duration, what string, lacks func() error) {
 
 // voice is the log of a process: one that was killed is silent.
 type voice struct {
-	p  *process
-	to io.Writer
+	p    *process
+	node string
+	to   io.Writer
 }
 
 // Write implements io.Writer.
 func (v voice) Write(b []byte) (int, error) {
 	if isDone(v.p.end) {
 		return len(b), nil
+	}
+	if recording != nil {
+		_, afterTime, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
+		recording.add(trace.Log, v.node, afterTime)
 	}
 	return v.to.Write(b)
 }
@@ -360,5 +377,16 @@ func (j *journal) text() string {
 
 // Note writes a line of the test's own into the log.
 func (c *Cluster) Note(text string) {
+	recording.add(trace.Note, "", text)
+	c.note(text)
+}
+
+// noteFault is Note for the beginning or the end of a fault.
+func (n *Node) noteFault(kind trace.Kind, fault string) {
+	recording.add(kind, n.Name(), fault)
+	n.c.note(fmt.Sprintf("%s %s: %s", kind, fault, n.Name()))
+}
+
+func (c *Cluster) note(text string) {
 	fmt.Fprintf(c.log, "time=%s ---- %s\n", time.Now().Format("2006-01-02T15:04:05.000Z"), text)
 }

@@ -17,6 +17,7 @@ import (
 // cost is what one message costs three nodes and the client together.
 type cost struct {
 	allocations float64
+	syncs       float64 // of the disk that syncs most often
 	cpu         time.Duration
 }
 
@@ -43,11 +44,17 @@ func costOf(t *testing.T, messages, window int) (c cost) {
 		stream(t, ch, in, max(messages/10, window), window) // buffers and pools fill
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
+		for _, n := range cluster.Nodes {
+			n.disk.syncs.Store(0)
+		}
 		began := proc.Self()
 		stream(t, ch, in, messages, window)
 		c.cpu = (proc.Self() - began) / time.Duration(messages)
 		runtime.ReadMemStats(&after)
 		c.allocations = float64(after.Mallocs-before.Mallocs) / float64(messages)
+		for _, n := range cluster.Nodes {
+			c.syncs = max(c.syncs, float64(n.disk.syncs.Load())/float64(messages))
+		}
 	})
 	return c
 }
@@ -86,19 +93,22 @@ func waitFor(open []*rabbit.DeferredConfirmation) <-chan struct{} {
 	return open[0].Done()
 }
 
-// TestCost holds later changes against what a message allocates now. In virtual time, what is sent together does not depend on the
+// TestCost holds later changes against what a message allocates now, and how often a disk syncs for it. In virtual time, what is sent together does not depend on the
 // machine, and so allocations vary by less than one per cent. More than a third of them are the client's. The processor time is printed for
 // comparisons of two builds; it has no disk and no sockets in it.
 func TestCost(t *testing.T) {
 	for _, c := range []struct {
-		messages, window int
-		allocations      float64
+		messages, window   int
+		allocations, syncs float64
 	}{
-		{5000, 1000, 85},
-		{300, 1, 270},
+		{5000, 1000, 85, 0.005},
+		{300, 1, 270, 1.05},
 	} {
 		got := costOf(t, c.messages, c.window)
-		t.Logf("window %d: %.1f allocations and %v of processor time per message", c.window, got.allocations, got.cpu)
+		t.Logf("window %d: %.1f allocations, %.3f syncs and %v of processor time per message", c.window, got.allocations, got.syncs, got.cpu)
+		if got.syncs > c.syncs || got.syncs*float64(c.window) < 1 {
+			t.Errorf("window %d: %.3f syncs per confirm; one per window to %.3f are expected", c.window, got.syncs, c.syncs)
+		}
 		if got.allocations > c.allocations {
 			t.Errorf("window %d: %.1f allocations per message, at most %.0f are expected", c.window, got.allocations, c.allocations)
 		}

@@ -23,6 +23,7 @@ type Speed struct {
 type Disk struct {
 	mem     *vfs.Mem
 	foreign atomic.Int64 // bytes of other programs; mem is smaller by them
+	syncs   atomic.Int64 // so far
 	// astray, if set, says where the next write of messages lands instead.
 	astray atomic.Pointer[func(path string, off int64, size int) int64]
 
@@ -128,6 +129,7 @@ func (d *Disk) syncMetadata(p *process) error {
 }
 
 func (d *Disk) work(p *process, syncs, bytes int) error {
+	d.syncs.Add(int64(syncs))
 	d.mu.Lock()
 	takes := time.Duration(syncs)*d.speed.Sync + time.Duration(bytes)*d.speed.MiB>>20
 	d.mu.Unlock()

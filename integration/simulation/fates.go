@@ -42,12 +42,11 @@ func (l *fates) arrived(subscriber byte, body string) {
 	l.messages[body].arrivals[subscriber]++ // a body that nobody has sent ends the history with a panic
 }
 
-// arrivedClean is arrived for the subscriber whose session ends with its connection, which has got those messages so far. A released message
-// that waits for another queue is routed anew, and may so reach the next session, too.
+// arrivedClean is arrived for the subscriber whose session ends with its connection, which has got those messages so far.
 func (l *fates) arrivedClean(body string, got map[string]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if m := l.messages[body]; m.qos != 2 || m.arrivals[0] == 0 || got[body] {
+	if m := l.messages[body]; !nextSession.allows(m.qos == 2 && m.arrivals[0] > 0 && !got[body]) {
 		m.arrivals[0]++
 	}
 	got[body] = true
@@ -78,7 +77,7 @@ func (l *fates) newestRetained() int {
 func (l *fates) isStale(number, newest int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return number < newest && !l.doubtful[number]
+	return number < newest && !lateRetained.allows(l.doubtful[number])
 }
 
 // judge names the acknowledged messages that a persistent session lacks, and those that have come too often.

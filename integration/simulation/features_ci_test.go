@@ -3,24 +3,32 @@
 package simulation
 
 import (
-	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 )
 
-// TestFeatureHistories plays histories that have only one of the named routes, so that faults meet it often. SEED=, SEEDS= and FAULTS= are
-// those of TestHistories.
+// In these tests SEED=, SEEDS= and FAULTS= are those of TestHistories.
+
+// TestFeatureHistories plays histories that have only one of the named routes, so that faults meet it often.
 func TestFeatureHistories(t *testing.T) {
 	for _, r := range slices.Concat(newer.Routes, bridged.Routes, spoken.Routes) {
-		if r.Name == "" {
-			continue
+		if r.Name != "" {
+			t.Run(r.Name, func(t *testing.T) { playSeeds(t, plot{kind: queuesKind, nodes: 3, faults: 6, only: r.Name}, 1) })
 		}
-		t.Run(r.Name, func(t *testing.T) {
-			for seed := number("SEED", 1); seed < number("SEED", 1)+number("SEEDS", 1); seed++ {
-				p := plot{seed: uint64(seed), nodes: 3, faults: number("FAULTS", 6), only: r.Name}
-				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { play(t, p) }) })
-			}
-		})
 	}
+}
+
+// TestDeviceHistories plays devices with all three QoS, wills and retained messages under all faults.
+func TestDeviceHistories(t *testing.T) {
+	playSeeds(t, plot{kind: devicesKind, nodes: 3, faults: 8, only: importsRoute}, 3)
+}
+
+// TestAdoptionHistories moves a virtual host back and forth between two clusters, which both have faults.
+func TestAdoptionHistories(t *testing.T) {
+	playSeeds(t, plot{kind: adoptionKind, nodes: 3, faults: 6}, 2)
+}
+
+// TestRestoreOfMoreRandomClusters plays further seeds of TestRestoreOfRandomClusters.
+func TestRestoreOfMoreRandomClusters(t *testing.T) {
+	playSeeds(t, plot{kind: restoreKind}, 4)
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"warren/integration/simulation/trace"
 )
 
 // Message is one message of a publisher, which numbers them from 0.
@@ -88,6 +90,32 @@ type Event struct {
 	Waited      time.Duration // Delivered by basic.get: for the answer. The message left its queue within that time. Owed: for the bind
 }
 
+// subject is the name of the event's message, if it has one.
+func (e Event) subject() string {
+	if e.Message == (Message{}) {
+		return ""
+	}
+	return e.Message.String()
+}
+
+// String implements fmt.Stringer.
+func (e Event) String() string {
+	text := e.Kind.String()
+	if e.Queue != "" {
+		text += fmt.Sprintf(", queue %q", e.Queue)
+	}
+	if e.Session != 0 {
+		text += fmt.Sprint(", consumer ", e.Session)
+	}
+	if e.Kind == Delivered && e.Redelivered {
+		text += ", with the redelivered flag"
+	}
+	if e.Kind == Counted {
+		text += fmt.Sprintf(", %d messages", e.Count)
+	}
+	return text
+}
+
 // History is what all clients did and saw, in order.
 type History struct {
 	mu         sync.Mutex
@@ -103,12 +131,16 @@ func (h *History) add(e Event) {
 	defer h.mu.Unlock()
 	e.At = time.Since(h.began)
 	h.events = append(h.events, e)
+	if recording != nil {
+		recording.add(trace.Client, e.subject(), e.String())
+	}
 }
 
 func (h *History) change(c Change) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.changes = append(h.changes, c)
+	recording.add(trace.Client, "", fmt.Sprintf("%+v", c))
 }
 
 // Changes are what operators asked for so far; the caller must not change them.

@@ -13,7 +13,11 @@ import (
 // order gives a node an operator's command and notes the answer.
 func order[A any](n *Node, action admin.Action[A], args A) error {
 	err := n.Ask(func(ctx context.Context, to admin.Node) error { return action.Do(ctx, to, args) })
-	n.c.Note(fmt.Sprintf("%s %v on %s: %v", action, args, n.Name(), err))
+	result := "done"
+	if err != nil {
+		result = err.Error()
+	}
+	n.c.Note(fmt.Sprintf("an operator asks %s for %s %v: %s", n.Name(), action, args, result))
 	return err
 }
 

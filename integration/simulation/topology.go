@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -33,6 +34,9 @@ type Route struct {
 	Latecomer string
 }
 
+// label is what scenarios call the route.
+func (r Route) label() string { return cmp.Or(r.Name, r.Key, r.Exchange) }
+
 // Queue is a queue of a Topology.
 type Queue struct {
 	Name string
@@ -59,6 +63,8 @@ type Queue struct {
 	Bridged bool
 	// Repeats: messages are published to it again after a failure, so they may come twice, unmarked, and out of order.
 	Repeats bool
+	// FromReserve: it has continued from a copy whose synchronisation was cut short, and gets dead letters.
+	FromReserve bool
 	// InOrder: with Repeats, the first copies of a publisher's messages keep their order.
 	InOrder bool
 	// Crossings is through how many different federation links a message may have come, if it is not 0.
@@ -97,6 +103,10 @@ func (q *Queue) mirrors(nodes int) int {
 		return min(q.Members, nodes) - 1
 	}
 	return nodes - 1
+}
+
+func (q *Queue) mayRepeat() bool {
+	return republished.allows(q.Repeats) || reserveLetter.allows(q.FromReserve)
 }
 
 func (q *Queue) polled() bool { return q.Limit > 0 || q.TTL > 0 }
@@ -159,9 +169,21 @@ func (t *Topology) some(rng *rand.Rand, routes int) *Topology {
 	return t.part(chosen)
 }
 
-// only is a topology with the route of that name alone.
-func (t *Topology) only(name string) *Topology {
-	return t.part(slices.DeleteFunc(slices.Clone(t.Routes), func(r Route) bool { return r.Name != name }))
+// labels are those of the routes.
+func (t *Topology) labels() (labels []string) {
+	for _, r := range t.Routes {
+		labels = append(labels, r.label())
+	}
+	return labels
+}
+
+// labelled is a topology with the routes that have those labels.
+func (t *Topology) labelled(labels []string) *Topology {
+	var routes []Route
+	for _, label := range labels {
+		routes = append(routes, t.Routes[slices.Index(t.labels(), label)])
+	}
+	return t.part(routes)
 }
 
 func (t *Topology) part(routes []Route) *Topology {

@@ -185,7 +185,7 @@ func (t *turnJudge) event(e *Event) {
 		t.holds[e.Session]++
 		t.got[receipt{e.Session, e.Message}] = true
 		t.succession(e)
-		if t.connected(e.Session, e) { // a node that is cut off may still hand on what it got before
+		if !lateDelivery.allows(!t.connected(e.Session, e)) {
 			t.sequence(e, t.open[of])
 		}
 	}
@@ -195,7 +195,8 @@ func (t *turnJudge) succession(e *Event) {
 	last, known := t.active[e.Queue]
 	t.active[e.Queue] = e.Session
 	switch {
-	case !known || last == e.Session || !t.connected(last, e) || !t.connected(e.Session, e):
+	case !known || last == e.Session:
+	case lostConsumer.allows(!t.connected(last, e)), lateDelivery.allows(!t.connected(e.Session, e)):
 	case t.holds[last] > 0:
 		t.complain(e, fmt.Sprintf("consumer %d got it while consumer %d holds %d messages", e.Session, last, t.holds[last]))
 	case !t.resigned[last]:

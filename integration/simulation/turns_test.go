@@ -24,7 +24,7 @@ func withOneQueue(t *testing.T, q Queue, script func(s *stage, consume func())) 
 				c := New(t, Options{Seed: seed, Nodes: 3, Path: Path{Latency: 200 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}})
 				one := &Topology{Routes: []Route{{Key: q.Name, Queues: []string{q.Name}}}, Queues: []Queue{q}}
 				s := &stage{clients: &clients{c: c, t: one, h: &History{began: time.Now()}}, rng: rand.New(rand.NewPCG(seed, 3))}
-				s.faults = []Fault{{Traits: Corrupting}} // a copy may say that it has lost messages
+				s.rots = true // a copy may say that it has lost messages
 				for _, n := range c.Nodes {
 					n.Start()
 				}

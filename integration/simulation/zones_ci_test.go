@@ -54,7 +54,7 @@ func loseZone(t *testing.T, zone string) {
 		defer func() { stop(); end(); c.client.kill(true); s.senders.Wait(); s.all.Wait() }()
 		s.ctx, s.done = publishing, consuming
 		s.start(rng)
-		s.startBystanders(rng)
+		s.startBystanders(rng, allBystanders())
 		s.serving("at first", routes.publishers())
 		c.whole(routes)
 		s.pace.rush(20 * time.Millisecond)

@@ -1,0 +1,122 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// plot is what is asked of a history. The seed chooses the rest.
+type plot struct {
+	kind          string
+	seed          uint64
+	nodes, faults int
+	span          time.Duration // the history lasts at least as long, with calm times between its faults
+	only          string        // the label of its only route; "": the seed chooses several
+}
+
+// author writes the scenario of a plot.
+type author struct {
+	*Scenario
+	rng     *rand.Rand
+	faults  []Fault // each seed takes only some of the routes and faults, so that those meet often
+	brittle int     // the only node that loses data
+	imports int     // how many more may come
+}
+
+func (p plot) scenario() *Scenario {
+	if p.kind == restoreKind {
+		return &Scenario{Kind: p.kind, Seed: p.seed}
+	}
+	rng := rand.New(rand.NewPCG(p.seed, 1))
+	a := author{rng: rng, brittle: 2 + rng.IntN(p.nodes-1), Scenario: &Scenario{
+		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Snapshots: oneOf[uint64](rng, 0, 0, 40),
+		Latency: Span(oneOf(rng, 100*time.Microsecond, 300*time.Microsecond, 2*time.Millisecond)),
+		Sync:    Span(oneOf(rng, 200*time.Microsecond, time.Millisecond, 8*time.Millisecond)),
+	}}
+	a.faults = []Fault{oneOf(rng, Faults[:4]...)}
+	for range 2 + p.faults/4 {
+		a.faults = append(a.faults, oneOf(rng, Faults...))
+	}
+	if p.kind == adoptionKind {
+		a.chooseAdopted()
+	} else {
+		a.chooseClients(p)
+	}
+	for struck := 0; struck < p.faults; {
+		storm := a.storm()
+		struck += len(storm.Strikes)
+		if storm.Served = p.kind == adoptionKind || rng.IntN(2) == 0 || struck >= p.faults; storm.Served {
+			storm.CalmUntil = Span(p.span / time.Duration(p.faults) * time.Duration(struck))
+		}
+		a.Storms = append(a.Storms, storm)
+	}
+	return a.Scenario
+}
+
+func (a *author) chooseClients(p plot) {
+	a.Routes = topology.some(a.rng, 3).labels()
+	importing := false
+	switch {
+	case p.only != "":
+		a.Routes, importing = []string{p.only}, p.only == importsRoute
+	case p.seed%4 == 0:
+		a.Older = true
+	case p.seed%4 == 2:
+		a.Routes, importing = append(a.Routes, newer.some(a.rng, 1).labels()...), true
+	default:
+		a.Routes = slices.Concat(a.Routes[:2], newer.some(a.rng, 1).labels(), bridged.some(a.rng, 1).labels())
+	}
+	if importing {
+		a.imports = mostImports
+	}
+	if p.kind == queuesKind {
+		a.Bystanders = allBystanders()
+	}
+	if a.needsFar() {
+		a.FarNodes, a.faults = 1, append(a.faults, farFault)
+	}
+}
+
+// chooseAdopted chooses what moves: plain, fanned out, rejected and transactional messages, and a quorum queue.
+func (a *author) chooseAdopted() {
+	movable := everyRoute().labelled([]string{"single", "both", "rejecting", "ledger", importsRoute})
+	a.Routes, a.FarNodes = movable.some(a.rng, 2).labels(), oneOf(a.rng, 1, 3)
+	alarming := func(f Fault) bool { return f.Traits&Alarming != 0 } // they do not block clients that pass through
+	a.faults = append(slices.DeleteFunc(a.faults, alarming), farFault, farFault)
+}
+
+// seed is short, for those who read the scenario.
+func (a *author) seed() uint64 { return a.rng.Uint64N(1_000_000) }
+
+func (a *author) storm() Storm {
+	rng := a.rng
+	lasts := upTo(rng, oneOf(rng, time.Second/10, 4*time.Second, 4*time.Second, 12*time.Second))
+	if rng.IntN(30) == 0 {
+		lasts += 65 * time.Second // proposals time out, mirrors are replaced, queues stop waiting for their last master
+	}
+	storm := Storm{Seed: a.seed(), Lasts: Span(lasts.Round(time.Millisecond))}
+	if a.Older {
+		storm.Upgrades = 1 + rng.IntN(3)
+	}
+	for first := true; first || rng.IntN(5) < 2; first = false {
+		f := oneOf(rng, a.faults...)
+		if f.Traits&(Destructive|Planned) != 0 && !first {
+			continue
+		}
+		s := Strike{Fault: f.Name, Node: 1 + rng.IntN(a.Nodes), Seed: a.seed()}
+		s.Borne = first && f.Traits&Bearable != 0 && rng.IntN(5) == 0
+		s.Blocks = first && f.Traits&Alarming != 0 && rng.IntN(2) == 0
+		if f.Traits&Destructive != 0 {
+			s.Node = a.brittle
+		}
+		if !s.needsWholeCluster() {
+			s.Operator, s.Import = rng.IntN(2) == 0, a.imports > 0 && rng.IntN(2) == 0
+		}
+		if s.Import {
+			a.imports--
+		}
+		storm.Strikes = append(storm.Strikes, s)
+	}
+	return storm
+}

@@ -1,0 +1,57 @@
+package simulation
+
+import (
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"warren/integration/simulation/trace"
+)
+
+// startReplay has a seed decide the order of goroutines. Package overlay sets it; it is nil with Go's own runtime.
+var startReplay func(seed uint64) (steps func() uint64)
+
+// recording is set in a process that plays one scenario and nothing else. Otherwise it is nil, and records nothing.
+var recording *recorder
+
+// recorder writes the trace of a history as it happens.
+type recorder struct {
+	to    io.Writer // takes a line at a time, from any goroutine
+	began time.Time
+}
+
+func (r *recorder) add(kind trace.Kind, subject, text string) {
+	if r == nil {
+		return
+	}
+	line := trace.Line{At: time.Since(r.began), Kind: kind, Subject: subject, Text: text}
+	if _, err := fmt.Fprintln(r.to, line); err != nil {
+		panic(fmt.Errorf("write the trace: %w", err))
+	}
+}
+
+// watch returns a test whose failures are recorded.
+func (r *recorder) watch(t testing.TB) testing.TB {
+	if r == nil {
+		return t
+	}
+	return watched{t}
+}
+
+type watched struct{ testing.TB }
+
+// Errorf implements testing.TB.
+func (w watched) Errorf(format string, args ...any) {
+	w.Helper()
+	complaint := fmt.Sprintf(format, args...)
+	recording.add(trace.Failure, trace.CheckOf(complaint), complaint)
+	w.Fail()
+}
+
+// Fatalf implements testing.TB.
+func (w watched) Fatalf(format string, args ...any) {
+	w.Helper()
+	w.Errorf(format, args...)
+	w.FailNow()
+}

@@ -1,0 +1,186 @@
+package simulation
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The kinds of scenarios.
+const (
+	queuesKind   = "queues"   // clients of queues, exchanges and bridges
+	devicesKind  = "devices"  // MQTT's devices beside those
+	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
+	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
+)
+
+// Scenario is the script of a history. Its parts have seeds of their own, so each stays what it is when others are
+// taken away. It is stored as JSON.
+type Scenario struct {
+	Kind     string
+	Seed     uint64 // of the clients, the network and the disks
+	Schedule uint64 `json:",omitempty"` // another number gives the goroutines another order
+
+	Nodes     int    `json:",omitempty"`
+	FarNodes  int    `json:",omitempty"`
+	Latency   Span   `json:",omitempty"`
+	Sync      Span   `json:",omitempty"`
+	Snapshots uint64 `json:",omitempty"` // after how many entries of the metadata
+	Older     bool   `json:",omitempty"` // the nodes begin with an older version
+
+	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
+	Bystanders []string `json:",omitempty"`
+	Storms     []Storm  `json:",omitempty"`
+}
+
+// Storm is a time in which faults overlap. In its end all of them are mended.
+type Storm struct {
+	Seed      uint64
+	Strikes   []Strike
+	Lasts     Span // after its last fault has come
+	Upgrades  int  `json:",omitempty"` // of older nodes, afterwards
+	Served    bool `json:",omitempty"` // the next storm waits until all publishers are served
+	CalmUntil Span `json:",omitempty"` // and until the history is so old
+}
+
+// Strike is one fault of one node.
+type Strike struct {
+	Fault    string
+	Node     int // from 1
+	Seed     uint64
+	Borne    bool `json:",omitempty"` // publishers must be served while it lasts
+	Blocks   bool `json:",omitempty"` // publishers must be blocked while it lasts
+	Operator bool `json:",omitempty"` // an operator changes the policy or moves masters just before
+	Import   bool `json:",omitempty"` // definitions are imported just before
+}
+
+// Span is a duration that JSON has as text, such as "1.5s".
+type Span time.Duration
+
+// MarshalText implements encoding.TextMarshaler.
+func (s Span) MarshalText() ([]byte, error) { return []byte(time.Duration(s).String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (s *Span) UnmarshalText(text []byte) error {
+	d, err := time.ParseDuration(string(text))
+	*s = Span(d)
+	return err
+}
+
+func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 4)) }
+
+func everyRoute() *Topology { return topology.with(&newer).with(&bridged).with(&spoken) }
+
+// fault is the zero value if there is none of that name.
+func (s Strike) fault() Fault {
+	for _, f := range append(slices.Clip(Faults), farFault) {
+		if f.Name == s.Fault {
+			return f
+		}
+	}
+	return Fault{}
+}
+
+// needsWholeCluster says whether the fault waits until every queue has all its copies, and no operator is at work.
+func (s Strike) needsWholeCluster() bool {
+	return s.Borne || s.Blocks || s.fault().Traits&(Destructive|Planned) != 0
+}
+
+func (sc *Scenario) strikes() (all []Strike) {
+	for _, storm := range sc.Storms {
+		all = append(all, storm.Strikes...)
+	}
+	return all
+}
+
+func (sc *Scenario) has(traits Traits) bool {
+	return slices.ContainsFunc(sc.strikes(), func(s Strike) bool { return s.fault().Traits&traits != 0 })
+}
+
+func (sc *Scenario) text() []byte {
+	text, _ := json.MarshalIndent(sc, "", "  ") // its types always can
+	return append(text, '\n')
+}
+
+func (sc *Scenario) clone() *Scenario {
+	c := *sc
+	c.Routes, c.Bystanders, c.Storms = slices.Clone(sc.Routes), slices.Clone(sc.Bystanders), slices.Clone(sc.Storms)
+	for i := range c.Storms {
+		c.Storms[i].Strikes = slices.Clone(c.Storms[i].Strikes)
+	}
+	return &c
+}
+
+func parseScenario(text []byte) (*Scenario, error) {
+	sc, decoder := new(Scenario), json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(sc); err != nil {
+		return nil, fmt.Errorf("read a scenario: %w", err)
+	}
+	return sc, sc.check()
+}
+
+// check says why a scenario cannot be played.
+func (sc *Scenario) check() error {
+	unknown := func(what string, names, known []string) error {
+		for _, name := range names {
+			if !slices.Contains(known, name) {
+				return fmt.Errorf("%q is no %s; there are %q", name, what, known)
+			}
+		}
+		return nil
+	}
+	var faults, struck []string
+	for _, f := range Faults {
+		faults = append(faults, f.Name)
+	}
+	for _, s := range sc.strikes() {
+		if struck = append(struck, s.Fault); s.Node < 1 || s.Node > sc.Nodes {
+			return fmt.Errorf("the fault %q names node %d of %d", s.Fault, s.Node, sc.Nodes)
+		}
+	}
+	err := errors.Join(
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, adoptionKind, restoreKind}),
+		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
+		unknown("fault", struck, append(faults, farFault.Name)))
+	switch {
+	case err != nil || sc.Kind == restoreKind:
+		return err
+	case sc.Nodes < 3 || len(sc.Routes) == 0:
+		return errors.New("a scenario needs three nodes or more, and a route")
+	case sc.FarNodes == 0 && sc.needsFar():
+		return errors.New("the scenario needs FarNodes")
+	}
+	return nil
+}
+
+func (sc *Scenario) needsFar() bool {
+	far := func(s Strike) bool { return s.Fault == farFault.Name }
+	return sc.Kind == adoptionKind || everyRoute().labelled(sc.Routes).needsFar() || slices.ContainsFunc(sc.strikes(), far)
+}
+
+// cast says in words who takes part.
+func (sc *Scenario) cast() string {
+	if sc.Kind == restoreKind {
+		return "A random cluster is backed up, and restored while the tool and nodes crash."
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%d nodes are %v apart, and their disks sync in %v.", sc.Nodes, time.Duration(sc.Latency), time.Duration(sc.Sync))
+	if sc.Older {
+		b.WriteString(" They begin with an older version.")
+	}
+	if sc.FarNodes > 0 {
+		fmt.Fprintf(&b, " A far cluster has %d.", sc.FarNodes)
+	}
+	fmt.Fprintf(&b, "\nThe scenario is of the kind %q. Clients use the routes %q.", sc.Kind, sc.Routes)
+	if len(sc.Bystanders) > 0 {
+		fmt.Fprintf(&b, " Beside them work %q.", sc.Bystanders)
+	}
+	fmt.Fprintf(&b, "\nFaults: %d.", len(sc.strikes()))
+	return b.String()
+}

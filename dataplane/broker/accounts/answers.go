@@ -13,21 +13,59 @@ const maxAnswers = 1024
 // answers are the permissions that a login was found to have. They are asked for with each message.
 type answers struct {
 	mu  sync.Mutex
-	all map[amqp.Question]time.Time // until when
+	all map[amqp.Question]grant
+}
+
+// grant is a permission that a login was given.
+type grant struct {
+	given time.Time
+	until time.Time // then the service is asked again
+	// unanswered is since when the service has failed to renew it; zero: it has not failed.
+	unanswered time.Time
 }
 
 func (a *answers) has(q amqp.Question) bool {
+	g, _ := a.get(q)
+	return time.Now().Before(g.until)
+}
+
+// get also returns a grant that is due for renewal.
+func (a *answers) get(q amqp.Question) (grant, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	until, ok := a.all[q]
-	return ok && time.Now().Before(until)
+	g, ok := a.all[q]
+	return g, ok
 }
 
 func (a *answers) add(q amqp.Question, until time.Time) {
+	a.put(q, grant{given: time.Now(), until: until})
+}
+
+func (a *answers) put(q amqp.Question, g grant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.all == nil || len(a.all) >= maxAnswers {
-		a.all = map[amqp.Question]time.Time{}
+	if a.all == nil {
+		a.all = map[amqp.Question]grant{}
 	}
-	a.all[q] = until
+	if _, known := a.all[q]; !known && len(a.all) >= maxAnswers {
+		a.evict()
+	}
+	a.all[q] = g
+}
+
+// evict drops one grant, if possible that of a routing key: the other keys need the grant of their exchange.
+func (a *answers) evict() {
+	var victim amqp.Question
+	for victim = range a.all {
+		if victim.Kind == amqp.KindTopic {
+			break
+		}
+	}
+	delete(a.all, victim)
+}
+
+func (a *answers) drop(q amqp.Question) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.all, q)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/tokens"
@@ -17,6 +18,7 @@ type asked struct {
 	memory  *memory
 	places  chan struct{}
 	watch   *watch
+	grace   time.Duration // see config.Auth.OutageGrace
 }
 
 // turn waits for a place among those who ask the service.
@@ -41,9 +43,9 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 		return nil
 	}
 	defer done()
-	era := a.memory.presentEra()
+	era, began := a.memory.presentEra(), time.Now()
 	who, err := a.service.logIn(ctx, name, password, from)
-	a.note(err)
+	a.note(began, err)
 	if err != nil {
 		a.log.Warn("login refused by the authentication service", "service", a.name, "user", name, "error", err)
 		return nil
@@ -55,8 +57,8 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 }
 
 // note tells the watch how a question went. Tokens are checked by the node, so most say nothing about their issuer.
-func (a *asked) note(err error) {
+func (a *asked) note(began time.Time, err error) {
 	if a.name != config.BackendOAuth2 || errors.Is(err, tokens.ErrKeys) {
-		a.watch.note(err)
+		a.watch.note(began, err)
 	}
 }

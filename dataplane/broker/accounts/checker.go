@@ -34,7 +34,9 @@ func New(cfg config.Auth, find func(name string) *state.User, log *slog.Logger) 
 			if name == config.BackendInternal || c.services[name] != nil {
 				continue
 			}
-			a := &asked{name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking), watch: newWatch()}
+			a := &asked{
+				name: name, log: log, memory: memory, places: make(chan struct{}, maxAsking), watch: newWatch(), grace: cfg.OutageGrace,
+			}
 			if a.service, err = newService(name, cfg, a); err != nil {
 				return nil, err
 			}
@@ -127,6 +129,9 @@ func (c *Checker) ask(ctx context.Context, backend, name, password string, from 
 		}
 		own := *shared
 		own.sources = []tagSource{foreignTags(shared)}
+		if r, ok := shared.Rights.(*serviceRights); ok {
+			own.Rights = r.forLogin()
+		}
 		return &own
 	}
 	user := c.find(name)

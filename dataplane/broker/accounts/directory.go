@@ -134,6 +134,19 @@ func (d *directory) decider(user directoryUser) func(context.Context, amqp.Quest
 		}
 		s := &ldapSession{directory: d, ctx: ctx}
 		defer s.close()
-		return evaluate(s, user, vars, query)
+		ok, err := evaluate(s, user, vars, query)
+		if d.cfg.OtherBind.AsUser() && refusesUser(err) {
+			d.asked.log.Warn("permission refused by the authorisation service", "service", d.asked.name, "user", user.name, "error", err)
+			return false, nil
+		}
+		return ok, err
 	}
+}
+
+// refusesUser says whether a directory has turned down the account that asks: it is gone or locked, has another
+// password, or lacks the right.
+func refusesUser(err error) bool {
+	var answer *ldap.Error
+	return refusesBind(err) || errors.As(err, &answer) && ldap.IsErrorAnyOf(answer, ldap.LDAPResultInsufficientAccessRights,
+		ldap.LDAPResultInappropriateAuthentication, ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultConstraintViolation)
 }

@@ -20,6 +20,8 @@ type memory struct {
 
 	mu  sync.Mutex
 	all map[[32]byte]remembered
+	// refused has when permissions were last refused, so that no other login keeps one through an outage.
+	refused map[[32]byte]time.Time
 	// era counts how often answers were forgotten. An answer that was under way then is not remembered.
 	era uint64
 }
@@ -30,7 +32,7 @@ type remembered struct {
 }
 
 func newMemory(ttl time.Duration) (*memory, error) {
-	m := &memory{ttl: ttl, all: map[[32]byte]remembered{}}
+	m := &memory{ttl: ttl, all: map[[32]byte]remembered{}, refused: map[[32]byte]time.Time{}}
 	if _, err := rand.Read(m.salt[:]); err != nil {
 		return nil, fmt.Errorf("generate random bytes: %w", err)
 	}
@@ -57,6 +59,21 @@ func (m *memory) get(key [32]byte) (*Account, time.Time) {
 		return r.account, r.until
 	}
 	return nil, time.Time{}
+}
+
+func (m *memory) refuse(key [32]byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.refused) >= maxRemembered {
+		clear(m.refused)
+	}
+	m.refused[key] = time.Now()
+}
+
+func (m *memory) refusedSince(key [32]byte, since time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.refused[key].After(since)
 }
 
 func (m *memory) presentEra() uint64 {

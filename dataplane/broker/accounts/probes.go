@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,7 +15,6 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
 )
 
@@ -146,59 +147,69 @@ func (e *oddAnswer) Error() string {
 	return fmt.Sprintf("%s answered with status %d", e.path, e.status)
 }
 
-var (
-	// statusesOfOutage are those with which a proxy or the service itself says that it is down.
-	statusesOfOutage = []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
-	// statusesOfRefusal are those that some services give instead of deny.
-	statusesOfRefusal = []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests}
-)
+// statusesWithoutAnswer are those from 400 to 499 that a proxy gives while the service behind it is away or busy.
+var statusesWithoutAnswer = []int{http.StatusNotFound, http.StatusRequestTimeout, http.StatusTooManyRequests}
 
-// probe sends OPTIONS, which is no attempt to log in. It asks about probeUser at first, to learn how the service treats
-// strangers, and after a failure. A service that answers strangers with an error is not down for that, or anybody could
-// take the node out of service with a wrong name.
+// refusesByStatus says whether an HTTP service has answered with a status such as 403 instead of deny.
+func refusesByStatus(err error) bool {
+	odd, ok := errors.AsType[*oddAnswer](err)
+	return ok && odd.status/100 == 4 && !slices.Contains(statusesWithoutAnswer, odd.status)
+}
+
+// throttles says whether an HTTP service runs, and limits the rate of requests.
+func throttles(err error) bool {
+	odd, ok := errors.AsType[*oddAnswer](err)
+	return ok && odd.status == http.StatusTooManyRequests
+}
+
+// unconnected says whether a request has failed before the service could read it.
+func unconnected(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && op.Op == "dial" || untrusted
+}
+
+// probe sends OPTIONS, which is no attempt to log in. At first and after a failure it also logs probeUser in. No client
+// asks these two things, so a service that fails at one is down only if it has handled it before, or if nothing speaks
+// for it. Otherwise anybody could take the node out of service with a wrong name.
 func (w *web) probe(ctx context.Context, clients history) (Reach, error) {
-	if w.tried && !clients.failing && w.reachable(ctx) {
+	if path := w.cfg.VHostPath; w.authorises {
+		if err := w.tryOptions(ctx, path); err != nil && (w.takesOptions[path] || unconnected(err)) {
+			return AllUsers, err
+		}
+	}
+	brief, cancel := context.WithTimeout(ctx, maxWait/4) // the rest is for the question that decides
+	defer cancel()
+	noOptions := w.tryOptions(brief, w.cfg.UserPath) != nil
+	if w.tried && !clients.failing && !noOptions {
 		return Nobody, nil
 	}
-	err := w.askOnTrial(ctx)
-	var odd *oddAnswer
-	if err != nil && (!errors.As(err, &odd) || slices.Contains(statusesOfOutage, odd.status)) {
+	_, _, err := w.ask(ctx, w.cfg.UserPath, url.Values{"username": {probeUser}, "password": {rand.Text()}})
+	switch {
+	case err == nil || refusesByStatus(err) || throttles(err):
+		w.answersStrangers = true
+	case w.answersStrangers, unconnected(err),
+		noOptions && (w.takesOptions[w.cfg.UserPath] || !clients.answered.After(clients.failed)),
+		clients.answered.IsZero() && time.Since(clients.failed) < failureCounts:
 		return AllUsers, err
 	}
 	w.tried = true
-	switch {
-	case err == nil || slices.Contains(statusesOfRefusal, odd.status):
-		w.answersStrangers = true
-	case w.answersStrangers, !clients.answered && time.Since(clients.failed) < failureCounts:
-		return AllUsers, err
-	}
 	return Nobody, nil
 }
 
-func (w *web) askOnTrial(ctx context.Context) error {
-	_, _, err := w.ask(ctx, w.cfg.UserPath, url.Values{"username": {probeUser}, "password": {rand.Text()}})
-	if err == nil && w.authorises {
-		path, values := w.question(probeUser, "", amqp.Question{Kind: amqp.KindVHost, VHost: "/", Address: "127.0.0.1"})
-		_, _, err = w.ask(ctx, path, values)
-	}
-	return err
-}
-
-func (w *web) reachable(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, maxWait/4) // the rest is for the question that decides
-	defer cancel()
-	return w.answersOptions(ctx, w.cfg.UserPath) && (!w.authorises || w.answersOptions(ctx, w.cfg.VHostPath))
-}
-
-func (w *web) answersOptions(ctx context.Context, path string) bool {
+func (w *web) tryOptions(ctx context.Context, path string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodOptions, path, nil)
 	if err != nil {
-		return false
+		return fmt.Errorf("ask %s: the URL is not valid", path)
 	}
 	answer, err := w.client.Do(request)
 	if err != nil {
-		return false
+		return err
 	}
 	defer answer.Body.Close()
-	return answer.StatusCode < http.StatusInternalServerError || answer.StatusCode == http.StatusNotImplemented
+	if answer.StatusCode >= http.StatusInternalServerError && answer.StatusCode != http.StatusNotImplemented {
+		return &oddAnswer{path, answer.StatusCode}
+	}
+	w.takesOptions[path] = true
+	return nil
 }

@@ -2,57 +2,92 @@ package accounts
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"warren/dataplane/amqp"
 )
 
-// serviceRights are the permissions of a user whom a service knows. Its approvals are cached.
+// renewalPause is how long a grant holds at least after the service has failed to renew it, before it is asked again.
+const renewalPause = time.Second
+
+var errCrowded = errors.New("too many requests are waiting for it")
+
+// serviceRights are the permissions of one login of a user whom a service knows. Its approvals are cached, and a
+// service that gives no answer takes none of them back before the grace period is over.
 type serviceRights struct {
 	asked *asked
 	name  string
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
-	decide   func(context.Context, amqp.Question) (bool, error)
-	answers  answers
+	// decide returns an error if the service has given no answer, and none for a refusal.
+	decide  func(context.Context, amqp.Question) (bool, error)
+	answers answers
+}
+
+// forLogin returns rights without grants, so that a new login gets only what the node's cache holds.
+func (r *serviceRights) forLogin() *serviceRights {
+	return &serviceRights{asked: r.asked, name: r.name, identity: r.identity, decide: r.decide}
 }
 
 // Allows implements amqp.Rights.
 func (r *serviceRights) Allows(q amqp.Question) bool {
-	if r.answers.has(q) {
+	g, granted := r.answers.get(q)
+	if time.Now().Before(g.until) {
 		return true
 	}
 	a := r.asked
 	key := a.memory.key(a.name, "permission", r.name, r.identity, q.Kind, q.VHost, q.Permission, q.Name, q.RoutingKey,
 		q.Address, q.ClientID)
-	known, until := a.memory.get(key)
-	if known == nil {
-		era := a.memory.presentEra()
-		if !r.ask(q) {
-			return false
-		}
-		until = a.memory.put(key, &Account{Name: r.name}, era)
+	if known, until := a.memory.get(key); known != nil {
+		r.answers.add(q, until)
+		return true
 	}
-	r.answers.add(q, until)
-	return true
+	granted = granted && a.grace > 0 && !a.memory.refusedSince(key, g.given)
+	if granted && a.watch.hangs() && r.prolong(q, g, renewalPause) {
+		return true
+	}
+	era, began := a.memory.presentEra(), time.Now()
+	allowed, err := r.ask(q)
+	switch {
+	case err == nil && allowed:
+		r.answers.add(q, a.memory.put(key, &Account{Name: r.name}, era))
+		return true
+	case err == nil:
+		a.memory.refuse(key)
+		r.answers.drop(q)
+		return false
+	case granted && r.prolong(q, g, max(renewalPause, 4*time.Since(began))): // the client must not spend its time waiting
+		return true
+	}
+	a.log.Warn("permission refused: the authorisation service is unavailable", "service", a.name, "user", r.name,
+		"vhost", q.VHost, "permission", q.Permission, "kind", q.Kind, "name", q.Name, "error", err)
+	return false
+}
+
+// prolong keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
+func (r *serviceRights) prolong(q amqp.Question, g grant, pause time.Duration) bool {
+	now := time.Now()
+	g.unanswered = r.asked.watch.awaySince(g.unanswered)
+	left := g.unanswered.Add(r.asked.grace).Sub(now)
+	g.until = now.Add(min(left, pause))
+	r.answers.put(q, g)
+	return left > 0
 }
 
 // ask asks the service, whose connection would be waited for in any case: a client that is gone does not cut it short.
-func (r *serviceRights) ask(q amqp.Question) bool {
+func (r *serviceRights) ask(q amqp.Question) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
-	about := []any{"service", r.asked.name, "user", r.name, "vhost", q.VHost, "permission", q.Permission, "kind", q.Kind, "name", q.Name}
 	done, ok := r.asked.turn(ctx)
 	if !ok {
-		r.asked.log.Warn("permission refused: too many requests are waiting for the authorisation service", about...)
-		return false
+		return false, errCrowded
 	}
 	defer done()
+	began := time.Now()
 	ok, err := r.decide(ctx, q)
-	r.asked.note(err)
-	if err != nil {
-		r.asked.log.Warn("permission refused: the authorisation service is unavailable", append(about, "error", err)...)
-	}
-	return ok && err == nil
+	r.asked.note(began, err)
+	return ok, err
 }
 
 // clientIDVariable is the name under which RabbitMQ gives a service the client identifier of a question.

@@ -19,6 +19,8 @@ const (
 	probePause = time.Second
 	// probePatience is how long a check waits for a probe. After that, the last result holds.
 	probePatience = 250 * time.Millisecond
+	// hangingFrom is after how long a request that fails has hung.
+	hangingFrom = time.Second
 )
 
 // Reach says whom the fault of a service keeps from logging in.
@@ -42,8 +44,8 @@ type Fault struct {
 type history struct {
 	failing  bool // the last one has failed
 	failed   time.Time
-	failure  error // the last
-	answered bool  // ever
+	failure  error     // the last
+	answered time.Time // last
 }
 
 // watch is what a node knows of whether a service works. Only probes decide that: a login can fail for reasons of its
@@ -54,6 +56,8 @@ type watch struct {
 	mu      sync.Mutex
 	clients history
 	fault   *Fault
+	changed time.Time     // when the present fault began, or the last one ended
+	hanging time.Time     // until when the service is expected to hang
 	probed  time.Time     // when the last probe began that has ended
 	ended   chan struct{} // closed when the next probe ends
 }
@@ -68,18 +72,49 @@ func (w *watch) want() {
 }
 
 // note takes the outcome of a client's question.
-func (w *watch) note(err error) {
+func (w *watch) note(began time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.noteWait(began, err)
 	w.clients.failing = err != nil
 	if err != nil {
 		w.clients.failed, w.clients.failure = time.Now(), err
 	} else {
-		w.clients.answered = true
+		w.clients.answered = time.Now()
 	}
 	if w.clients.failing != (w.fault != nil && w.fault.Reach == AllUsers) {
 		w.want()
 	}
+}
+
+// noteWait takes the outcome of any request. The caller holds mu.
+func (w *watch) noteWait(began time.Time, err error) {
+	if took := time.Since(began); err == nil {
+		w.hanging = time.Time{}
+	} else if took >= hangingFrom {
+		w.hanging = time.Now().Add(probeEvery + maxWait + probePause) // until the next probe has ended
+	}
+}
+
+// hangs says whether a question would probably make its client wait in vain.
+func (w *watch) hangs() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Now().Before(w.hanging)
+}
+
+// awaySince is since when a question that has just failed counts as unanswered. first is its first failure since its
+// last answer, or zero. An outage counts from its beginning, also for a client that was idle then.
+func (w *watch) awaySince(first time.Time) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.fault != nil:
+		return w.changed
+	case first.IsZero(), first.Before(w.changed): // the latter was in an earlier outage
+		return time.Now()
+	}
+	return first
 }
 
 // Watch probes the services until ctx ends.
@@ -142,6 +177,10 @@ func (a *asked) probe(ctx context.Context) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if (fault == nil) != (before == nil) {
+		w.changed = time.Now()
+	}
+	w.noteWait(began, err)
 	w.fault, w.probed = fault, began
 	close(w.ended)
 	w.ended = make(chan struct{})
@@ -157,6 +196,37 @@ func (a *asked) refresh() <-chan struct{} {
 	}
 	w.want()
 	return w.ended
+}
+
+// Proven says whether probes that began during the call have shown that somebody could log in. It is false if they
+// have not ended when ctx does.
+func (c *Checker) Proven(ctx context.Context) bool {
+	began, works := time.Now(), map[string]bool{config.BackendInternal: true}
+	for _, a := range c.services {
+		a.watch.want()
+	}
+	for name, a := range c.services {
+		works[name] = a.watch.worksAfter(ctx, began)
+	}
+	return slices.ContainsFunc(c.backends, func(b config.AuthBackend) bool { return works[b.Authn] && works[b.Authz] })
+}
+
+func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
+	for {
+		w.mu.Lock()
+		probed, fault, ended := w.probed, w.fault, w.ended
+		w.mu.Unlock()
+		if !probed.Before(began) {
+			return fault == nil || fault.Reach != AllUsers
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // Faults lists the services that cannot be used, while Watch runs. shut says that no entry of auth_backends is left

@@ -24,7 +24,9 @@ func (m *moody) RoundTrip(r *http.Request) (*http.Response, error) {
 	m.requests.Add(1)
 	status, text := m.all.Load(), "allow"
 	if r.Method == http.MethodGet && r.URL.Query().Get("username") != "a" {
-		m.logins.Add(1)
+		if m.logins.Add(1); r.URL.Path != "/user" {
+			panic("asked about the rights of a user who was denied")
+		}
 		if text = "deny"; status == http.StatusOK {
 			status = m.strangers.Load()
 		}
@@ -72,7 +74,7 @@ func TestOutageAndRecoveryShowWithoutClients(t *testing.T) {
 }
 
 func TestStrangersDoNotTakeANodeOutOfService(t *testing.T) {
-	for _, status := range []int32{200, 401, 404, 500} {
+	for _, status := range []int32{-1, 200, 401, 404, 500, 502} {
 		synctest.Test(t, func(t *testing.T) {
 			c, _ := watched(t, status, "http/http")
 			c.LogIn(t.Context(), "a", "p")

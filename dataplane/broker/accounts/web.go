@@ -26,6 +26,7 @@ type web struct {
 
 	// These belong to probe.
 	tried, answersStrangers bool
+	takesOptions            map[string]bool // the paths that have ever answered OPTIONS
 }
 
 // newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
@@ -36,7 +37,7 @@ func newWeb(auth config.Auth, a *asked) (*web, error) {
 		return nil, err
 	}
 	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
-	return &web{cfg: cfg, asked: a, authorises: authorises, client: &http.Client{
+	return &web{cfg: cfg, asked: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
 		Transport: &http.Transport{
 			DialContext: (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext, TLSClientConfig: secure,
 			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
@@ -68,6 +69,10 @@ func (w *web) rights(name string, tags []string) *serviceRights {
 	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q amqp.Question) (bool, error) {
 		path, values := w.question(name, joined, q)
 		_, ok, err := w.ask(ctx, path, values)
+		if refusesByStatus(err) {
+			w.asked.log.Warn("permission refused by the authorisation service", "service", w.asked.name, "user", name, "error", err)
+			return false, nil
+		}
 		return ok, err
 	}}
 }

@@ -284,6 +284,8 @@ type Auth struct {
 	LDAP     LDAP
 	HTTP     AuthHTTP
 	OAuth2   OAuth2
+	// OutageGrace is how long a connected client keeps its permissions while their service gives no answer.
+	OutageGrace time.Duration
 }
 
 // AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.
@@ -302,7 +304,7 @@ func defaultAuth() Auth {
 	return Auth{
 		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: defaultLDAP(),
 		HTTP: AuthHTTP{Timeout: 5 * time.Second, ConnectTimeout: 5 * time.Second}, OAuth2: defaultOAuth2(),
-		HTTPTLS: defaultServiceTLS(),
+		HTTPTLS: defaultServiceTLS(), OutageGrace: 15 * time.Minute,
 	}
 }
 

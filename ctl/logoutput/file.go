@@ -1,6 +1,7 @@
 package logoutput
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,8 +13,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// File is a log file that is rotated by its size, by the date, and on request. Any goroutine may use it.
-// Nobody waits long for its disk.
+// File is a log file that is rotated by its size, by the date, on request, or by another program.
+// Any goroutine may use it. Nobody waits long for its disk.
 type File struct {
 	*Outlet
 	rotated *rotated
@@ -22,57 +23,115 @@ type File struct {
 // filePatience is how long a rotation or the end of the node waits for the disk.
 const filePatience = 10 * time.Second
 
+const megabyte = 1 << 20
+
 // rotated is the file itself.
 type rotated struct {
-	out  *timberjack.Logger
-	date config.RotationDate
+	path     string
+	settings config.Log
 
 	mu  sync.Mutex
+	out *timberjack.Logger
 	due time.Time // of the next rotation by date; zero: never
+	// open is the file that out writes to, and size what it had after the last line. nil: unknown.
+	open os.FileInfo
+	size int64
 }
 
 // OpenFile finds out at once whether the file can be written. notice is as for NewOutlet.
 func OpenFile(path string, settings config.Log, notice func(dropped int) []byte) (*File, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
-		return nil, err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
-	if err != nil {
-		return nil, err
-	}
-	about, err := file.Stat()
-	if err := errors.Join(err, file.Close()); err != nil {
+	r := &rotated{path: path, settings: settings}
+	if err := r.reopen(); err != nil {
 		return nil, err
 	}
 	last := time.Now()
-	if about.Size() > 0 { // a rotation that fell due while the node was down is made up for
-		last = about.ModTime()
+	if r.size > 0 { // a rotation that fell due while the node was down is made up for
+		last = r.open.ModTime()
 	}
-	const megabyte = 1 << 20
-	out := &timberjack.Logger{
-		Filename: path, MaxSize: int((settings.MaxSize + megabyte - 1) / megabyte), MaxBackups: settings.MaxFiles,
+	r.due = settings.Date.After(last)
+	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
+}
+
+// reopen goes on in the file that has the configured name now, and creates it if need be.
+func (f *rotated) reopen() error {
+	if err := os.MkdirAll(filepath.Dir(f.path), 0o750); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	if err != nil {
+		return err
+	}
+	about, err := file.Stat()
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	if f.out != nil {
+		_ = f.out.Close() // each of its lines has reported its own error
+	}
+	f.open, f.size = about, about.Size()
+	f.out = &timberjack.Logger{
+		Filename: f.path, MaxSize: int((f.settings.MaxSize + megabyte - 1) / megabyte), MaxBackups: f.settings.MaxFiles,
 		FileMode: 0o640,
 	}
-	if settings.Compress {
-		out.Compression = "gzip"
+	if f.settings.Compress {
+		f.out.Compression = "gzip"
 	}
-	r := &rotated{out: out, date: settings.Date, due: settings.Date.After(last)}
-	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
+	return nil
+}
+
+// follow reopens the file if another program, such as logrotate, has moved, replaced or emptied it.
+func (f *rotated) follow() error {
+	now, err := os.Stat(f.path)
+	if err == nil && os.SameFile(now, f.open) && now.Size() >= f.size {
+		f.size = now.Size()
+		return nil
+	}
+	return f.reopen()
 }
 
 // Write implements io.Writer. The first line after the date of a rotation begins the new file.
 func (f *rotated) Write(line []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now := time.Now(); !f.due.IsZero() && !now.Before(f.due) {
-		f.due = f.date.After(now)
-		_ = f.out.Rotate() // the line then goes to the old file, or its own error says why not
+	if err := f.follow(); err != nil {
+		return 0, err
 	}
-	return f.out.Write(line)
+	if now := time.Now(); !f.due.IsZero() && !now.Before(f.due) {
+		f.due = f.settings.Date.After(now)
+		_ = f.rotate() // the line then goes to the old file, or its own error says why not
+	}
+	n, err := f.out.Write(line)
+	if f.size += int64(n); f.size >= int64(cmp.Or(f.out.MaxSize, defaultMaxSize))*megabyte {
+		f.noteRotation()
+	}
+	return n, err
+}
+
+// defaultMaxSize is timberjack's, in megabytes.
+const defaultMaxSize = 100
+
+func (f *rotated) rotate() error {
+	defer f.noteRotation()
+	return f.out.Rotate()
+}
+
+// noteRotation keeps follow from taking the node's own rotation for another program's, and waiting for its compression.
+func (f *rotated) noteRotation() {
+	if f.open, _ = os.Stat(f.path); f.open != nil { // otherwise follow meets the error again
+		f.size = f.open.Size()
+	}
 }
 
 // Rotate begins a new file.
-func (f *File) Rotate() error { return f.guard.Do("", filePatience, f.rotated.out.Rotate) }
+func (f *File) Rotate() error { return f.do(f.rotated.rotate) }
 
 // Close waits until older files are compressed and removed.
-func (f *File) Close() error { return f.guard.Do("", filePatience, f.rotated.out.Close) }
+func (f *File) Close() error { return f.do(func() error { return f.rotated.out.Close() }) }
+
+func (f *File) do(act func() error) error {
+	return f.guard.Do("", filePatience, func() error {
+		f.rotated.mu.Lock()
+		defer f.rotated.mu.Unlock()
+		return act()
+	})
+}

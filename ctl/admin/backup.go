@@ -12,6 +12,8 @@ const (
 	BackupCluster Query[None, BackupClusterInfo] = "backup_cluster"
 	// BackupQueues lists the durable queues likewise.
 	BackupQueues List[None, BackupQueue] = "backup_queues"
+	// BackupExpired lists the IDs of the last durable queues that have ended by their own rule.
+	BackupExpired Query[None, []uint64] = "backup_expired"
 	// BackupObjects lists what the metadata hold for applications likewise, in the order of a restore.
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.

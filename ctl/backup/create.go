@@ -99,6 +99,9 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		return nil, err
 	}
 	c.describe(b)
+	if err := c.noteExpired(ctx, b); err != nil {
+		return nil, err
+	}
 	if err := c.writer.Recheck(b); err != nil {
 		return nil, err
 	}
@@ -279,6 +282,19 @@ func (c *creation) describe(b *archive.Backup) {
 			LossEpoch: q.LossEpoch, Lost: q.survey.Lost,
 		})
 	}
+}
+
+// noteExpired tells prune which queues nobody has deleted or lost. Without an answer, prune keeps more.
+func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
+	var ids []uint64
+	err := c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		ids, err = admin.BackupExpired.Ask(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+		c.notes = append(c.notes, fmt.Sprintf("the cluster did not say which queues have expired, so prune keeps their backups: %v", err))
+	}
+	return c.dir.NoteExpired(b, ids)
 }
 
 // record tells the cluster of a complete backup of all its virtual hosts.

@@ -19,6 +19,13 @@ import (
 func (a *adapter) backupHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.BackupCluster.By(a.backupCluster), admin.BackupQueues.From(a.backupQueues),
+		admin.BackupExpired.By(func(ctx context.Context, _ admin.None) (ids []uint64, _ error) {
+			if err := a.n.CatchUp(ctx); err != nil {
+				return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+			}
+			a.n.View(func(s *state.State) { ids = s.ExpiredQueues() })
+			return ids, nil
+		}),
 		admin.BackupObjects.From(a.backupObjects), admin.BackupDefine.Changing(a.backupDefine),
 		admin.BackupSurvey.From(addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
 		admin.BackupMark.From(addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),

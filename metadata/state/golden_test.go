@@ -19,6 +19,7 @@ var laterFields = map[string]bool{
 	"DeclareQueue.GroupSize":          true,
 	"DeclareQueue.Sources":            true,
 	"DeleteMember.View":               true,
+	"DeleteQueue.Expired":             true,
 	"EnableFeature.Vhosts":            true,
 	"MirrorUnsynchronised.UnlessLast": true,
 	"MirrorUnsynchronised.Unwritten":  true,

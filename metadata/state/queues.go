@@ -177,6 +177,9 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if s.holds(q) {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
+	if c.Expired {
+		s.noteExpired(q)
+	}
 	s.dropQueue(q)
 	return Result{Queue: q.ID}
 }

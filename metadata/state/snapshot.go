@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
@@ -36,6 +37,7 @@ type snapshot struct {
 	LastQueue   uint64             `msgpack:"last_queue,omitempty"`
 	Forgotten   uint64             `msgpack:"forgotten,omitempty"`
 	Replays     []*replay          `msgpack:"replays,omitempty"`
+	Expired     []uint64           `msgpack:"expired,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -49,7 +51,7 @@ func (s *State) Image() *Image {
 		Exchanges: s.exchanges.all(), Bindings: s.bindings.all(), Policies: s.policies.all(), Operators: s.operators.all(),
 		Queues: s.queues.all(), Topics: s.topics.all(), VhostLimits: s.vhostLimits.all(), UserLimits: s.userLimits.all(),
 		Globals: s.globals.all(), Parameters: s.parameters.all(), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
-	im.snap.Replays = s.replays.all()
+	im.snap.Replays, im.snap.Expired = s.replays.all(), s.ExpiredQueues()
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -145,6 +147,7 @@ func (snap *snapshot) state() *State {
 
 func (s *State) loadOperators(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
+	s.expired = slices.Clip(snap.Expired)
 	for _, p := range snap.Topics {
 		s.topics.put(key(p.Vhost, p.User, p.Exchange), p)
 	}

@@ -26,6 +26,7 @@ type State struct {
 	features    []string                  // enabled flags, sorted
 	lastQueue   uint64                    // newest queue ID that is not the index of its command (Import)
 	forgotten   uint64                    // see ForgottenIncarnation
+	expired     []uint64                  // see ExpiredQueues
 
 	// Derived, not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, then as above

@@ -42,6 +42,8 @@ type Backup struct {
 	DefaultType string `json:"default_queue_type,omitempty"`
 	// Caveats say which messages were not in the cluster although an operator may expect them there.
 	Caveats []string `json:"caveats,omitempty"`
+	// Expired are the IDs of queues in earlier backups that have since ended by their own rule.
+	Expired []uint64 `json:"expired_queues,omitempty"`
 	// Verified has a stamp for each data file. Commit fills it in.
 	Verified map[string]Stamp `json:"verified,omitempty"`
 }

@@ -92,7 +92,8 @@ func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
 // series are the backups of one cluster and one choice of virtual hosts that Prune has kept so far.
 type series struct {
 	complete int
-	// whole are the IDs of the queues that one of them has in full. A queue that was declared anew has another ID.
+	// whole are the IDs of the queues that one of them has in full, or that have expired. A queue that was declared
+	// anew has another ID.
 	whole map[uint64]bool
 	// partly are those of which one of them has only some messages.
 	partly map[uint64]bool
@@ -113,6 +114,40 @@ func (s *series) passLoss(q *Queue) {
 		delete(s.lost, q.ID)
 	}
 	s.lost[q.ID] = max(s.lost[q.ID], q.LossEpoch)
+}
+
+// passExpired lets the older backups of queues go that had expired before b. One that had lost messages before it
+// expired is still found by passLoss.
+func (s *series) passExpired(b *Backup) {
+	for _, id := range b.Expired {
+		if s.later[id] == nil {
+			s.whole[id] = true
+		}
+	}
+}
+
+// NoteExpired sets b.Expired from the queues that its cluster remembers as expired, and from those that earlier
+// backups name. It keeps only queues that are still in a backup, so the list does not grow with the years.
+func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
+	ids, err := d.IDs()
+	known, stored := slices.Clone(remembered), map[uint64]bool{}
+	for _, id := range ids {
+		old, _, err := d.Load(id)
+		if err != nil || old.Cluster != b.Cluster { // Prune reports the former
+			continue
+		}
+		known = append(known, old.Expired...)
+		for i := range old.Queues {
+			stored[old.Queues[i].ID] = true
+		}
+	}
+	for i := range b.Queues { // a cluster that was set back to older disks has them again
+		delete(stored, b.Queues[i].ID)
+	}
+	known = slices.DeleteFunc(known, func(id uint64) bool { return !stored[id] })
+	slices.Sort(known)
+	b.Expired = slices.Compact(known)
+	return err
 }
 
 // choose decides which backups go, and returns the data files that stay.
@@ -170,6 +205,7 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 // stays decides on a backup that is older than those of its series so far.
 func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
+	defer s.passExpired(b)
 	recent := s.complete < r.Keep
 	lacking := b.lacking()
 	surpassed := d.Surpassing(b, nil)

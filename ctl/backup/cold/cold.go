@@ -89,6 +89,9 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if better := dir.Surpassing(out.Backup, nil); better != nil {
 		out.Notes = append(out.Notes, better.String())
 	}
+	if err := dir.NoteExpired(out.Backup, nodes[0].metadata.ExpiredQueues()); err != nil {
+		return nil, err
+	}
 	return out, dir.Commit(out.Backup)
 }
 

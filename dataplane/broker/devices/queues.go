@@ -110,7 +110,7 @@ func (d *Device) Discard(ctx context.Context, name string) error {
 	if err := d.mayQueue(rights.Configure, name); err != nil {
 		return err
 	}
-	err := d.session.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID})
+	err := d.session.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
 	if e := (*door.Error)(nil); errors.As(err, &e) && e.Code == door.NotFound {
 		return nil
 	}

@@ -319,7 +319,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 	case queue.LettersConfirmed:
 		c.letters.out.Confirm(o.Positions)
 	case queue.LastConsumerGone:
-		end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID}
+		end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
 		c.background("delete an auto-delete queue", func(ctx context.Context) error {
 			if err := c.host.propose(ctx, end); !errors.Is(err, state.ErrNotFound) {
 				return err

@@ -163,7 +163,7 @@ func (s *Service) deleteQueue(
 		return 0, false, amqp.Errorf(amqp.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
-	return messages, prepared, s.proposeDeletion(ctx, c, q, owner, prepared)
+	return messages, prepared, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: owner}, prepared)
 }
 
 // DeleteExpired deletes a queue whose master has found it unused. Error: protocol.ErrInUse if it has been used since.
@@ -173,13 +173,14 @@ func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) error {
 	if err := c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
 		return err
 	}
-	return s.proposeDeletion(ctx, c, q, state.Owner{}, true)
+	return s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
 }
 
 // proposeDeletion lets a master that was prepared go on if the deletion fails.
-func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, prepared bool) error {
+func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, end state.DeleteQueue, prepared bool) error {
 	at := s.proxy(q)
-	_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: owner})
+	end.Vhost, end.Name, end.ID = q.Vhost, q.Name, q.ID
+	_, err := s.cfg.Node.Propose(ctx, &end)
 	if err != nil && prepared {
 		c.AbortDelete(at)
 	}

@@ -1,0 +1,18 @@
+package state
+
+import "slices"
+
+// MaxExpired is how many expired queues the cluster remembers.
+const MaxExpired = 100_000
+
+// ExpiredQueues are the IDs of the last durable queues that have ended by their own rule: by x-expires, with their last
+// consumer, or with their MQTT session. Backups need not be kept for those. The caller must not change the result.
+func (s *State) ExpiredQueues() []uint64 { return slices.Clip(s.expired) }
+
+// noteExpired only appends, so images may share the list. A queue that is down may hold messages that nobody could get.
+func (s *State) noteExpired(q *Queue) {
+	if !q.Durable || q.Exclusive || q.Status == QueueDown || !s.FeatureEnabled(FeatureRelease4) {
+		return
+	}
+	s.expired = append(s.expired[max(0, len(s.expired)-MaxExpired+1):], q.ID)
+}

@@ -43,12 +43,11 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	if given && r.api.cfg.TokensOnly {
 		return unauthorised("This node takes access tokens only (management.disable_basic_auth): send the header Authorization: Bearer TOKEN")
 	}
-	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		password, given = strings.TrimSpace(token), true // it names the user
+	if token, ok := r.bearerToken(); ok {
+		password, given = token, true // it names the user
 	}
-	const realm = `Basic realm="RabbitMQ Management"`
 	if !given && r.Header.Get("Authorization") == "" {
-		w.Header().Set("WWW-Authenticate", realm)
+		r.challenge(w)
 		return errNoCredentials
 	}
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
@@ -56,7 +55,7 @@ func (r *request) logIn(w http.ResponseWriter) error {
 		host = r.RemoteAddr
 	}
 	if !given {
-		w.Header().Set("WWW-Authenticate", realm)
+		r.challenge(w)
 		return errLoginFailed
 	}
 	if err := r.refreshRights(); err != nil {
@@ -64,7 +63,7 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	}
 	principal, err := r.api.node.LogIn(r.Context(), admin.Login{Name: name, Password: password, Address: host})
 	if admin.CodeOf(err) == admin.CodeDenied {
-		w.Header().Set("WWW-Authenticate", realm)
+		r.challenge(w)
 		return errLoginFailed
 	} else if err != nil {
 		return err
@@ -72,6 +71,18 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	r.Request = r.WithContext(admin.WithActor(r.Context(), "user "+principal.User().Name+" at "+host))
 	r.actAs(principal)
 	return nil
+}
+
+func (r *request) bearerToken() (token string, given bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimSpace(token), strings.EqualFold(scheme, "Bearer")
+}
+
+// challenge asks for a password. The console has a form of its own, over which the browser must not put another.
+func (r *request) challenge(w http.ResponseWriter) {
+	if r.Header.Get("X-Requested-With") != "warren-console" {
+		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+	}
 }
 
 func (r *request) actAs(principal *rights.Principal) {

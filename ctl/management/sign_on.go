@@ -26,11 +26,19 @@ func signOnEndpoints() []endpoint {
 	}
 }
 
-// authSettings has RabbitMQ's fields, except the client's secret.
+// authSettings also says whether the request has come with a token. The page sends none, so a proxy has added it.
 func (r *request) authSettings() (any, error) {
-	cfg := r.api.cfg
+	settings := signOnSettings(r.api.cfg)
+	if _, given := r.bearerToken(); given {
+		settings["warren_token_added"] = true
+	}
+	return settings, nil
+}
+
+// signOnSettings has RabbitMQ's fields, except the client's secret.
+func signOnSettings(cfg Config) map[string]any {
 	if len(cfg.Providers) == 0 {
-		return map[string]bool{"oauth_enabled": false}, nil
+		return map[string]any{"oauth_enabled": false}
 	}
 	servers := map[string]any{}
 	for _, provider := range cfg.Providers {
@@ -54,7 +62,7 @@ func (r *request) authSettings() (any, error) {
 			settings[name] = value
 		}
 	}
-	return settings, nil
+	return settings
 }
 
 func withoutLogin(address string) string {
@@ -109,7 +117,7 @@ func (r *request) signOnTokens() (any, error) {
 	case err != nil:
 		return nil, err
 	case step.Refresh != "":
-		tokens, err = p.Renew(r.Context(), step.Refresh)
+		tokens, err = p.Renew(r.Context(), step.Home, step.Refresh)
 	case step.Code != "" && step.Verifier != "":
 		tokens, err = p.Finish(r.Context(), step.Home+callbackPath, step.Code, step.Verifier)
 	default:

@@ -30,6 +30,7 @@ type Provider struct {
 	cfg       config.SignOnProvider
 	client    *http.Client
 	described atomic.Pointer[description]
+	manner    atomic.Pointer[manner] // nil: no token has been asked for
 }
 
 // New returns the providers of a configuration. It asks none of them.
@@ -104,16 +105,20 @@ func (p *Provider) Finish(ctx context.Context, callback, code, verifier string) 
 	if err != nil {
 		return Tokens{}, err
 	}
-	return tokensOf(flow.Exchange(context.WithValue(ctx, oauth2.HTTPClient, p.client), code, oauth2.VerifierOption(verifier)))
+	return p.redeem(ctx, callback, func(ctx context.Context) (*oauth2.Token, error) {
+		return flow.Exchange(ctx, code, oauth2.VerifierOption(verifier))
+	})
 }
 
-// Renew trades a refresh token for new tokens.
-func (p *Provider) Renew(ctx context.Context, refresh string) (Tokens, error) {
+// Renew trades a refresh token for new tokens. home is the console's address.
+func (p *Provider) Renew(ctx context.Context, home, refresh string) (Tokens, error) {
 	flow, err := p.flow(ctx, "")
 	if err != nil {
 		return Tokens{}, err
 	}
-	return tokensOf(flow.TokenSource(context.WithValue(ctx, oauth2.HTTPClient, p.client), &oauth2.Token{RefreshToken: refresh}).Token())
+	return p.redeem(ctx, home, func(ctx context.Context) (*oauth2.Token, error) {
+		return flow.TokenSource(ctx, &oauth2.Token{RefreshToken: refresh}).Token()
+	})
 }
 
 func tokensOf(t *oauth2.Token, err error) (Tokens, error) {

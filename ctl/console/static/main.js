@@ -43,7 +43,7 @@ class App extends HTMLElement {
   };
 
   connectedCallback() {
-    api.onSignedOut(() => { forgetChoices(); this.user = null; this.paint(); });
+    api.onSignedOut(({ detail }) => { forgetChoices(); this.user = null; this.refused = detail ?? this.refused; this.paint(); });
     addEventListener('hashchange', () => { this.menu = false; this.paint(); });
     this.start();
   }
@@ -53,8 +53,9 @@ class App extends HTMLElement {
     const ways = signOn.ways().catch(() => undefined); // the form then says that the node does not answer
     try {
       this.user = await signOn.finish() ?? (api.isSignedIn() ? await api.get('whoami') : undefined);
+      if (!this.user && (await ways)?.proxy) this.user = await api.signInByProxy();
     } catch (error) {
-      this.refused = arrived && tokenRefusals[error.message] || error.message;
+      this.refused = (arrived || (await ways)?.proxy) && tokenRefusals[error.message] || error.message;
     }
     this.ways = await ways;
     this.paint();

@@ -4,10 +4,11 @@ import { parse } from './json.js';
 
 const STORE = 'warren.login';
 const ENDS = 'warren.login.ends';
+const BY_PROXY = 'by proxy';
 const base = new URL('api/', document.baseURI.split('#')[0]);
 const signedOut = new EventTarget();
 
-let login = sessionStorage.getItem(STORE); // a name and a password in base64, or "Bearer TOKEN"
+let login = sessionStorage.getItem(STORE); // a name and a password in base64, "Bearer TOKEN", or BY_PROXY
 let prepare = () => undefined;
 
 // Refusal is an answer other than success, or none at all (status 0).
@@ -46,6 +47,8 @@ export const beforeRequests = (f) => { prepare = f; };
 // signIn and signInWithToken try a login, and return who that is.
 export const signIn = (name, password) => enter(btoa(headerText(`${name}:${password}`)));
 export const signInWithToken = (token) => enter(`Bearer ${token}`);
+// signInByProxy relies on a proxy that adds a token to every request.
+export const signInByProxy = () => enter(BY_PROXY);
 
 export function replaceToken(token) {
   login = `Bearer ${token}`;
@@ -61,11 +64,11 @@ async function enter(given) {
   return user;
 }
 
-export function signOut() {
+export function signOut(reason) {
   login = null;
   sessionStorage.removeItem(STORE);
   sessionStorage.removeItem(ENDS);
-  signedOut.dispatchEvent(new Event('out'));
+  signedOut.dispatchEvent(new CustomEvent('out', { detail: reason }));
 }
 
 // The clock is read again and again, since one long timer stands still while the machine sleeps.
@@ -73,8 +76,8 @@ setInterval(() => Date.now() > (sessionStorage.getItem(ENDS) ?? Infinity) && sig
 
 export const refusal = (status, reason) => new Refusal(status, reason);
 
-// ask sends a request, and returns the text of its answer. Credentials are left to this module, so that the browser never asks for a
-// password itself.
+// ask sends a request, and returns the text of its answer. Cookies go along for a proxy that signs people in. X-Requested-With tells
+// the node not to make the browser ask for a password.
 async function ask(method, where, options) {
   const text = await (await send(method, where, options)).text();
   return text === '' ? null : parse(text);
@@ -82,12 +85,12 @@ async function ask(method, where, options) {
 
 async function send(method, where, { body, signal, headers, anonymous } = {}) {
   if (!anonymous) await prepare();
-  const proof = anonymous ? {} : { Authorization: usesToken() ? login : `Basic ${login}` };
+  const proof = anonymous || login === BY_PROXY ? {} : { Authorization: usesToken() ? login : `Basic ${login}` };
   let answer;
   try {
     answer = await fetch(new URL(where, base), {
-      method, signal, credentials: 'omit', cache: 'no-store',
-      headers: { ...proof, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
+      method, signal, credentials: 'same-origin', redirect: 'manual', cache: 'no-store',
+      headers: { 'X-Requested-With': 'warren-console', ...proof, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }), ...headers },
       body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch (error) {
@@ -100,6 +103,11 @@ async function send(method, where, { body, signal, headers, anonymous } = {}) {
   try {
     said = JSON.parse(text);
   } catch { /* a proxy may answer in its own way */ }
+  if (answer.type === 'opaqueredirect' || [401, 403].includes(answer.status) && !said?.error) {
+    const reason = 'A proxy in front of the console has turned the request away. Reload the page to sign in there again.';
+    if (login !== null) signOut(reason);
+    throw new Refusal(401, reason);
+  }
   throw refused(answer.status, said);
 }
 

@@ -27,10 +27,11 @@ function take(key) {
 /** @type {(name: string, body: object) => Promise<any>} */
 const step = (name, body) => api.post(`auth/sign-on/${name}`, { ...body, home }, { anonymous: true });
 
-// ways returns the providers that the node offers, and whether it also takes a password.
+// ways returns the providers that the node offers, whether it also takes a password, and whether a proxy adds a token.
 export async function ways() {
   const settings = await api.get('auth', { anonymous: true });
-  return { providers: Object.values(settings.oauth_resource_servers ?? {}), password: !settings.oauth_disable_basic_auth };
+  const providers = Object.values(settings.oauth_resource_servers ?? {});
+  return { providers, password: !settings.oauth_disable_basic_auth, proxy: !!settings.warren_token_added };
 }
 
 // begin leaves the page for the provider.

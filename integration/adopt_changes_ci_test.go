@@ -109,8 +109,8 @@ func loseOldCluster(t *testing.T, old, c *cluster.Cluster) {
 		var overview struct {
 			Refusing []string `json:"warren_refusing_vhosts"`
 		}
-		ready, err := http.Get(c.HTTPAddress(2) + "/api/health/checks/ready-to-serve-clients")
-		return err == nil && ready.Body.Close() == nil && ready.StatusCode == http.StatusServiceUnavailable &&
+		status, ready := httpAPI(t, c, 2, "GET", "health/checks/ready-to-serve-clients", "") // no other node does better
+		return status == http.StatusOK && strings.Contains(ready, "cannot reach the old cluster") &&
 			getJSON(t, c.HTTPAddress(2)+"/api/overview", &overview) && len(overview.Refusing) == 1
 	})
 	c.Ctl(1, "adopt", "finish", "--force")

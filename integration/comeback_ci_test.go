@@ -154,7 +154,7 @@ func TestCheckConfigOnlyWarnsAMemberWithoutItsCookie(t *testing.T) {
 	hasAll(t, string(said), "would make a new cookie", "is valid")
 }
 
-func TestNodeWhoseKeySuitsNoCipherIsNotInService(t *testing.T) {
+func TestNodeWhoseKeySuitsNoCipherSaysSo(t *testing.T) {
 	t.Parallel()
 	keys := certificateLoginKeys(freeAddress(t), newAuthority(t, "ours").issue("node")) +
 		"ssl_options.versions.1 = tlsv1.2\nssl_options.ciphers.1 = ECDHE-RSA-AES256-GCM-SHA384\n"

@@ -15,7 +15,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// No client logs in during this test, as behind a load balancer that has taken the nodes out.
+// No client logs in during this test. A node is out of service only while the other one can use the service.
 func TestLoginServiceThatIsDown(t *testing.T) {
 	t.Parallel()
 	var down [3]atomic.Bool
@@ -51,8 +51,15 @@ func TestLoginServiceThatIsDown(t *testing.T) {
 		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
 	}
 	refusedWith(t, gate(1), 69, "no node would serve clients who log in through http")
+	if r := c.Tool("rabbitmq-diagnostics", 2, "check_in_service"); r.Code != 69 {
+		t.Errorf("the readiness probe: %+v", r)
+	}
 	down[1].Store(true)
-	inService(1, 503)
+	inService(2, 200)
+	cluster.Eventually(t, hang, "the node has noticed", func() bool {
+		status, text := httpAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
+		return status == 200 && strings.Contains(text, "cannot use its login service")
+	})
 	if r := gate(1); r.Code != 0 || !strings.Contains(r.Stderr, "can log in again") {
 		t.Errorf("the gate, while the service is down for all: %+v", r)
 	}
@@ -60,6 +67,7 @@ func TestLoginServiceThatIsDown(t *testing.T) {
 		t.Errorf("the liveness probe: %+v", r)
 	}
 	down[2].Store(false)
+	inService(1, 503)
 	inService(2, 200)
 }
 

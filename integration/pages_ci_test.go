@@ -29,7 +29,7 @@ type examples struct {
 
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = []string{
-	"backup.md", "benchmarks.md", "benchmarks-clusters.md", "install.md", "operations.md", "start.md", "stomp.md", "testing.md",
+	"backup.md", "benchmarks.md", "benchmarks-clusters.md", "install.md", "operations.md", "proxies.md", "start.md", "stomp.md", "testing.md",
 }
 
 func newExamples(t *testing.T) *examples {

@@ -82,7 +82,7 @@ func TestDamagedInternodeAuthorityIsFound(t *testing.T) {
 	}
 }
 
-func TestNodeWithOnlyMQTTOverTLSAndNoRevocationListIsNotInService(t *testing.T) {
+func TestNodeWithOnlyMQTTOverTLSAndNoRevocationListSaysSo(t *testing.T) {
 	t.Parallel()
 	ours, lists := newAuthority(t, "ours"), t.TempDir()
 	ours.revoke(7)
@@ -99,10 +99,10 @@ func TestNodeWithOnlyMQTTOverTLSAndNoRevocationListIsNotInService(t *testing.T) 
 	if err := os.Rename(filepath.Join(ours.dir, "list.pem"), filepath.Join(lists, "list.pem")); err != nil {
 		t.Fatal(err)
 	}
-	fleet{Cluster: h.Cluster}.answers(t, "health/checks/is-in-service", `"ok"`)
+	fleet{Cluster: h.Cluster}.answers(t, "health/checks/is-in-service", `{"status":"ok"}`)
 }
 
-func TestNodeWhoseOnlyProtocolLacksItsDefaultsIsNotInService(t *testing.T) {
+func TestNodeWhoseOnlyProtocolLacksItsDefaultsSaysSo(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"mqtt.vhost", "mqtt.exchange", "stomp.default_vhost"} {
 		protocol, _, _ := strings.Cut(key, ".")

@@ -57,21 +57,24 @@ func TestNodeWithoutClientListenerIsNotInService(t *testing.T) {
 	outOfServiceWithoutTCP(t, "", "no listener")
 }
 
+// outOfServiceWithoutTCP starts a node that serves nobody. No other node serves better, so with a listener its check
+// passes, and only warns.
 func outOfServiceWithoutTCP(t *testing.T, keys, reason string) *cluster.Hosts {
 	t.Helper()
 	h := cluster.PrepareHosts(t, 1)
 	h.SetConfig(1, keys)
-	text, err := os.ReadFile(h.ConfigFile(1))
+	settings, err := os.ReadFile(h.ConfigFile(1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool { return strings.HasPrefix(l, "listeners.tcp") })
+	lines := slices.DeleteFunc(strings.Split(string(settings), "\n"), func(l string) bool { return strings.HasPrefix(l, "listeners.tcp") })
 	if err := os.WriteFile(h.ConfigFile(1), []byte(strings.Join(lines, "\n")+"\nlisteners.tcp = none\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	h.Launch(1)
 	cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
-	if status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", ""); status != 503 || !strings.Contains(text, reason) {
+	status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+	if (status == 503) != (keys == "") || !strings.Contains(text, reason) {
 		t.Errorf("is-in-service answers %d %s", status, text)
 	}
 	return h
@@ -110,7 +113,7 @@ func TestCheckConfigOfADataDirectoryThatCannotStart(t *testing.T) {
 	}
 }
 
-func TestNodeWithOnlyAnExpiredCertificateIsNotInService(t *testing.T) {
+func TestNodeWithOnlyAnExpiredCertificateSaysSo(t *testing.T) {
 	t.Parallel()
 	ours := newAuthority(t, "ours")
 	files, key := ours.issue("node"), ours.newKey()
@@ -130,8 +133,8 @@ func TestNodeWithOnlyAnExpiredCertificateIsNotInService(t *testing.T) {
 		}
 	}
 	inService := func() bool {
-		status, _ := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
-		return status == 200
+		_, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+		return text == `{"status":"ok"}`
 	}
 	install(renewed.Cert, files.Cert)
 	said, _ := h.Command(1, "warren doctor").CombinedOutput()

@@ -4,6 +4,19 @@ package admin
 // and finding about that goes by it.
 const Refusals List[None, Refusal] = "refusals"
 
+// InService says whether a load balancer should send clients to the node.
+const InService Query[None, Service] = "in_service"
+
+// Service is the answer to InService.
+type Service struct {
+	// Refusals are the node's. If it is in service, they are no worse than those of the other nodes.
+	Refusals  []Refusal `msgpack:"refusals"`
+	InService bool      `msgpack:"in_service"`
+}
+
+// LoginsProven has the node try its login services now, and says whether somebody could log in.
+const LoginsProven Query[None, bool] = "logins_proven"
+
 // Prospects lists the ports of a node that is in service, with what a client would meet at each. Refusals has their
 // refusals only if they leave the node without a port that counts.
 const Prospects List[None, Prospect] = "prospects"

@@ -28,7 +28,7 @@ func diagnosticCommands() []command {
 		checkPortConnectivityCommand(), checkPortListenerCommand(), checkProtocolListenerCommand(),
 		runningCommand("check_running", "Fails unless the broker runs on the node",
 			"Checking if RabbitMQ is running on node %s ..."),
-		checkVirtualHostsCommand(), isBootingCommand(),
+		checkVirtualHostsCommand(), checkInServiceCommand(), isBootingCommand(),
 		runningCommand("is_running", "Says whether the node has started, and exits with 0 either way; check_running is the check",
 			"Asking node %s for its status ..."),
 		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand().onlineOnly().with(flag{"details", 0, flagBool}),
@@ -282,6 +282,22 @@ func checkVirtualHostsCommand() command {
 			}
 			c.warnOutOfService(s)
 			return c.result(fmt.Sprintf("Node %s reported all vhosts as running", c.node))
+		})
+}
+
+func checkInServiceCommand() command {
+	return diagnostic("check_in_service", "Fails unless a load balancer should send clients to the node, as is-in-service does",
+		timeoutUsage, "Checking if node %s is in service ...", func(ctx context.Context, c *call, node Client) error {
+			s, err := health.InService(ctx, node)
+			switch {
+			case err != nil:
+				return err
+			case !s.InService:
+				return c.unhealthy(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
+			case len(s.Refusals) > 0:
+				return c.result(fmt.Sprintf("Node %s is in service: %s", c.node, health.SharedTrouble(s)))
+			}
+			return c.result(fmt.Sprintf("Node %s is in service", c.node))
 		})
 }
 

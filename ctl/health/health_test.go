@@ -91,3 +91,22 @@ func TestEndangeredQueuesKeepTheirTypes(t *testing.T) {
 		t.Errorf("%+v, %v", v, err)
 	}
 }
+
+func TestWhoServesBetter(t *testing.T) {
+	type refusals = []admin.Refusal
+	login, full, disk := admin.Refusal{Kind: admin.RefusalLoginService}, admin.Refusal{Kind: admin.RefusalConnections}, admin.Refusal{Kind: admin.RefusalDisk}
+	expired, adoption := admin.Refusal{Kind: admin.RefusalCertificate}, admin.Refusal{Kind: admin.RefusalAdoption, VHost: "/"}
+	for i, tc := range []struct {
+		other, own refusals
+		better     bool
+	}{
+		{nil, refusals{login}, true}, {nil, refusals{adoption}, true}, {refusals{login}, refusals{login}, false},
+		{refusals{login}, refusals{login, adoption}, true}, {refusals{login}, refusals{full}, true}, {refusals{full}, refusals{login}, false},
+		{refusals{full}, refusals{expired}, false}, {refusals{disk}, refusals{disk, full}, false},
+		{refusals{{Kind: admin.RefusalState}}, refusals{full}, false},
+	} {
+		if ServesBetter(tc.other, tc.own) != tc.better {
+			t.Errorf("case %d: %+v", i, tc)
+		}
+	}
+}

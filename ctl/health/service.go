@@ -45,3 +45,64 @@ func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (str
 	}
 	return "", err
 }
+
+// InService asks a node whether a load balancer should send it clients. An older version fails for any refusal.
+func InService(ctx context.Context, node admin.Node) (admin.Service, error) {
+	s, err := admin.InService.Ask(ctx, node, admin.None{})
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		s.Refusals, err = Refusals(ctx, node)
+		s.InService = len(s.Refusals) == 0
+	}
+	return s, err
+}
+
+// SharedTrouble describes a node that is in service although it has refusals.
+func SharedTrouble(s admin.Service) string {
+	return "no other node serves clients better, but " + s.Refusals[0].Text
+}
+
+// Unfit says whether refusals take a node out of service whatever the state of the others.
+func Unfit(refusals []admin.Refusal) bool {
+	return slices.ContainsFunc(refusals, func(r admin.Refusal) bool { return !r.Trouble() || r.Kind == admin.RefusalDisk })
+}
+
+// ServesBetter says whether a node with the refusals other serves clients better than one with own. The order has no
+// cycle, so at least one of the nodes that are not Unfit stays in service.
+func ServesBetter(other, own []admin.Refusal) bool {
+	if Unfit(other) {
+		return false
+	}
+	if theirs, ours := worstReach(other), worstReach(own); theirs != ours {
+		return theirs < ours
+	}
+	return among(other, own) && !among(own, other)
+}
+
+// Whom a refusal turns away, from fewest to most.
+const (
+	reachNobody = iota
+	reachVHost
+	reachUncached // those whose logins auth_cache does not hold
+	reachAll
+)
+
+func worstReach(refusals []admin.Refusal) (worst int) {
+	for _, r := range refusals {
+		switch {
+		case r.VHost != "":
+			worst = max(worst, reachVHost)
+		case r.Kind == admin.RefusalLoginService:
+			worst = max(worst, reachUncached)
+		default:
+			return reachAll
+		}
+	}
+	return worst
+}
+
+// among says whether all has each of some. The texts may differ between nodes.
+func among(some, all []admin.Refusal) bool {
+	return !slices.ContainsFunc(some, func(r admin.Refusal) bool {
+		return !slices.ContainsFunc(all, func(s admin.Refusal) bool { return s.Kind == r.Kind && s.VHost == r.VHost })
+	})
+}

@@ -202,13 +202,16 @@ func (r *request) checkCertificates() (any, error) {
 	return unhealthy("Certificates expiring", map[string]any{"expired": expired})
 }
 
-// checkInService answers probes that have no credentials: whether the node serves clients.
+// checkInService answers load balancers, which have no credentials.
 func (r *request) checkInService() (any, error) {
-	refusals, err := health.Refusals(r.Context(), r.node())
-	if err != nil || len(refusals) == 0 {
+	s, err := health.InService(r.Context(), r.node())
+	switch {
+	case err != nil || len(s.Refusals) == 0:
 		return healthyUnless(err)
+	case s.InService:
+		return map[string]string{"status": "ok", "warning": health.SharedTrouble(s)}, nil
 	}
-	return unhealthy("the node does not serve clients: "+refusals[0].Text, nil)
+	return unhealthy("the node does not serve clients: "+s.Refusals[0].Text, nil)
 }
 
 func (r *request) checkConnections() (any, error) {

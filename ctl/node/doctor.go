@@ -24,12 +24,12 @@ const (
 )
 
 func (a *adapter) doctorHandlers() []admin.Handler {
-	return []admin.Handler{
+	return append(balancing{a}.handlers(),
 		admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles),
 		admin.DiskFault.By(a.diskFault), admin.TryLinks.From(a.tryLinks), admin.ShortOfDescriptors.From(a.shortOfDescriptors),
 		admin.LoginFaults.From(a.loginFaults), admin.Prospects.From(a.prospects), admin.TLSFaults.From(a.tlsFaults),
 		admin.Protocols.From(a.protocols), admin.TryCredentials.By(a.tryCredentials),
-	}
+	)
 }
 
 // examine gathers the facts for package doctor.

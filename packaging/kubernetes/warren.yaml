@@ -205,10 +205,10 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 20
             failureThreshold: 5
-          # A node without a majority closes its ports.
+          # Fails on a node that is starting, paused or drained, cannot write, or serves clients worse than another.
           readinessProbe:
-            tcpSocket:
-              port: amqp
+            exec:
+              command: ["rabbitmq-diagnostics", "-q", "check_in_service"]
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:

@@ -22,7 +22,7 @@ type podSpec struct {
 			}
 		}
 		StartupProbe, LivenessProbe probe
-		ReadinessProbe              struct{ TCPSocket struct{ Port string } }
+		ReadinessProbe              probe
 		Lifecycle                   struct{ PreStop probe }
 		VolumeMounts                []struct{ Name, MountPath string }
 	}
@@ -149,10 +149,9 @@ func (k *kubelet) exec(i int, command ...string) string {
 func (k *kubelet) ready(i int) {
 	k.t.Helper()
 	c := k.spec.Containers[0]
-	if c.ReadinessProbe.TCPSocket.Port != "amqp" {
-		k.t.Fatalf("the test knows no port %q", c.ReadinessProbe.TCPSocket.Port)
+	for _, p := range []probe{c.StartupProbe, c.ReadinessProbe} {
+		k.sh(fmt.Sprintf("for i in $(seq 600); do docker exec warren-%d %s && exit; sleep 0.2; done; docker logs warren-%[1]d; exit 1", i, quote(p.Exec.Command...)))
 	}
-	k.sh(fmt.Sprintf("for i in $(seq 300); do docker exec warren-%d %s && exit; sleep 0.2; done; docker logs warren-%[1]d; exit 1", i, quote(c.StartupProbe.Exec.Command...)))
 	k.sh(fmt.Sprintf("for i in $(seq 600); do bash -c '</dev/tcp/%s/5672' 2>/dev/null && exit; sleep 0.2; done; docker logs warren-%d; exit 1", k.addresses[i], i))
 	k.exec(i, c.LivenessProbe.Exec.Command...)
 }

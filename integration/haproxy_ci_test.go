@@ -53,21 +53,13 @@ func startHAProxy(t *testing.T, c *cluster.Cluster) (uri string, log func() stri
 	return "amqp://app:secret@" + address, startProxy(t, address, settings, "/usr/sbin/haproxy", "-db", "-f")
 }
 
-// Three applications publish through HAProxy during a rolling restart, a crash, and an outage of the login service.
-func TestBehindHAProxy(t *testing.T) {
-	t.Parallel()
-	logins := &loginService{address: freeAddress(t)}
-	logins.start(t)
-	c := cluster.StartConfigured(t, 3, logins.configuration())
-	c.Ctl(1, "set_policy", "all", "^orders$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	declareQueue(t, c, 1, "orders")
-	uri, log := startHAProxy(t, c)
-
+// startApplications starts three publishers, which connect again whenever they lose their connections.
+func startApplications(t *testing.T, uri string) (apps []*application, stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	apps := []*application{{}, {}, {}}
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	apps = []*application{{}, {}, {}}
 	for i, app := range apps {
 		running.Go(func() {
 			pace := time.NewTicker(5 * time.Millisecond)
@@ -78,6 +70,20 @@ func TestBehindHAProxy(t *testing.T) {
 			}
 		})
 	}
+	return apps, stop
+}
+
+// Three applications publish through HAProxy during a rolling restart, a crash, and an outage of the login service.
+func TestBehindHAProxy(t *testing.T) {
+	t.Parallel()
+	logins := &loginService{address: freeAddress(t)}
+	logins.start(t)
+	c := cluster.StartConfigured(t, 3, logins.configuration())
+	c.Ctl(1, "set_policy", "all", "^orders$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+	declareQueue(t, c, 1, "orders")
+	uri, log := startHAProxy(t, c)
+
+	apps, stop := startApplications(t, uri)
 	served := func(when string) {
 		t.Helper()
 		for _, app := range apps {
@@ -105,7 +111,6 @@ func TestBehindHAProxy(t *testing.T) {
 		away(i, c.StopNode)
 	}
 	away(1, c.Kill)
-
 	served("the crash")
 	before := len(log())
 	logins.stop()
@@ -127,8 +132,7 @@ func TestBehindHAProxy(t *testing.T) {
 	logins.start(t)
 	served("the return of the login service")
 
-	cancel()
-	running.Wait()
+	stop()
 	if strings.Contains(log(), "no server available") || strings.Contains(log()[before:], "is DOWN") {
 		t.Error("HAProxy had no node, or took one out during the outage of the login service")
 	}
@@ -138,6 +142,5 @@ func TestBehindHAProxy(t *testing.T) {
 			want[body] = true
 		}
 	}
-	t.Logf("%d messages were confirmed", len(want))
 	awaitBodies(t, c, "orders", want)
 }

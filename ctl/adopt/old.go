@@ -138,8 +138,8 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		if err != nil {
 			return err
 		}
-		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-			return o.dialer.Network.Dial(ctx, address, connectTimeout)
+		dial := func(_ context.Context, _, address string) (net.Conn, error) { // net/http's context outlasts the request
+			return o.dialer.Network.Dial(r.Context(), address, connectTimeout)
 		}
 		web := http.Client{Timeout: requestTimeout, CheckRedirect: followRedirect, Transport: &http.Transport{
 			DialContext: dial, TLSClientConfig: secure, DisableKeepAlives: true,

@@ -355,7 +355,7 @@ func (a *acceptor) answer(conn net.Conn, t transcript) error {
 
 // DialAuthenticated connects to the inter-node listener at addr (host:port) and does the cookie handshake for one
 // protocol; tlsConf nil means without TLS. It is what a tool uses that has no Transport. The connection returned has no
-// deadline. ctx and HandshakeTimeout bound the call. Errors: ErrCookie, ErrProtoUnknown, ErrAuthVersion, ErrBusy,
+// deadline. ctx bounds the call, HandshakeTimeout each step. Errors: ErrCookie, ErrProtoUnknown, ErrAuthVersion, ErrBusy,
 // ErrHandshake, or the network's.
 func DialAuthenticated(ctx context.Context, addr string, proto Proto, cookie []byte, tlsConf *tls.Config) (net.Conn, error) {
 	return tcp.Authenticated(ctx, addr, proto, cookie, tlsConf)
@@ -368,8 +368,6 @@ func (d Dialer) Authenticated(ctx context.Context, addr string, proto Proto, coo
 
 // open connects and authenticates, with the older handshake where the other side knows no other.
 func (d Dialer) open(ctx context.Context, addr string, proto Proto, cookie []byte, own Identity, tlsConf *tls.Config) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
-	defer cancel()
 	conn, err := d.try(ctx, addr, tlsConf, func(c net.Conn) (net.Conn, error) { return clientAuth(c, proto, cookie, own) })
 	if errors.Is(err, errOldServer) {
 		conn, err = d.try(ctx, addr, tlsConf, func(c net.Conn) (net.Conn, error) { return c, clientAuthV1(c, proto, cookie) })
@@ -380,12 +378,16 @@ func (d Dialer) open(ctx context.Context, addr string, proto Proto, cookie []byt
 	return conn, nil
 }
 
-// try connects and runs one handshake; it closes the connection if that fails. ctx must have a deadline.
+// try connects and runs one handshake; it closes the connection if that fails.
 func (d Dialer) try(ctx context.Context, addr string, tlsConf *tls.Config, auth func(net.Conn) (net.Conn, error)) (net.Conn, error) {
-	raw, err := d(ctx, "tcp", addr)
+	connecting, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	raw, err := d(connecting, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
+	ctx, cancel = context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	conn, err := auth(secure(raw, addr, tlsConf))

@@ -47,7 +47,8 @@ func (t *Transport) HandleCall(method string, h CallHandler) {
 }
 
 // Call asks a node to run a method and returns its answer. Calls are not ordered, neither among each other nor with
-// frames. A call to the own node runs the handler in the caller's goroutine. Errors: *CallError as the other side
+// frames. A call to the own node runs the handler in the caller's goroutine. ctx's deadline is the time that the other
+// node has for its work: the call waits for up to twice the round trip more. Errors: *CallError as the other side
 // answered; ErrBusy when Config.MaxCalls wait already; ErrNotConnected without a link, or when it broke before the
 // answer, so that whether the method ran is not known; ErrTooLarge, ErrOverflow; ctx's error.
 func (t *Transport) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
@@ -76,18 +77,36 @@ func (t *Transport) Call(ctx context.Context, node, method string, body []byte) 
 		s.dropCall(id)
 		return nil, fmt.Errorf("link: call %s on %s: %w", method, node, err)
 	}
-	select {
-	case a := <-ch:
-		switch {
-		case a.err != nil:
-			return nil, fmt.Errorf("link: call %s on %s: %w", method, node, a.err)
-		case a.code != 0:
-			return nil, &CallError{Node: node, Method: method, Code: a.code, Text: string(a.body)}
-		}
-		return a.body, nil
-	case <-ctx.Done():
+	a, answered := s.awaitAnswer(ctx, ch)
+	switch {
+	case !answered:
 		s.dropCall(id)
 		return nil, fmt.Errorf("link: call %s on %s: %w", method, node, ctx.Err())
+	case a.err != nil:
+		return nil, fmt.Errorf("link: call %s on %s: %w", method, node, a.err)
+	case a.code != 0:
+		return nil, &CallError{Node: node, Method: method, Code: a.code, Text: string(a.body)}
+	}
+	return a.body, nil
+}
+
+// awaitAnswer outlasts ctx's deadline by the time that the call and its answer travel.
+func (s *session) awaitAnswer(ctx context.Context, ch <-chan answer) (a answer, answered bool) {
+	select {
+	case a = <-ch:
+		return a, true
+	case <-ctx.Done():
+	}
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return a, false
+	}
+	late := time.NewTimer(2 * s.p.trips.get())
+	defer late.Stop()
+	select {
+	case a = <-ch:
+		return a, a.err == nil && a.code != CodeFailed // most likely, the handler has met the same deadline
+	case <-late.C:
+		return a, false
 	}
 }
 
@@ -132,6 +151,10 @@ func (s *session) dropCall(id uint64) {
 }
 
 func (s *session) answered(id uint64, a answer) {
+	if id == pingID {
+		s.p.trips.answered(s)
+		return
+	}
 	s.mu.Lock()
 	ch := s.calls[id]
 	delete(s.calls, id)

@@ -42,7 +42,8 @@ const (
 	wholeFrame     = 16 << 20 // the largest body before
 )
 
-// HandshakeTimeout bounds connecting and all handshakes of one connection, TLS included.
+// HandshakeTimeout bounds each step of a new connection: connecting; the proof of the cookie, TLS included; the hello.
+// No round trip is known yet, and the longest step takes three.
 const HandshakeTimeout = 5 * time.Second
 
 // MinCookie is the least length of a cookie in bytes: an empty one would let everybody in.

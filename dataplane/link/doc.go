@@ -81,6 +81,11 @@
 // writes of a size that follows the measured rate). Nor can what waits in the network's buffers, so only urgent frames are written while
 // more is on its way than the link carries in a quarter of a second.
 //
+// # Distance
+//
+// Each link's round trip is measured ([Transport.Measure]), and timeouts follow from it: a call's by itself, others by
+// [Transport.Timeout]. [Transport.Silent] tells a node that has stopped answering from one that is far away.
+//
 // # Limits
 //
 // Frames have a limit ([Config.MaxFrame], checked before anything is allocated; memory for one that comes in pieces grows with what

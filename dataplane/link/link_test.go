@@ -271,10 +271,8 @@ func rawDial(t *testing.T, to *testNode, h Hello) (net.Conn, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), HandshakeTimeout)
-	defer cancel()
 	p := &peer{node: to.Node()}
-	_, _, err = p.greet(ctx, conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: 1, Hi: 1})
+	_, _, err = p.greet(conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: 1, Hi: 1})
 	if err != nil {
 		_ = conn.Close()
 	}

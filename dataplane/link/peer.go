@@ -1,7 +1,6 @@
 package link
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,15 +9,18 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"warren/retry"
 )
 
 // peer is what a Transport knows of one other node: whether it is declared, and its link. Its goroutine makes the link
 // (or asks for it) whenever it is missing. Peers are never forgotten, only no longer declared.
 type peer struct {
-	t    *Transport
-	node string
-	kick chan struct{} // something changed: look again, without waiting
-	turn chan struct{} // holds one token: the right to serve a session
+	t     *Transport
+	node  string
+	kick  chan struct{} // something changed: look again, without waiting
+	turn  chan struct{} // holds one token: the right to serve a session
+	trips roundTrips
 
 	mu       sync.Mutex
 	addr     string
@@ -194,7 +196,7 @@ func (p *peer) run() {
 func (p *peer) pause(fails int, dials bool) bool {
 	d := time.Duration(0)
 	if fails > 0 || !dials { // the one that asks lets the other one dial first
-		d = min(p.t.cfg.RetryMin<<min(max(fails-1, 0), 16), p.t.cfg.RetryMax)
+		d = retry.Backoff{First: p.t.cfg.RetryMin, Max: p.t.cfg.RetryMax}.Delay(fails - 1)
 	}
 	if d == 0 {
 		return p.t.ctx.Err() == nil
@@ -236,15 +238,13 @@ func (p *peer) note(err error, addr string) {
 
 // dial connects, and serves the link until it ends. nil means that a link was made.
 func (p *peer) dial(addr string) error {
-	ctx, cancel := context.WithTimeout(p.t.ctx, HandshakeTimeout)
-	defer cancel()
-	tc, conn, err := p.t.dialPeer(ctx, p.node, addr)
+	tc, conn, err := p.t.dialPeer(p.t.ctx, p.node, addr)
 	if err != nil {
 		return err
 	}
 	gen := p.t.gen.Load()
 	own := p.t.hello()
-	other, protocol, err := p.greet(ctx, conn, own)
+	other, protocol, err := p.greet(conn, own)
 	if err != nil {
 		_ = tc.Close()
 		return err
@@ -255,23 +255,20 @@ func (p *peer) dial(addr string) error {
 
 // ask requests that the other side, whose name is lower, dial. nil means that it was heard.
 func (p *peer) ask(addr string) error {
-	ctx, cancel := context.WithTimeout(p.t.ctx, HandshakeTimeout)
-	defer cancel()
-	tc, conn, err := p.t.dialPeer(ctx, p.node, addr)
+	tc, conn, err := p.t.dialPeer(p.t.ctx, p.node, addr)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tc.Close() }()
 	own := p.t.hello()
 	own.Ask = true
-	_, _, err = p.greet(ctx, conn, own)
+	_, _, err = p.greet(conn, own)
 	return err
 }
 
 // greet is the dialer's side of the peer handshake.
-func (p *peer) greet(ctx context.Context, conn net.Conn, own wireHello) (wireHello, int, error) {
-	deadline, _ := ctx.Deadline()
-	_ = conn.SetDeadline(deadline)
+func (p *peer) greet(conn net.Conn, own wireHello) (wireHello, int, error) {
+	_ = conn.SetDeadline(time.Now().Add(HandshakeTimeout))
 	var reply wireReply
 	if err := writeMessage(conn, own); err != nil {
 		return reply.Hello, 0, err
@@ -304,9 +301,10 @@ func (p *peer) greet(ctx context.Context, conn net.Conn, own wireHello) (wireHel
 	return other, protocol, conn.SetDeadline(time.Time{})
 }
 
-// acceptPeer is the acceptor's side, on an authenticated connection whose deadline is set; it serves the link until it
+// acceptPeer is the acceptor's side, on an authenticated connection; it serves the link until it
 // ends. release gives the place among the connections in handshake back.
 func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
+	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	gen := t.gen.Load()
 	own := t.hello()
 	s, err := t.welcome(tc, conn, own, gen)

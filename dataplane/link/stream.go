@@ -62,7 +62,7 @@ func (s *Stream) Addr() net.Addr { return s.t.Addr() }
 
 // Dial connects to the same protocol of a node at addr (host:port), handshakes included; errors as Transport.DialNode.
 func (s *Stream) Dial(node, addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.t.ctx, timeout)
+	ctx, cancel := context.WithTimeout(s.t.ctx, timeout+TripsPerRequest*s.t.RoundTrip(node))
 	defer cancel()
 	return s.t.DialNode(ctx, node, addr, s.proto)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/places"
+	"warren/retry"
 )
 
 // maxHandshakes limits the accepted connections that have not finished their handshake.
@@ -200,7 +201,7 @@ func (t *Transport) Close() error {
 
 func (t *Transport) acceptLoop() {
 	defer t.wg.Done()
-	pause := time.Duration(0)
+	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		conn, err := t.ln.Accept()
 		if t.ctx.Err() != nil {
@@ -211,14 +212,14 @@ func (t *Transport) acceptLoop() {
 		}
 		if err != nil {
 			// Out of file descriptors, most likely: the listener must outlive that.
-			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+			pause := backoff.Next()
 			t.log.Error("accept failed", "error", err, "retry_in", pause)
-			if !sleep(t.ctx, pause) {
+			if !retry.Sleep(t.ctx, pause) {
 				return
 			}
 			continue
 		}
-		pause = 0
+		backoff.Reset()
 		place, err := t.admit.Take(t.ctx, conn)
 		if err != nil {
 			return
@@ -334,16 +335,4 @@ func (l *logLimiter) allow(remote net.Addr, err error, now time.Time) bool {
 	}
 	l.seen[key] = now
 	return true
-}
-
-// sleep waits for d and says whether ctx is still alive.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -1,0 +1,107 @@
+package link
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A ping is a call with the number 0, of a method that nobody serves. So the reader of the link answers it, in every
+// version, and it waits for no handler.
+const (
+	pingID     = 0
+	pingMethod = "link.ping"
+)
+
+const (
+	// maxRoundTrip bounds what counts as distance. A node that is farther away cannot keep its leases.
+	maxRoundTrip = 2 * time.Second
+	// minSilence is for how long a node nearby may send nothing in answer to a ping before it counts as silent.
+	minSilence = 130 * time.Millisecond
+	// TripsPerRequest are the round trips of the longest request: a new connection, and a question to the leader.
+	TripsPerRequest = 6
+)
+
+// roundTrips measures the distance to a peer, and outlasts its links.
+type roundTrips struct {
+	median atomic.Int64 // of the samples, so that the one late answer after a stall changes nothing
+
+	mu       sync.Mutex
+	samples  []time.Duration // the last three
+	session  uint64          // of the ping that is under way; 0: none is
+	sent     time.Time
+	heard    time.Time // when bytes were last seen to have arrived, or sent if that is later
+	received uint64    // bytes at that time
+}
+
+// ping sends a ping unless one is under way, and returns for how long no byte has arrived since.
+func (r *roundTrips) ping(s *session) (silence time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now, received := time.Now(), s.read.Load()
+	if r.session != s.id.Session {
+		if s.sendCall(kindCall, encodeCall(callFrame{id: pingID, method: pingMethod}), nil) != nil {
+			return 0
+		}
+		r.session, r.sent, r.heard = s.id.Session, now, now
+	} else if received != r.received { // on a full link the answer waits behind other bytes
+		r.heard = now
+	}
+	r.received = received
+	return now.Sub(r.heard)
+}
+
+func (r *roundTrips) answered(s *session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.session != s.id.Session {
+		return
+	}
+	r.session = 0
+	r.samples = append(r.samples[max(len(r.samples)-2, 0):], min(time.Since(r.sent), maxRoundTrip))
+	sorted := slices.Sorted(slices.Values(r.samples))
+	r.median.Store(int64(sorted[(len(sorted)-1)/2]))
+}
+
+// Measure takes the next sample of the round trip to a node. It does not wait.
+func (t *Transport) Measure(node string) {
+	if s, err := t.live(node); err == nil {
+		s.p.trips.ping(s)
+	}
+}
+
+// RoundTrip is the measured round trip to a node, also while its link is down; 0 if there is no sample yet.
+func (t *Transport) RoundTrip(node string) time.Duration {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p := t.peers[node]; p != nil {
+		return p.trips.get()
+	}
+	return 0
+}
+
+func (r *roundTrips) get() time.Duration { return time.Duration(r.median.Load()) }
+
+// Silent reports whether a node has no link, or has sent nothing in answer to a ping for much longer than its round
+// trip. It starts that ping, so whoever waits for a node polls it. Silence is no failure: only the metadata's leader
+// declares a node down.
+func (t *Transport) Silent(node string) bool {
+	if node == t.cfg.Node {
+		return false
+	}
+	s, err := t.live(node)
+	return err != nil || s.p.trips.ping(s) > minSilence+2*s.p.trips.get()
+}
+
+// Timeout is the timeout for work that takes several round trips to whichever nodes, given the one on a single machine.
+// One Call needs none of this: it adds its round trip itself.
+func (t *Transport) Timeout(work time.Duration) time.Duration {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	var longest time.Duration
+	for _, p := range t.peers {
+		longest = max(longest, p.trips.get())
+	}
+	return work + TripsPerRequest*longest
+}

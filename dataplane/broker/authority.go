@@ -9,6 +9,7 @@ import (
 
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // A node that was stalled or cut off runs on for a moment with the users and rights that it knew. This file keeps it
@@ -44,10 +45,10 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 // stallGuard holds back what clients have sent to a node that stood still. Meanwhile the node may have been declared
 // down, and then the commands that took rights away have returned without it.
 type stallGuard struct {
-	inc     *incarnation
-	turn    chan struct{} // held by the one client that asks for all
-	checked atomic.Int64  // when the incarnation was last known to be up, by the detector's clock
-	asking  atomic.Bool   // on behalf of passed
+	inc      *incarnation
+	question retry.Question
+	checked  atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
+	asking   atomic.Bool  // on behalf of passed
 }
 
 // askAgain is the pause between two questions to a leader that does not answer.
@@ -58,12 +59,7 @@ const askAgain = 100 * time.Millisecond
 func (g *stallGuard) await(ctx context.Context) {
 	n := g.inc.node
 	for woke := n.detector.AwakeSince(); g.checked.Load() < int64(woke) && ctx.Err() == nil; {
-		select {
-		case g.turn <- struct{}{}:
-			g.ask(ctx, woke)
-			<-g.turn
-		case <-ctx.Done():
-		}
+		_ = g.question.Ask(ctx, func() bool { return g.checked.Load() >= int64(woke) }, func() error { return g.ask(ctx) })
 	}
 }
 
@@ -81,19 +77,16 @@ func (g *stallGuard) passed() bool {
 	return false
 }
 
-func (g *stallGuard) ask(ctx context.Context, woke time.Duration) {
-	if g.checked.Load() >= int64(woke) {
-		return
-	}
+func (g *stallGuard) ask(ctx context.Context) error {
 	n := g.inc.node
-	if asked := n.detector.Now(); n.meta.CatchUp(ctx) == nil && (sessionNode{g.inc}).Up(g.inc.self) {
+	asked := n.detector.Now()
+	err := sessionNode{g.inc}.ifUp(n.meta.CatchUp(ctx))
+	if err == nil {
 		g.checked.Store(int64(asked))
-		return
+	} else {
+		retry.Sleep(ctx, askAgain)
 	}
-	select {
-	case <-time.After(askAgain):
-	case <-ctx.Done():
-	}
+	return err
 }
 
 // proposeForUser proposes what this node has authorised. The leader refuses it if the node has been declared down.

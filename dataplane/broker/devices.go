@@ -4,13 +4,24 @@ import (
 	"context"
 
 	"warren/dataplane/broker/devices"
+	"warren/dataplane/broker/proposer"
 )
 
 // deviceNode is what MQTT's devices need of their node.
 type deviceNode struct{ sessionNode }
 
-// AwaitEverywhere implements devices.Node.
-func (d deviceNode) AwaitEverywhere(ctx context.Context) { d.inc.node.Proposer.AwaitEverywhere(ctx) }
+// Applied implements devices.Node.
+func (d deviceNode) Applied() uint64 { return d.inc.node.meta.Applied() }
+
+// WaitApplied implements devices.Node.
+func (d deviceNode) WaitApplied(ctx context.Context, index uint64) error {
+	return d.inc.node.meta.WaitApplied(ctx, index)
+}
+
+// AwaitReachable implements devices.Node.
+func (d deviceNode) AwaitReachable(ctx context.Context, index uint64) {
+	_ = d.inc.node.Await(ctx, proposer.Reachable, index) // this level does not fail
+}
 
 // Time implements devices.Node.
 func (d deviceNode) Time() int64 { return d.inc.node.detector.Time() }

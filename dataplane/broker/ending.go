@@ -60,7 +60,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 
 // sayFailed tells the cluster that this incarnation is over, so that nobody waits until its silence is noticed.
 func (inc *incarnation) sayFailed() {
-	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(farewellTimeout))
 	defer cancel()
 	if err := inc.sayOver(ctx, state.ReasonFailure); err != nil {
 		inc.log.Warn("could not tell the cluster that this node's disk failed; it will notice", "error", err)
@@ -81,7 +81,7 @@ func (inc *incarnation) stepDown() {
 	if len(staying) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), stepDownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(stepDownTimeout))
 	defer cancel()
 	if err := inc.node.meta.StepDown(ctx, staying); err != nil {
 		inc.log.Warn("could not transfer Raft leadership before shutdown", "error", err)
@@ -90,7 +90,7 @@ func (inc *incarnation) stepDown() {
 
 // handOverMasters moves every master that has a synchronised mirror elsewhere, within one deadline.
 func (inc *incarnation) handOverMasters(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, handOverDeadline)
+	ctx, cancel := context.WithTimeout(ctx, inc.node.links.Timeout(handOverDeadline))
 	defer cancel()
 	stop := context.AfterFunc(inc.ctx, cancel)
 	defer stop()
@@ -113,7 +113,7 @@ func (inc *incarnation) leaveMetadata() {
 // sayFarewell tells the cluster that this incarnation is over, as long as a majority is there to hear it; its copies are
 // closed, so nobody has to wait for leases. Then the node gives up its vote where the others would lose their majority by its end.
 func (inc *incarnation) sayFarewell() {
-	ctx, cancel := context.WithTimeout(context.Background(), farewellTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(farewellTimeout))
 	defer cancel()
 	staying := inc.node.members.Staying()
 	err := inc.node.members.WhileMajority(ctx, func(ctx context.Context) error {

@@ -174,18 +174,22 @@ func (s sessionNode) Propose(ctx context.Context, cmd state.Command) (state.Resu
 }
 
 // CatchUp implements session.Node.
-func (s sessionNode) CatchUp(ctx context.Context) error {
-	if err := s.inc.node.CatchUp(ctx); err != nil {
-		return err
-	}
-	if !s.Up(s.inc.self) { // the incarnation is about to end
+func (s sessionNode) CatchUp(ctx context.Context) error { return s.ifUp(s.inc.node.CatchUp(ctx)) }
+
+// Refresh implements session.Node.
+func (s sessionNode) Refresh(ctx context.Context) error { return s.ifUp(s.inc.node.Refresh(ctx)) }
+
+func (s sessionNode) ifUp(err error) error {
+	if err == nil && !s.Up(s.inc.self) { // the incarnation is about to end
 		return ErrNotUp
 	}
-	return nil
+	return err
 }
 
-// AwaitRoutes implements session.Node.
-func (s sessionNode) AwaitRoutes(ctx context.Context) { s.inc.node.AwaitRoutes(ctx) }
+// AwaitRoute implements session.Node.
+func (s sessionNode) AwaitRoute(ctx context.Context, route state.Route) {
+	s.inc.node.AwaitRoute(ctx, route)
+}
 
 // Calm implements session.Node.
 func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }
@@ -234,8 +238,9 @@ func (inc *incarnation) clientsConfig() clients.Config {
 // newClients makes what asks all nodes about their clients.
 func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
-		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: present{n}.upNodes, Reachable: func(node string) bool { return n.detector.Reachable(node) },
-		Silent: n.Silent,
+		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: present{n}.upNodes,
+		Reachable: func(node string) bool { return n.detector.Reachable(node) && !n.links.Silent(node) },
+		Silent:    n.Silent,
 		Server: func() *clients.Server {
 			if inc := n.current.Load(); inc != nil {
 				return inc.clients

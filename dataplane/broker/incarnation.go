@@ -78,7 +78,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		node: n, self: protocol.NodeID{Name: n.cfg.Node, Incarnation: n.data.Identity().Incarnation},
 		log: n.log, queueLog: events.Summarised(logcategory.Mirroring.Of(n.log)), ctx: ctx, cancel: cancel,
 	}
-	inc.stall = &stallGuard{inc: inc, turn: make(chan struct{}, 1)}
+	inc.stall = &stallGuard{inc: inc}
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	n.meta.LimitSessions(n.cfg.MQTT.SessionLimit)
 	inc.routes = routing.New(inc.log)
@@ -225,7 +225,7 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 	n := inc.node
 	last := ""
 	for attempts := 1; ; attempts++ {
-		attempt, cancel := context.WithTimeout(ctx, catchUpAttempt)
+		attempt, cancel := context.WithTimeout(ctx, n.links.Timeout(catchUpAttempt))
 		err := n.meta.CatchUp(attempt)
 		cancel()
 		if err == nil {

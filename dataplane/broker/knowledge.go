@@ -107,7 +107,7 @@ func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 	}
 	found.Unlinked = map[string]error{}
 	failures := make([]error, len(members))
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(time.Second))
 	defer cancel()
 	answers := make([]*raftstore.Answer, len(members))
 	var asking sync.WaitGroup
@@ -177,7 +177,9 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 }
 
 // DialLimit is how long TryLinks waits for a connection.
-func (n *Node) DialLimit() time.Duration { return max(n.HearingLimit(), 2*time.Second) }
+func (n *Node) DialLimit() time.Duration {
+	return n.links.Timeout(max(n.HearingLimit(), 2*time.Second))
+}
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
 func (n *Node) DiskTrouble() string { return n.storage.Unfit(n.meta.Stalled()) }

@@ -137,7 +137,7 @@ func (n *Node) openMetadata() (err error) {
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
-		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield,
+		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
 	})
 	n.peers.Serve(n.detector)
@@ -155,6 +155,7 @@ func (n *Node) openMetadata() (err error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
 		Prober: n.detector, Clock: n.detector.Now, Init: init, Logger: logcategory.Raft.Of(n.log),
+		RoundTrip: n.links.RoundTrip, Interval: n.detector.Interval,
 		OpenDisk: func(dir string, log hclog.Logger) (raftstore.Disk, error) {
 			disk, err := n.machine.OpenMetadata(dir, log)
 			if err != nil {

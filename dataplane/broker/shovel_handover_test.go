@@ -333,7 +333,8 @@ func TestShovelRepeatsWhatItsDestinationHadNotConfirmedWhenItWasDeleted(t *testi
 		c := runner.client()
 		time.Sleep(5 * time.Second)
 		silent := slices.IndexFunc(n, func(m *member) bool { return m != runner && !m.meta.IsLeader() })
-		n[silent].cutOff() // so the destination waits for its mirror
+		n[silent].cutOff()      // so the destination waits for its mirror
+		time.Sleep(time.Second) // until that node's promise has run out, and delays no deletion
 		c.publish("from", "m")
 		time.Sleep(100 * time.Millisecond)
 		_, err := c.QueueDelete("ha.to", false, false, false)

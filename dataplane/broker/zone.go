@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // zonePause is how long a node waits before it tries again to record its zone.
@@ -26,7 +27,7 @@ func (inc *incarnation) recordZone(ctx context.Context) error {
 	case !enabled:
 		return errors.New("the feature flag " + state.FeatureZones + " is not enabled; enable it with enable_feature_flag")
 	}
-	ctx, cancel := context.WithTimeout(ctx, zonePause)
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(zonePause))
 	defer cancel()
 	r, err := n.meta.Propose(ctx, &state.SetZone{Node: inc.self.Name, Zone: n.cfg.Replication.Zone})
 	return errors.Join(err, r.Refusal())
@@ -44,13 +45,8 @@ func (inc *incarnation) startPlacement(ctx context.Context) {
 	}
 	inc.log.Warn("node_tags.zone has no effect yet", "reason", err)
 	inc.tasks.Go(func() {
-		for err != nil {
-			select {
-			case <-time.After(zonePause):
-				err = inc.recordZone(inc.ctx)
-			case <-inc.ctx.Done():
-				return
-			}
+		for err != nil && retry.Sleep(inc.ctx, zonePause) {
+			err = inc.recordZone(inc.ctx)
 		}
 	})
 }

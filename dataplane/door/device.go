@@ -17,7 +17,12 @@ type Device interface {
 	DeviceQueues
 	DeviceMemory
 	// Claim ends the other connections of the client in the cluster, and returns when they can change nothing any more.
-	Claim(ctx context.Context) error
+	// If only silent nodes are left, isNew is true and the memory has nothing of the client, it returns before that, with
+	// complete false. The caller must then call AwaitClaim before it uses the session's queues or memory.
+	Claim(ctx context.Context, isNew func() bool) (complete bool, err error)
+	AwaitClaim(ctx context.Context) error
+	// Claimed reports whether all nodes that AwaitClaim would wait for have answered.
+	Claimed() bool
 	// May refuses what the user may not do in the virtual host.
 	May(Question) error
 	// Retained returns retained messages whose routing keys match a binding key, from a key on. next is "" after the last.

@@ -200,6 +200,9 @@ func (c *conn) handle(p *packet.Packet) error {
 	if err := c.await((*outbox).hasRoom); err != nil {
 		return err
 	}
+	if err := c.completeClaim(p); err != nil {
+		return err
+	}
 	switch p.Type {
 	case packet.Publish:
 		return c.publish(p)

@@ -54,7 +54,7 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	if err := c.openVHost(p); err != nil {
 		return err
 	}
-	present, err := c.beginSession(p.Login.Clean)
+	present, err := c.beginSession(p.Login.Clean, p.Login.Will != nil)
 	if err != nil {
 		return err
 	}

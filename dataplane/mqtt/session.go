@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"warren/dataplane/door"
+	"warren/dataplane/mqtt/packet"
 )
 
 // shortestExpiry is that of the queues of a resumed session that ends with its connection. It holds only if the node dies.
@@ -18,6 +20,7 @@ type session struct {
 	// lasting: it is in replicated queues and in the device's memory. So is one that was resumed, also if it has no expiry now.
 	lasting    bool
 	queues     [2]*source // by QoS; nil where it has none
+	claiming   bool       // a silent node may still have an older connection
 	remembered bool       // rememberSession has run
 	subscribes bool       // the client has sent a SUBSCRIBE
 }
@@ -45,13 +48,52 @@ func (c *conn) mayQueue(permission, name string) error {
 }
 
 // beginSession takes the client's session from any other connection, and resumes or ends it.
-func (c *conn) beginSession(clean bool) (present bool, err error) {
+// A client without a will of which nothing is stored does not wait for silent nodes; see completeClaim.
+func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	if err := c.maySeize(clean); err != nil {
 		return false, err
 	}
-	if err := c.device.Claim(c.ctx); err != nil {
+	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() })
+	if err != nil {
 		return false, err
 	}
+	if complete {
+		return c.takeSession(clean)
+	}
+	c.session.claiming, c.session.lasting = true, c.session.expiry > 0
+	c.out.resume(c.session.lasting, nil)
+	return false, nil
+}
+
+func (c *conn) hasStoredQueues() bool {
+	return slices.ContainsFunc([]string{SessionQueue(c.id, 0), SessionQueue(c.id, 1), WillPrefix + c.id}, func(name string) bool {
+		_, exists := c.device.SessionQueue(name)
+		return exists
+	})
+}
+
+// completeClaim comes before each packet. It waits only before those that an older connection on a silent node could
+// disturb: subscriptions and stored state. The client has been told that it has no session, so what that connection has
+// left meanwhile is discarded.
+func (c *conn) completeClaim(p *packet.Packet) error {
+	stores := c.session.lasting && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
+	if !c.session.claiming || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
+		return nil
+	}
+	c.flush()
+	err := c.device.AwaitClaim(c.ctx)
+	if err == nil {
+		c.session.claiming = false
+		_, err = c.takeSession(true)
+	}
+	if err != nil {
+		return c.reasonOf(err)
+	}
+	return nil
+}
+
+// takeSession resumes or ends what other connections have left.
+func (c *conn) takeSession(clean bool) (present bool, err error) {
 	if err := c.maySeize(clean); err != nil { // again: now this node knows all queues
 		return false, err
 	}
@@ -97,7 +139,7 @@ func (c *conn) beginSession(clean bool) (present bool, err error) {
 // subscribes first.
 func (c *conn) rememberSession() {
 	s := &c.session
-	if s.remembered || s.expiry == 0 || s.hasQueues() {
+	if s.remembered || s.claiming || s.expiry == 0 || s.hasQueues() {
 		return
 	}
 	s.remembered = true

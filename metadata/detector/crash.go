@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Verdict is what a dial to a node's inter-node listener came to.
@@ -39,9 +40,7 @@ var crashPauses = [...]time.Duration{0, 10 * time.Millisecond, 40 * time.Millise
 // Nobody is asked if the incarnation is known to have ended.
 func (d *Detector) crashed(ctx context.Context, of state.Place) bool {
 	for _, pause := range crashPauses {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return false
 		}
 		if d.knowsEnd(of) || d.refusedByAll(ctx, of.Node) {
@@ -52,7 +51,7 @@ func (d *Detector) crashed(ctx context.Context, of state.Place) bool {
 }
 
 func (d *Detector) refusedByAll(ctx context.Context, node string) bool {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial)
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(node))
 	defer cancel()
 	if d.cfg.Network.Dial(ctx, node) != Refused {
 		return false
@@ -95,7 +94,7 @@ func (d *Detector) seekProof(ctx context.Context, of state.Place) {
 	if d.knowsEnd(of) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, proofWait)
+	ctx, cancel := context.WithTimeout(ctx, proofWait+d.cfg.RoundTrip(of.Node))
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()

@@ -70,9 +70,11 @@ type Config struct {
 	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
 	Stored func() uint64
 	// Yield asks that work which nobody waits for stands for a while, because heartbeats are late. May be nil.
-	Yield  func(time.Duration)
-	Timing Timing // zero: DefaultTiming
-	Logger *slog.Logger
+	Yield func(time.Duration)
+	// RoundTrip is the measured round trip to a node. May be nil.
+	RoundTrip func(node string) time.Duration
+	Timing    Timing // zero: DefaultTiming
+	Logger    *slog.Logger
 }
 
 // Detector is one node's failure detector. Its methods may be called from any goroutine.
@@ -107,6 +109,9 @@ func New(cfg Config) *Detector {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.RoundTrip == nil {
+		cfg.RoundTrip = func(string) time.Duration { return 0 }
 	}
 	core := newCore(cfg.Self, cfg.Incarnation, cfg.Timing, cfg.Clock())
 	core.before = cfg.Before
@@ -384,7 +389,7 @@ func (d *Detector) HandleReport(of state.Place) {
 
 // HandleAskDial answers another node's AskDial.
 func (d *Detector) HandleAskDial(ctx context.Context, node string) Verdict {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial)
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(node))
 	defer cancel()
 	return d.cfg.Network.Dial(ctx, node)
 }
@@ -485,7 +490,7 @@ func (d *Detector) declare(down []state.DownNode) {
 	}
 	ok := d.start(func(ctx context.Context) {
 		defer release()
-		ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Unreachable)
+		ctx, cancel := context.WithTimeout(ctx, d.raftTimeout())
 		defer cancel()
 		d.log.Info("declaring nodes down", "nodes", mine)
 		if err := d.cfg.Raft.NodesDown(ctx, mine); err != nil && !errors.Is(err, state.ErrStale) {
@@ -495,6 +500,15 @@ func (d *Detector) declare(down []state.DownNode) {
 	if !ok {
 		release()
 	}
+}
+
+// raftTimeout bounds a request to the metadata group. A distant voter may have to elect its leader first.
+func (d *Detector) raftTimeout() time.Duration {
+	var farthest time.Duration
+	for _, voter := range d.cfg.Raft.Voters() {
+		farthest = max(farthest, d.cfg.RoundTrip(voter))
+	}
+	return d.cfg.Timing.Unreachable + 6*farthest
 }
 
 // Gone judges, for a new leader, which of the incarnations that count as up are gone: those whose process is refused by all, those

@@ -32,6 +32,19 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	return quiet < c.grantTo(n.Name)+3*interval
 }
 
+// Interval is the time between the heartbeats of an incarnation, in whole milliseconds; 0 if it has not said.
+func (d *Detector) Interval(of state.Place) time.Duration {
+	if of.Node == d.cfg.Self {
+		return d.cfg.Timing.Interval.Truncate(time.Millisecond)
+	}
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if p := d.core.peers[of.Node]; p != nil && p.last.Incarnation == of.Incarnation {
+		return time.Duration(p.last.Interval) * time.Millisecond
+	}
+	return 0
+}
+
 // grantTo is how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own.
 func (c *core) grantTo(node string) time.Duration {
 	p := c.peers[node]
@@ -60,7 +73,7 @@ func (d *Detector) mayResume() bool {
 	if r.caughtUp == nil {
 		outcome := make(chan bool, 1)
 		if d.start(func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Unreachable)
+			ctx, cancel := context.WithTimeout(ctx, d.raftTimeout())
 			defer cancel()
 			outcome <- d.cfg.CatchUp(ctx) == nil
 		}) {

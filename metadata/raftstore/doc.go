@@ -9,6 +9,8 @@
 //	propose.go    Propose: finding the leader, repeating safely
 //	lead.go       the leader's part: preparation, the term's first steps, membership
 //	promise.go    Refresh: reading without a question to the leader
+//	verify.go     whether a leader still is one
+//	distance.go   timeouts and leadership where nodes are far from each other
 //	twins.go      one entry for a command that is proposed twice at once
 //	forming.go    how a cluster begins, and what a node does that lost its disk
 //	cluster.go    which cluster a node, and each message, belongs to

@@ -24,13 +24,12 @@ func mustBeUp(ctx context.Context) string {
 }
 
 // fences says whether a proposal depends on a node that is not up.
-func (s *Store) fences(req request) (down bool) {
-	if req.WhileUp == "" {
-		return false
-	}
+func (s *Store) fences(req request) bool { return req.WhileUp != "" && !s.isUp(req.WhileUp) }
+
+func (s *Store) isUp(node string) (up bool) {
 	s.View(func(st *state.State) {
-		n, known := st.Node(req.WhileUp)
-		down = !known || !n.Status.Up()
+		n, known := st.Node(node)
+		up = known && n.Status.Up()
 	})
-	return down
+	return up
 }

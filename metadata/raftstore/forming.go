@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"warren/retry"
 )
 
 // Standing is how far a node is with its cluster.
@@ -44,10 +46,11 @@ type Claim struct {
 
 const (
 	// formPatience is for how long it is ordinary that the peers of a new cluster have not been started yet.
-	formPatience = 5 * time.Minute
-	formPause    = 50 * time.Millisecond // between two rounds of questions
-	askTimeout   = time.Second           // for one peer's answer
-	enterTimeout = 3 * time.Second       // for being let into a cluster, which takes a leader
+	formPatience  = 5 * time.Minute
+	formPause     = 50 * time.Millisecond // between two rounds of questions
+	askTimeout    = time.Second           // for one peer's answer, at first
+	maxAskTimeout = 8 * time.Second       // for one that is far away: no round trip is measured yet
+	enterTimeout  = 3 * time.Second       // for being let into a cluster, which takes a leader
 )
 
 var (
@@ -125,8 +128,13 @@ func (s *Store) form() {
 	peers := s.startingList()
 	began := time.Now()
 	var said delay
-	for {
-		done, now := s.formOnce(peers, s.askPeers(peers))
+	timeouts := retry.Backoff{First: askTimeout, Max: maxAskTimeout}
+	for timeout := timeouts.Next(); ; {
+		r := s.askPeers(peers, timeout)
+		if r.took >= timeout {
+			timeout = timeouts.Next()
+		}
+		done, now := s.formOnce(peers, r)
 		if done {
 			s.waitFor("")
 			return
@@ -138,9 +146,7 @@ func (s *Store) form() {
 			said = now
 			s.sayDelay(now)
 		}
-		select {
-		case <-time.After(formPause):
-		case <-s.ctx.Done():
+		if !retry.Sleep(s.ctx, formPause) {
 			return
 		}
 	}
@@ -175,7 +181,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, delayed("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
 			"data directory away", own, r.settled.Name, r.cluster)
 	case via != nil:
-		if err := s.enter(*via); err != nil {
+		if err := s.enter(*via, enterTimeout+r.took); err != nil {
 			d := delayed("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
 			d.ordinary = d.reason
 			return false, d
@@ -213,8 +219,8 @@ func (s *Store) newClusterID() string {
 }
 
 // enter has a cluster let this node in, without a vote until it is up.
-func (s *Store) enter(via Peer) error {
-	ctx, cancel := context.WithTimeout(s.ctx, enterTimeout)
+func (s *Store) enter(via Peer, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	id, err := s.cfg.Enter(ctx, via)
 	if err == nil {
@@ -252,9 +258,11 @@ type round struct {
 	members        []string // that begun began with
 	orphaned       []string
 	silent         []string
+	took           time.Duration
 }
 
-func (s *Store) askPeers(peers []Peer) (r round) {
+func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
+	began := time.Now()
 	answers := make([]Answer, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
@@ -263,7 +271,7 @@ func (s *Store) askPeers(peers []Peer) (r round) {
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(s.ctx, askTimeout)
+			ctx, cancel := context.WithTimeout(s.ctx, timeout)
 			defer cancel()
 			if a, err := s.cfg.Ask(ctx, p); err == nil {
 				answers[i] = a
@@ -271,6 +279,7 @@ func (s *Store) askPeers(peers []Peer) (r round) {
 		})
 	}
 	wg.Wait()
+	r.took = time.Since(began)
 	for i, a := range answers {
 		switch a.Standing {
 		case Empty:

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"fmt"
+	"hash/maphash"
 	"io"
 	"slices"
 	"sync"
@@ -28,14 +29,19 @@ type fsm struct {
 
 	mu sync.RWMutex
 	st *state.State
+	// made is the entry that made each route, by its hash. Those that it lacks came with the snapshot at restored.
+	made     map[uint64]uint64
+	seed     maphash.Seed
+	restored uint64
 
-	routed   atomic.Uint64 // see Store.Routed
 	rights   atomic.Uint64 // see Store.RightsChanged
 	changed  atomic.Int64  // changes since the last snapshot
 	progress progress      // a command counts only once the subscribers, the failure detector among them, know of it
 }
 
-func newFSM() *fsm { return &fsm{st: state.New()} }
+func newFSM() *fsm {
+	return &fsm{st: state.New(), made: map[uint64]uint64{}, seed: maphash.MakeSeed()}
+}
 
 // execute applies a command; notify is held. A lengthy one is applied to a copy, because the links' readers look at the state, and
 // heartbeats wait behind them.
@@ -61,16 +67,26 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 
 // noteIndexes is called with mu held, so that whoever sees a route or a right also sees its index.
 func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
-	if slices.ContainsFunc(changes, state.Change.AddsRoute) {
-		f.routed.Store(index)
+	for _, c := range changes {
+		switch route, removed, ok := c.Route(); {
+		case ok && !removed:
+			f.made[maphash.Comparable(f.seed, route)] = index
+		case ok && f.made[maphash.Comparable(f.seed, route)] != index: // else the entry may have replaced it
+			delete(f.made, maphash.Comparable(f.seed, route))
+		}
 	}
 	if slices.ContainsFunc(changes, func(c state.Change) bool { return c.Kind == state.UsersChanged || c.Kind == state.VhostDeleted }) {
 		f.rights.Store(index)
 	}
 }
 
-// Routed is the newest command applied here that may have added a way for messages.
-func (s *Store) Routed() uint64 { return s.fsm.routed.Load() }
+// MadeAt is an entry that a node must have applied to know a route which exists: the one that made it, or this node's
+// snapshot if it is older than that.
+func (s *Store) MadeAt(route state.Route) uint64 {
+	s.fsm.mu.RLock()
+	defer s.fsm.mu.RUnlock()
+	return max(s.fsm.made[maphash.Comparable(s.fsm.seed, route)], s.fsm.restored)
+}
 
 // RightsChanged is the newest command applied here that may have taken a right away.
 func (s *Store) RightsChanged() uint64 { return s.fsm.rights.Load() }
@@ -113,7 +129,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer f.notify.Unlock()
 	f.mu.Lock()
 	f.st = st
-	f.routed.Store(st.Index())
+	f.made, f.restored = map[uint64]uint64{}, st.Index()
 	f.rights.Store(st.Index())
 	f.mu.Unlock()
 	for _, fn := range f.subs {

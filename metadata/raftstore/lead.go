@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,6 +13,7 @@ import (
 
 	"warren/metadata/policy"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -34,6 +36,7 @@ type leading struct {
 	mu        sync.Mutex
 	ready     chan struct{} // closed once this node leads and has taken the term's first steps
 	isReady   bool
+	term      atomic.Uint64 // in which it last took them
 	listeners map[int]func()
 	next      int
 
@@ -124,6 +127,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 					defer stop()
 					s.takeOver(term)
 					steps.Go(func() { s.compareLoop(term) })
+					steps.Go(func() { s.leadFromNearby(term) })
 					s.tend(term)
 				})
 			}
@@ -135,8 +139,10 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 // command every incarnation that counts as up and does not answer (metadata.md, NodesDown).
 func (s *Store) takeOver(ctx context.Context) {
 	for ctx.Err() == nil {
+		term := s.raft.CurrentTerm()
 		err := s.firstSteps(ctx)
 		if err == nil {
+			s.leading.term.Store(term)
 			s.leading.setReady(true)
 			return
 		}
@@ -144,10 +150,7 @@ func (s *Store) takeOver(ctx context.Context) {
 			return
 		}
 		s.log.Warn("new metadata leader is not ready yet, trying again", "error", err)
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 
@@ -155,6 +158,7 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
+	s.holders(nil) // the promises of its predecessor run out from now on
 	var up []state.Place
 	first := false
 	s.View(func(st *state.State) {
@@ -230,6 +234,9 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case req.Kind == kindWithdraw:
 		s.trust.end()
 		return reply{Yes: true}
+	case req.Kind == kindDistance:
+		distance, known := s.toMajority()
+		return reply{Yes: known, Distance: distance}
 	case !s.IsLeader():
 		return reply{Retry: true}
 	}
@@ -250,11 +257,7 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 		}
 		return s.lead(ctx, req.Data)
 	case kindRead:
-		promised := s.promise(req.Name)
-		if err := s.await(ctx, s.verify); err != nil {
-			return reply{Retry: true}
-		}
-		return reply{Result: state.Result{Index: s.Applied()}, Yes: promised}
+		return s.read(ctx, req)
 	case kindAdd:
 		return configured(s.await(ctx, func() raft.Future {
 			return s.raft.AddVoter(raft.ServerID(req.Name), raft.ServerAddress(req.Addr), 0, enqueueTimeout)
@@ -285,8 +288,6 @@ func (s *Store) passOn(ctx context.Context) reply {
 	}
 	return reply{Retry: true}
 }
-
-func (s *Store) verify() raft.Future { return s.raft.VerifyLeader() }
 
 func configured(err error) reply {
 	switch {

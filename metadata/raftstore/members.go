@@ -12,6 +12,7 @@ import (
 	"warren/metadata/forecast"
 	"warren/metadata/placement"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // MaxVoters is how many nodes vote; more are non-voters and move up when seats fall free (metadata.md, Reads and writes).
@@ -55,11 +56,11 @@ func (s *Store) LacksVote() bool {
 
 // AwaitVote waits while this node, which is up, lacks its vote, but a few seconds at most.
 func (s *Store) AwaitVote(ctx context.Context) {
-	for end := time.Now().Add(votePatience); ctx.Err() == nil && s.LacksVote(); time.Sleep(retryPause) {
-		if time.Now().After(end) {
-			s.log.Warn("this node has no vote yet; look at cluster_status before you stop another one")
-			return
-		}
+	leader, _ := s.Leader()
+	waiting, cancel := context.WithTimeout(ctx, votePatience+2*tripsPerDial*s.cfg.RoundTrip(leader))
+	defer cancel()
+	if !retry.Until(waiting, func() bool { return !s.LacksVote() }) && ctx.Err() == nil {
+		s.log.Warn("this node has no vote yet; look at cluster_status before you stop another one")
 	}
 }
 
@@ -126,7 +127,7 @@ func (s *Store) hasMetadata(ctx context.Context, m Member) bool {
 	if s.cfg.Ask == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, enterTimeout)
+	ctx, cancel := context.WithTimeout(ctx, enterTimeout+tripsPerDial*s.cfg.RoundTrip(m.Name))
 	defer cancel()
 	a, err := s.cfg.Ask(ctx, Peer{m.Name, s.addressOf(m)})
 	return err == nil && a.Standing == Settled
@@ -254,9 +255,7 @@ func (s *Store) transfer(ctx context.Context, to Member) error {
 		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return err
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryPause) {
 			return err
 		}
 	}

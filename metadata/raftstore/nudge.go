@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"warren/retry"
 )
 
 // nudge names a committed entry. See the package documentation.
@@ -87,18 +89,14 @@ func (p *nudgePeer) send(s *Store, srv raft.Server, n nudge, wg *sync.WaitGroup)
 	})
 }
 
-// The pauses between the attempts of a nudge double from firstPause to lastPause. After that Raft's own message is due.
-const (
-	firstPause = 500 * time.Microsecond
-	lastPause  = 32 * time.Millisecond
-)
+// lastNudgeDelay is the longest delay between the attempts of a nudge. After that, Raft's own message is due.
+const lastNudgeDelay = 32 * time.Millisecond
 
 // repeatNudge sends a nudge until the follower has the entry. A majority commits, so the others may get it a moment later.
 func (s *Store) repeatNudge(srv raft.Server, n nudge) {
-	for pause := firstPause; s.sendNudge(srv, n) && pause <= lastPause; pause *= 2 {
-		select {
-		case <-time.After(pause):
-		case <-s.ctx.Done():
+	backoff := retry.Backoff{First: 500 * time.Microsecond, Max: 2 * lastNudgeDelay}
+	for s.sendNudge(srv, n) {
+		if delay := backoff.Next(); delay > lastNudgeDelay || !retry.Sleep(s.ctx, delay) {
 			return
 		}
 	}
@@ -109,7 +107,7 @@ func (s *Store) sendNudge(srv raft.Server, n nudge) (tooEarly bool) {
 	req := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: n.term,
 		PrevLogEntry: n.index, PrevLogTerm: n.term, LeaderCommitIndex: n.index}
 	var resp raft.AppendEntriesResponse
-	if err := s.trans.NetworkTransport.AppendEntries(srv.ID, srv.Address, req, &resp); err != nil {
+	if err := s.trans.appendEntries(srv.ID, srv.Address, req, &resp); err != nil {
 		s.log.Debug("commit notice not delivered", "node", string(srv.ID), "error", err)
 		return false
 	}

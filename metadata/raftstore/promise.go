@@ -1,28 +1,50 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"maps"
 	"sync"
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
-// With its answer to a catch-up the leader may promise that, for a moment, it commits nothing that takes something
+// With its answer to a catch-up the leader may promise that, for a while, it commits nothing that takes something
 // away (state.OnlyAdds) before it has told the asking node. So long, what that node finds in its state does exist, and
 // it need not ask again (docs/design/metadata.md, Declarations that change nothing).
 const (
-	// promiseKept is how long the leader counts, from when it gave the promise.
-	promiseKept = 50 * time.Millisecond
-	// promiseTrusted is how long the node counts, from when it asked. The difference is for clocks of unequal speed.
-	promiseTrusted = 45 * time.Millisecond
+	// longestPromise is how long a node that falls silent can delay a removal.
+	longestPromise = time.Second
+	// shortPromise is all that a leader of version 0.3 gives, and expects of its predecessor.
+	shortPromise = 50 * time.Millisecond
 )
+
+// trusted is how long a node counts, from when it asked; the leader counts kept, from when it promised. The difference
+// is for clocks of unequal speed.
+func trusted(kept time.Duration) time.Duration { return kept * 9 / 10 }
+
+// promiseFor is the longest promise that a node asks for. A new leader waits as long for the answers of all nodes (Prober),
+// so the promises of its predecessor do not delay a failover.
+func (s *Store) promiseFor(node string) time.Duration {
+	of, enabled := state.Place{Node: node}, false
+	s.View(func(st *state.State) {
+		enabled = st.FeatureEnabled(state.FeatureRelease4)
+		if n, known := st.Node(node); known {
+			of.Incarnation = n.Incarnation
+		}
+	})
+	if !enabled {
+		return shortPromise
+	}
+	return min(max(cmp.Or(2*s.cfg.Interval(of), longestPromise), shortPromise), longestPromise)
+}
 
 // trust is the asking node's side of promises.
 type trust struct {
-	turn chan struct{} // held by the one caller that asks for all
+	question retry.Question
 
 	mu        sync.Mutex
 	begun     uint64 // counts catch-ups
@@ -46,34 +68,60 @@ func (s *Store) Refresh(ctx context.Context) error {
 	t.mu.Lock()
 	before := t.begun
 	t.mu.Unlock()
-	if s.fresh(before) {
-		return nil
-	}
-	select {
-	case t.turn <- struct{}{}:
-		defer func() { <-t.turn }()
-	case <-ctx.Done():
-		return fmt.Errorf("catch up with the metadata leader: %w", ctx.Err())
-	}
-	if s.fresh(before) {
-		return nil
-	}
+	return t.question.Ask(ctx, func() bool { return s.fresh(before) }, func() error { return s.askPromise(ctx) })
+}
+
+// askPromise catches up, and takes the promise that comes with the answer. One caller at a time may do so.
+func (s *Store) askPromise(ctx context.Context) error {
+	t := &s.trust
 	t.mu.Lock()
 	t.begun++
 	own := t.begun
 	t.mu.Unlock()
+	read := request{Kind: kindRead}
+	if wanted := s.promiseFor(s.cfg.Self); s.isWorthIt(wanted) {
+		read.Name, read.Promise = s.cfg.Self, wanted
+	}
 	asked := s.cfg.Clock()
-	promised, err := s.catchUp(ctx, s.cfg.Self)
+	rep, err := s.catchUp(ctx, read)
 	if err != nil {
 		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.finished = own
-	if promised && own > t.withdrawn {
-		t.until = asked + promiseTrusted
+	if rep.Yes && own > t.withdrawn {
+		t.until = asked + trusted(cmp.Or(rep.Promise, shortPromise))
 	}
 	return nil
+}
+
+// isWorthIt says whether there is a leader whose promise would still have half of its time when it arrives. A node that
+// is farther away would gain little, and delay every removal.
+func (s *Store) isWorthIt(promise time.Duration) bool {
+	leader, _ := s.Leader()
+	return leader != "" && s.cfg.RoundTrip(leader) < trusted(promise)/2
+}
+
+// renewPromises keeps a node that has clients under a promise, until the Store is closed.
+func (s *Store) renewPromises() {
+	for {
+		wanted, serves := s.promiseFor(s.cfg.Self), false
+		s.View(func(st *state.State) {
+			n, known := st.Node(s.cfg.Self)
+			serves = known && n.Status.Up() && !n.Witness && st.FeatureEnabled(state.FeatureRelease4)
+		})
+		next := time.Now().Add(longestPromise / 2)
+		if serves && s.isWorthIt(wanted) {
+			next = time.Now().Add(trusted(wanted) / 2)
+			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a later promise has run out
+			_ = s.trust.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
+			cancel()
+		}
+		if !retry.Sleep(s.ctx, time.Until(next)) {
+			return
+		}
+	}
 }
 
 // fresh says whether a promise holds, or a later catch-up than that one has succeeded.
@@ -92,19 +140,27 @@ func (t *trust) end() {
 	t.until = 0
 }
 
-// promise gives a node a promise if it may have one. The leadership must be verified afterwards.
-func (s *Store) promise(node string) bool {
-	if node == "" || !s.promising() || s.fences(request{WhileUp: node}) {
-		return false
+// promise gives a node a promise if it may have one, and returns for how long. The leadership must be verified afterwards.
+func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) {
+	if node == "" || !s.promising() || !s.isUp(node) {
+		return 0
 	}
+	kept = min(cmp.Or(wanted, shortPromise), s.promiseFor(node))
 	p := &s.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.removals > 0 {
-		return false
+		return 0
 	}
-	p.until[node] = time.Now().Add(promiseKept)
-	return true
+	p.extend(node, time.Now().Add(kept))
+	return kept
+}
+
+// extend is called with mu held.
+func (p *promises) extend(node string, until time.Time) {
+	if until.After(p.until[node]) {
+		p.until[node] = until
+	}
 }
 
 // promising says whether every node that may become leader keeps the promises of its predecessor.
@@ -142,13 +198,13 @@ func (s *Store) holders(cmd state.Command) map[string]time.Time {
 	now := time.Now()
 	if term := s.raft.CurrentTerm(); term != p.term && s.IsLeader() && s.promising() {
 		p.term = term
-		s.View(func(st *state.State) {
-			for _, n := range st.Nodes() {
-				if n.Status.Up() {
-					p.until[n.Name] = now.Add(promiseKept)
-				}
+		var nodes []*state.Node
+		s.View(func(st *state.State) { nodes = st.Nodes() })
+		for _, n := range nodes {
+			if n.Status.Up() {
+				p.extend(n.Name, now.Add(s.promiseFor(n.Name)))
 			}
-		})
+		}
 	}
 	if down, ok := cmd.(*state.NodesDown); ok {
 		s.forgetEnded(down)
@@ -168,19 +224,30 @@ func (s *Store) forgetEnded(down *state.NodesDown) {
 	})
 }
 
-// withdrawFrom returns when a node has given up its promise, or that has run out.
+// withdrawFrom returns when a node has given up its promise, or its process has ended, or the promise has run out.
 func (s *Store) withdrawFrom(node string, until time.Time) {
-	ctx, cancel := context.WithDeadline(s.ctx, until)
-	defer cancel()
-	if node == s.cfg.Self {
-		s.trust.end()
-	} else if !s.forward(ctx, node, request{Kind: kindWithdraw}).Yes {
-		<-ctx.Done()
-	}
 	p := &s.promises
+	held := func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.until[node].Equal(until)
+	}
+	ctx, cancel := context.WithCancel(s.ctx) // a call would outlast a deadline
+	defer cancel()
+	defer time.AfterFunc(time.Until(until), cancel).Stop()
+	_ = retry.While(ctx, held, func(ctx context.Context) error {
+		if node == s.cfg.Self {
+			s.trust.end()
+		} else if !s.forward(ctx, node, request{Kind: kindWithdraw}).Yes {
+			return errNotWithdrawn
+		}
+		return nil
+	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.until[node].Equal(until) {
 		delete(p.until, node)
 	}
 }
+
+var errNotWithdrawn = errors.New("the node has not given up its promise")

@@ -59,9 +59,9 @@ func TestNoPromiseDuringARemoval(t *testing.T) {
 	c := promisingCluster(t, state.SupportedFeatures())
 	leader := c.at(c.leader())
 	resume := leader.withdraw(&state.DeleteVhost{})
-	if leader.promise("a") {
+	if leader.promise("a", 0) > 0 {
 		t.Error("a promise during the removal")
 	}
 	resume()
-	c.eventually("a promise afterwards", func() bool { return leader.promise("a") })
+	c.eventually("a promise afterwards", func() bool { return leader.promise("a", 0) > 0 })
 }

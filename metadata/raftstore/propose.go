@@ -86,17 +86,17 @@ func (s *Store) NodesDown(ctx context.Context, down []state.DownNode) error {
 // CatchUp waits until this node has applied everything that was committed when it was called: what a node does before it
 // proposes its NodeUp.
 func (s *Store) CatchUp(ctx context.Context) error {
-	_, err := s.catchUp(ctx, "")
+	_, err := s.catchUp(ctx, request{Kind: kindRead})
 	return err
 }
 
-// catchUp also asks for a promise to a node, unless that is "".
-func (s *Store) catchUp(ctx context.Context, promiseTo string) (promised bool, err error) {
-	rep, err := s.ask(ctx, request{Kind: kindRead, Name: promiseTo})
+// catchUp returns the leader's answer to a read, once this node has applied what that names.
+func (s *Store) catchUp(ctx context.Context, read request) (reply, error) {
+	rep, err := s.ask(ctx, read)
 	if err != nil {
-		return false, fmt.Errorf("catch up with the metadata leader: %w", err)
+		return rep, fmt.Errorf("catch up with the metadata leader: %w", err)
 	}
-	return rep.Yes, s.WaitApplied(ctx, rep.Result.Index)
+	return rep, s.WaitApplied(ctx, rep.Result.Index)
 }
 
 // answerer is a leader that has answered a request, and an entry that it had applied then.
@@ -183,6 +183,7 @@ const (
 	kindMarks
 	kindDiffers
 	kindWithdraw
+	kindDistance
 )
 
 // request goes to the leader.
@@ -195,6 +196,10 @@ type request struct {
 	Early bool `msgpack:"e,omitempty"`
 	// WhileUp is the node that must be up for the command to be taken. Leaders of older versions pass over it.
 	WhileUp string `msgpack:"u,omitempty"`
+	// Asker was in Term after its read began. Promise is for how long Name wants one. Older versions pass over all three.
+	Asker   string        `msgpack:"q,omitempty"`
+	Term    uint64        `msgpack:"t,omitempty"`
+	Promise time.Duration `msgpack:"p,omitempty"`
 }
 
 // reply comes from it. Retry: not the leader, or no longer, or not ready; the outcome is unknown, ask again.
@@ -207,6 +212,9 @@ type reply struct {
 	Yes     bool              `msgpack:"y,omitempty"`
 	Marks   map[uint64][]byte `msgpack:"m,omitempty"`
 	Down    bool              `msgpack:"w,omitempty"` // see request.WhileUp
+	// Promise is for how long the leader keeps the one that Yes gives; 0: shortPromise.
+	Promise  time.Duration `msgpack:"p,omitempty"`
+	Distance time.Duration `msgpack:"x,omitempty"` // see Store.toMajority
 }
 
 func (r reply) err() error {
@@ -244,7 +252,10 @@ func (s *Store) ask(ctx context.Context, req request) (reply, error) {
 }
 
 func (s *Store) askOnce(ctx context.Context, req request) reply {
-	leader, _ := s.Leader()
+	leader, term := s.Leader()
+	if req.Kind == kindRead {
+		req.Asker, req.Term = s.cfg.Self, term
+	}
 	switch leader {
 	case "":
 		return reply{Retry: true}

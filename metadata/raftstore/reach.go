@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"errors"
 	"io"
 	"time"
 
@@ -14,18 +15,43 @@ const reachEvery = 50 * time.Millisecond
 // away for a while would be back for as long again before the leader speaks to it. So a failure is not told to Raft while this
 // node leads and the member belongs to the cluster; it is tried again at a fixed pace instead. Heartbeats have a pace of their own.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	try := func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) }
 	if len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 {
-		return try()
+		return t.heartbeat(id, to, args, resp)
 	}
+	try := func() error { return t.appendEntries(id, to, args, resp) }
 	return insist(try, func() bool { return t.leads(args.Term, id) })
+}
+
+func (t *transport) appendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return pastDeadConnections(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
+}
+
+// maxPooled is how many idle connections to a member are kept: for entries, heartbeats, nudges and verifications.
+const maxPooled = 4
+
+// pastDeadConnections repeats a message at once whose connection was dead. Nobody reads an idle connection, so those to
+// a member that has restarted stay in the pool. Raft's messages may all be repeated.
+func pastDeadConnections(send func() error) error {
+	err := send()
+	for left := maxPooled; left > 0 && connectionEnded(err); left-- {
+		err = send()
+	}
+	return err
+}
+
+func connectionEnded(err error) bool {
+	var codec interface{ Cause() error } // go-msgpack's errors have no Unwrap
+	if errors.As(err, &codec) {
+		err = codec.Cause()
+	}
+	return errors.Is(err, io.EOF) || errors.As(err, &brokenError{})
 }
 
 // InstallSnapshot implements raft.Transport. What is read from data is gone, so it is begun only once the member answers.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := insist(func() error {
 		hello := raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
-		return t.NetworkTransport.AppendEntries(id, to, &hello, &raft.AppendEntriesResponse{})
+		return t.appendEntries(id, to, &hello, &raft.AppendEntriesResponse{})
 	}, func() bool { return t.leads(args.Term, id) })
 	if err != nil {
 		return err

@@ -3,7 +3,9 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -81,7 +83,26 @@ func (c liveConn) Write(b []byte) (int, error) {
 	if c.hangs() {
 		return 0, errStalled
 	}
-	return c.Conn.Write(b)
+	n, err := c.Conn.Write(b)
+	return n, asBroken(err)
+}
+
+// Read implements net.Conn.
+func (c liveConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	return n, asBroken(err)
+}
+
+// brokenError says that a connection which was established has failed, and not by a timeout.
+type brokenError struct{ error }
+
+func (e brokenError) Unwrap() error { return e.error }
+
+func asBroken(err error) error {
+	if err == nil || err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded) { // Raft compares with io.EOF
+		return err
+	}
+	return brokenError{err}
 }
 
 // questions are those to Raft that have no answer yet.

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Peer is a node of the cluster as Raft knows it.
@@ -84,6 +85,11 @@ type Config struct {
 	Logger *slog.Logger
 	// Clock is positive, and should run on while the machine sleeps. Default: Go's monotonic clock.
 	Clock func() time.Duration
+	// RoundTrip is the measured round trip to a node. Default: 0.
+	RoundTrip func(node string) time.Duration
+	// Interval is the time between the failure detector's heartbeats at an incarnation of a node, this one included. Its
+	// promises last for two of them. Default, and if it is not known: 0.
+	Interval func(state.Place) time.Duration
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
@@ -129,11 +135,12 @@ type Store struct {
 	seq      uint64
 	inFlight []uint64 // ascending
 
-	capacity capacity
-	trust    trust
-	promises promises
-	twins    twins
-	answerer atomic.Pointer[answerer]
+	capacity      capacity
+	trust         trust
+	promises      promises
+	twins         twins
+	verifications verifications
+	answerer      atomic.Pointer[answerer]
 
 	leading leading
 	nudges  chan nudge
@@ -161,7 +168,6 @@ func Open(cfg Config) (*Store, error) {
 	disk.damaged = s.noteDamage
 	s.fsm.mark = s.markLater
 	s.leading.init()
-	s.trust.turn = make(chan struct{}, 1)
 	s.promises.until = map[string]time.Time{}
 	s.cluster.id = cfg.Cluster
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -192,8 +198,9 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	empty := !has
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Logger: hlog, ServerAddressProvider: s,
-		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.hangs, s.mute.Load}, MaxPool: 3, Timeout: raftTimeout}), s.configured)
+		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.hangs, s.mute.Load}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
 	s.trans.shuns, s.trans.cluster = s.shuns, s.cluster.get
+	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
 	s.trans.gate.hold(s.cfg.Hold && !empty)
 	if s.raft, err = raft.NewRaft(rc, s.fsm, s.logs, s.disk, s.disk, s.trans); err != nil {
@@ -205,6 +212,8 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.wg.Go(func() { s.watchLeadership(notify) })
 	s.wg.Go(s.nudgeLoop)
 	s.wg.Go(s.scrub)
+	s.wg.Go(s.renewPromises)
+	s.wg.Go(s.adaptTimeouts)
 	s.wg.Go(s.compactLoop)
 	if empty && !s.cfg.Join {
 		s.wg.Go(s.form)
@@ -236,6 +245,12 @@ func (c Config) withDefaults() Config {
 	if c.Clock == nil {
 		began := time.Now()
 		c.Clock = func() time.Duration { return time.Since(began) }
+	}
+	if c.RoundTrip == nil {
+		c.RoundTrip = func(string) time.Duration { return 0 }
+	}
+	if c.Interval == nil {
+		c.Interval = func(state.Place) time.Duration { return 0 }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -402,7 +417,7 @@ func (s *Store) ElectNow(dead string) bool {
 		}
 	}
 	if rank > 0 {
-		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*s.cfg.StandPause) })
+		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+s.roundTrip(nextVoter(ms, dead)))) })
 		return false
 	}
 	s.log.Info("metadata leader is dead or silent; starting an election", "dead", dead)
@@ -412,9 +427,7 @@ func (s *Store) ElectNow(dead string) bool {
 
 // standLater stands for election unless there is a leader after a while.
 func (s *Store) standLater(dead string, pause time.Duration) {
-	select {
-	case <-time.After(pause):
-	case <-s.ctx.Done():
+	if !retry.Sleep(s.ctx, pause) {
 		return
 	}
 	if leader, _ := s.Leader(); leader == dead || leader == "" {

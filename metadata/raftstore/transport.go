@@ -70,6 +70,7 @@ type transport struct {
 	out        chan raft.RPC
 	stop       chan struct{}
 	done       chan struct{}
+	distant    distantFollowers
 
 	// Raft handles heartbeats on goroutines that its Shutdown does not wait for, and they may write its term.
 	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
@@ -78,6 +79,7 @@ type transport struct {
 
 func newTransport(n *raft.NetworkTransport, configured func() bool) *transport {
 	t := &transport{NetworkTransport: n, configured: configured, out: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{})}
+	t.distant.last, t.distant.roundTrip = map[raft.ServerID]*heartbeat{}, func(string) time.Duration { return 0 }
 	return t
 }
 
@@ -165,6 +167,18 @@ func (t *transport) beginHeartbeat() bool {
 	}
 }
 
+// aside runs f, which sends a heartbeat, on a goroutine that close waits for; false: the transport is closed.
+func (t *transport) aside(f func()) bool {
+	if !t.beginHeartbeat() {
+		return false
+	}
+	go func() {
+		defer t.heartbeats.Done()
+		f()
+	}()
+	return true
+}
+
 func (t *transport) put(rpc raft.RPC) bool {
 	select {
 	case t.out <- rpc:
@@ -179,7 +193,7 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 	if t.gate.isHeld() {
 		return errHeld
 	}
-	return t.NetworkTransport.RequestVote(id, to, args, resp)
+	return pastDeadConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -187,7 +201,12 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	if t.gate.isHeld() {
 		return errHeld
 	}
-	return t.NetworkTransport.RequestPreVote(id, to, args, resp)
+	return pastDeadConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return pastDeadConnections(func() error { return t.NetworkTransport.TimeoutNow(id, to, args, resp) })
 }
 
 // raftTimeout limits what one member waits for another.

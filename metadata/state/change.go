@@ -52,11 +52,46 @@ type Change struct {
 	Binding  *Binding
 }
 
-// AddsRoute reports whether a change may open a way for messages that would be dropped without it.
-func (c Change) AddsRoute() bool {
+// Route names a queue, an exchange or a binding: something without which a node would drop messages.
+type Route struct {
+	vhost, name            string
+	kind                   Kind
+	source, key, arguments string // of a binding, which leads to name
+	bound                  bool
+}
+
+// RouteOf names a queue or an exchange.
+func RouteOf(kind Kind, vhost, name string) Route { return Route{vhost: vhost, name: name, kind: kind} }
+
+// Route names the binding.
+func (b *Binding) Route() Route {
+	return Route{b.Vhost, b.Destination, b.Kind, b.Source, b.RoutingKey, string(b.Arguments), true}
+}
+
+// Route is what a change has made or removed; ok is false if it is about something else.
+func (c Change) Route() (r Route, removed, ok bool) {
 	switch c.Kind {
-	case QueueCreated, ExchangeCreated, BindingAdded, ExchangeChanged: // a policy can name an alternate exchange
-		return true
+	case QueueCreated:
+		return RouteOf(KindQueue, c.Vhost, c.Queue.Name), false, true
+	case QueueDeleted:
+		return RouteOf(KindQueue, c.Vhost, c.OldQueue.Name), true, true
+	case ExchangeCreated, ExchangeChanged, ExchangeDeleted: // a policy can name an alternate exchange
+		return RouteOf(KindExchange, c.Vhost, c.Exchange.Name), c.Kind == ExchangeDeleted, true
+	case BindingAdded, BindingRemoved:
+		return c.Binding.Route(), c.Kind == BindingRemoved, true
 	}
-	return false
+	return r, false, false
+}
+
+// DeclaredRoute is what a command declares, if it is one queue, exchange or binding.
+func DeclaredRoute(cmd Command) (r Route, ok bool) {
+	switch c := cmd.(type) {
+	case *DeclareQueue:
+		return RouteOf(KindQueue, c.Vhost, c.Name), true
+	case *DeclareExchange:
+		return RouteOf(KindExchange, c.Vhost, c.Name), true
+	case *Bind:
+		return c.Binding.Route(), true
+	}
+	return r, false
 }

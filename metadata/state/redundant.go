@@ -29,6 +29,11 @@ func OnlyAdds(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *DeclareQueue, *DeclareExchange, *Bind, *SetHadConsumers, *LeaveOutMirror, *MirrorReady, *MirrorSynchronised:
 		return true
+	case *PutUser, *DeleteUser, *SetUserPassword, *SetUserTags, *SetPermission, *ClearPermission, *SetTopicPermission,
+		*ClearTopicPermission: // rights end at once, and no declaration is redundant because of them
+		return true
+	case *DropMirror, *NoteProgress:
+		return true
 	case *Batch:
 		return c.Urgent
 	}

@@ -67,8 +67,8 @@ func (m *Metadata) Applied() uint64 {
 // CatchUp returns at once: these metadata are never behind.
 func (m *Metadata) CatchUp(context.Context) error { return nil }
 
-// Routed is the newest command, whatever it has added.
-func (m *Metadata) Routed() uint64 { return m.Applied() }
+// MadeAt is the newest command, whatever it has made.
+func (m *Metadata) MadeAt(state.Route) uint64 { return m.Applied() }
 
 // RightsChanged takes every command for a revocation.
 func (m *Metadata) RightsChanged() uint64 { return m.Applied() }

@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"warren/dataplane/link"
+	"warren/retry"
 )
 
-// countTimeout bounds how long a client waits to be let in while other nodes do not answer.
+// countTimeout bounds how long a client waits to be let in while other nodes are heard, but do not count.
 const countTimeout = 2 * time.Second
-
-// lookForDown is how often a closing looks whether the node that it waits for has been declared down.
-const lookForDown = 250 * time.Millisecond
 
 // Links are the links to the other nodes; see link.Transport.
 type Links interface {
@@ -28,7 +26,7 @@ type Cluster struct {
 	Self  string
 	Links Links
 	Log   *slog.Logger
-	// Nodes are the nodes that are up, this one included. Reachable says whether another one was heard just now.
+	// Nodes are the nodes that are up, this one included. Reachable says whether another one answers at present.
 	Nodes     func() []string
 	Reachable func(node string) bool
 	// Silent are those of Nodes that do not answer, so that lists need not wait for them. May be nil.
@@ -162,19 +160,8 @@ func (c *Cluster) closeOn(ctx context.Context, node string, which Selection) (ui
 	if node == c.Self || !isUp() {
 		return link.Ask[uint64](ctx, c.Links, node, callClose, which)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	defer cancel()
-	watching.Go(func() {
-		defer cancel()
-		for ctx.Err() == nil && isUp() {
-			select {
-			case <-ctx.Done():
-			case <-time.After(lookForDown):
-			}
-		}
-	})
+	ctx, stop := retry.Watch(ctx, isUp)
+	defer stop()
 	closed, err := link.Ask[uint64](ctx, c.Links, node, callClose, which)
 	if err != nil && !isUp() && slices.Contains(c.Nodes(), c.Self) {
 		return 0, nil
@@ -193,6 +180,8 @@ func (c *Cluster) count(ctx context.Context, q countQuestion) (sum counts) {
 			continue
 		}
 		wg.Go(func() {
+			ctx, stop := retry.Watch(ctx, func() bool { return node == c.Self || c.Reachable(node) })
+			defer stop()
 			n, err := link.Ask[counts](ctx, c.Links, node, callCount, q)
 			if err != nil {
 				c.Log.Warn("node did not return its number of clients", "peer", node, "error", err)

@@ -147,7 +147,9 @@ func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, err
 }
 func (n node) CatchUp(context.Context) error { return nil }
 
-func (n node) AwaitRoutes(context.Context) {}
+func (n node) Refresh(context.Context) error { return nil }
+
+func (n node) AwaitRoute(context.Context, state.Route) {}
 
 func (n node) Calm() <-chan struct{}   { return nil }
 func (n node) Up(protocol.NodeID) bool { return true }

@@ -7,107 +7,254 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/door"
 	"warren/dataplane/link"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
-// A new connection notes its claim on its own node, and then has every node that is up end the others of its identity. Of two
-// that do so at the same moment at least one finds the other, so never both go on. On one node the later of them does.
+// A new connection notes its claim on its own node, and has every node that is up end the older ones of its identity
+// (docs/design/mqtt.md, One connection for each client identifier). This file is the new connection's side.
 
-const callEvict = "devices.evict"
+// maxEvictions is how many questions to one node may be under way. Further connections wait.
+const maxEvictions = 2048
 
-// evictAttempt is after how long a claim looks whether the node that it waits for has been declared down.
-const evictAttempt = 500 * time.Millisecond
+// claim is a connection's way to be the only one of its identity. Only the connection's goroutine uses it.
+type claim struct {
+	evictions map[protocol.NodeID]*eviction
+	// A read of the table goes beside the evictions. It began at readAt, after the nodes had last changed at readAfter.
+	readAt    time.Time
+	readAfter uint64
+	noRows    bool
+	// blank: the table has nothing of the client, and no earlier connection can add anything.
+	blank bool
+}
 
-// Register answers the other nodes for the service that is present, which may be nil. The links must not have been started yet.
-func Register(handle func(method string, h link.CallHandler), present func() *Service) {
-	handle(callEvict, link.Answer(func(ctx context.Context, id identity) (bool, error) {
-		if s := present(); s != nil {
-			return true, s.evict(ctx, id, nil)
-		}
-		return true, nil
-	}))
+// eviction is the question to one node. It outlives its connection.
+type eviction struct {
+	done chan struct{}
+	// These are set when done is closed.
+	err error
+	// lastEnded is a time, by this node's clock, after which no connection of the identity has ended there.
+	lastEnded time.Time
 }
 
 // Claim implements door.Device.
-func (d *Device) Claim(ctx context.Context) error {
+func (d *Device) Claim(ctx context.Context, isNew func() bool) (complete bool, err error) {
 	s := d.service
-	var others []protocol.NodeID
-	var enabled bool
-	s.mu.Lock()
-	s.claims[d.id] = append(s.claims[d.id], d)
-	s.mu.Unlock()
-	// This shows a node that has just come up, and may have the client. One that comes later finds the claim.
-	if err := s.cfg.Node.CatchUp(ctx); err != nil {
+	s.note(d)
+	d.claim.evictions = map[protocol.NodeID]*eviction{}
+	if !s.enabled(state.FeatureRelease4) {
+		return true, d.claimBesideOlderNodes(ctx)
+	}
+	if _, err := d.beginEvictions(ctx); err != nil {
+		return false, err
+	}
+	d.readAhead(ctx)
+	if complete, err = d.awaitEvictions(ctx, true); err != nil {
+		return false, err
+	}
+	if !complete && isNew() && s.hearsMajority() && d.hasNoRows(ctx) {
+		return false, nil
+	}
+	return true, d.AwaitClaim(ctx)
+}
+
+// AwaitClaim implements door.Device.
+func (d *Device) AwaitClaim(ctx context.Context) error {
+	if _, err := d.awaitEvictions(ctx, false); err != nil {
 		return err
 	}
-	s.cfg.Node.View(func(st *state.State) {
-		enabled = st.FeatureEnabled(state.FeatureRelease3)
-		for _, n := range st.Nodes() {
-			if n.Status.Up() && !n.Witness && n.Name != s.cfg.Self.Name {
-				others = append(others, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
-			}
-		}
-	})
-	if !enabled {
-		return door.Errorf(door.NotImplemented, "MQTT needs the feature flag %s: upgrade all nodes, and run "+
-			"'rabbitmqctl enable_feature_flag all'", state.FeatureRelease3)
-	}
-	if err := s.evict(ctx, d.id, d); err != nil {
-		return err
-	}
-	for _, node := range others {
-		if err := s.evictAt(ctx, node, d.id); err != nil {
-			return err
-		}
-	}
+	d.claim = claim{blank: d.readStillHolds()}
 	return nil
+}
+
+// Claimed implements door.Device.
+func (d *Device) Claimed() bool {
+	for _, e := range d.claim.evictions {
+		if !e.ended() {
+			return false
+		}
+	}
+	return true
+}
+
+func (e *eviction) ended() bool {
+	select {
+	case <-e.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// beginEvictions asks the nodes that are up and have not been asked, and reports whether there were any.
+func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
+	s := d.service
+	for _, n := range s.upNodes() {
+		node := protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation}
+		if n.Witness || d.claim.evictions[node] != nil {
+			continue
+		}
+		permits := s.permitsFor(node.Name)
+		select {
+		case permits <- struct{}{}:
+		case <-ctx.Done():
+			return false, fmt.Errorf("%s has not answered for %d other clients: %w", node.Name, maxEvictions, context.Cause(ctx))
+		}
+		e := &eviction{done: make(chan struct{})}
+		d.claim.evictions[node], begun = e, true
+		s.cfg.Go(func() {
+			defer close(e.done)
+			defer func() { <-permits }()
+			e.lastEnded, e.err = d.evictAt(node)
+		})
+	}
+	return begun, nil
 }
 
 // evictAt waits for a silent node until it is declared down, which ends all its connections.
-func (s *Service) evictAt(ctx context.Context, node protocol.NodeID, id identity) error {
-	for s.cfg.Node.Up(node) {
-		attempt, cancel := context.WithTimeout(ctx, evictAttempt)
-		_, err := link.Ask[bool](attempt, s.cfg.Links, node.Name, callEvict, id)
-		cancel()
-		if err == nil {
-			return nil
+func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) {
+	s := d.service
+	err = retry.While(s.ctx, func() bool { return s.cfg.Node.Up(node) }, func(ctx context.Context) error {
+		q := claimQuestion{Identity: d.id, Stamp: d.stamp, Applied: s.cfg.Node.Applied()}
+		a, err := link.Ask[claimAnswer](ctx, s.cfg.Links, node.Name, callClaim, q)
+		if err != nil {
+			return err
 		}
-		if ended := pause(ctx); ended != nil {
-			return fmt.Errorf("end the client's connections at %s: %w", node.Name, errors.Join(err, ended))
+		s.hear(a.Clock, a.Applied)
+		switch {
+		case a.Newer:
+			d.yield()
+		case a.Ending:
+			return errStillEnding
 		}
-	}
-	return nil
+		lastEnded = time.Now().Add(-a.Idle)
+		return nil
+	})
+	return lastEnded, err
 }
 
-// evict ends this node's connections of an identity that have claimed it before one, or all for nil, and waits until they are gone.
-func (s *Service) evict(ctx context.Context, id identity, before *Device) error {
-	s.mu.Lock()
-	claims := slices.Clone(s.claims[id])
-	s.mu.Unlock()
-	if i := slices.Index(claims, before); i >= 0 {
-		claims = claims[:i]
-	}
-	for _, d := range claims {
+var errStillEnding = errors.New("the client's last connection has not ended yet")
+
+// yield ends the connection, because a newer one has its identity.
+func (d *Device) yield() {
+	d.mu.Lock()
+	closed := d.closed
+	d.mu.Unlock()
+	if !closed {
 		d.sink.TakenOver()
 	}
-	for _, d := range claims {
-		select {
-		case <-d.gone:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for the client's last connection to end: %w", context.Cause(ctx))
-		}
-	}
-	return nil
 }
 
-func (s *Service) unclaim(d *Device) {
+// awaitEvictions returns when all nodes have answered, or with spareSilent when all others are silent. This node has
+// then applied what they had. That shows the queues which they have made for the client, and nodes that have just come up.
+func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete bool, err error) {
+	s := d.service
+	for more := true; more; {
+		complete = true
+		for node, e := range d.claim.evictions {
+			ended, err := e.await(ctx, func() bool { return !spareSilent || !s.cfg.Links.Silent(node.Name) })
+			if err != nil {
+				return false, fmt.Errorf("end the client's connections at %s: %w", node.Name, err)
+			}
+			complete = complete && ended
+		}
+		if err := s.cfg.Node.WaitApplied(ctx, s.newestEntry()); err != nil {
+			return false, err
+		}
+		if more, err = d.beginEvictions(ctx); err != nil {
+			return false, err
+		}
+	}
+	if !s.cfg.Node.Up(s.cfg.Self) { // the others do not ask this node any more
+		return false, door.ErrNotUp
+	}
+	return complete, context.Cause(ctx)
+}
+
+func (e *eviction) await(ctx context.Context, wanted func() bool) (ended bool, err error) {
+	watched, stop := retry.Watch(ctx, wanted)
+	defer stop()
+	select {
+	case <-e.done:
+		return true, e.err
+	case <-watched.Done():
+		return false, context.Cause(ctx)
+	}
+}
+
+// readAhead looks whether the table has rows of the client, in one round trip. Recall finds out all that this cannot.
+func (d *Device) readAhead(ctx context.Context) {
+	s, c := d.service, &d.claim
+	c.readAt, c.readAfter, c.noRows = time.Now(), s.nodesChanged(), false
+	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && table.Status == state.QueueRunning {
+		s.cfg.Node.AwaitReachable(ctx, c.readAfter)
+		a, err := s.askMaster(ctx, table, d.rows())
+		c.noRows = err == nil && a.Leased && len(a.Rows) == 0 && !a.More && !a.Leaving
+	}
+}
+
+// readStillHolds reports whether readAhead has found nothing, and no node that has answered has had the client since.
+func (d *Device) readStillHolds() bool {
+	c := &d.claim
+	for _, e := range c.evictions {
+		if e.ended() && !e.lastEnded.Before(c.readAt) {
+			return false
+		}
+	}
+	return c.noRows && c.readAfter == d.service.nodesChanged()
+}
+
+// hasNoRows is for a claim that silent nodes have not answered.
+func (d *Device) hasNoRows(ctx context.Context) bool {
+	if d.readStillHolds() {
+		return true
+	}
+	a, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, d.rows())
+	return err == nil && len(a.Rows) == 0 && !a.More && !a.Leaving
+}
+
+// rows selects the client's rows in the table of sessions.
+func (d *Device) rows() queuehost.LookupRequest {
+	return queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
+}
+
+// hearsMajority keeps a node that is cut off from taking the others for silent ones.
+func (s *Service) hearsMajority() bool {
+	up := s.upNodes()
+	all := len(up)
+	return len(slices.DeleteFunc(up, func(n *state.Node) bool { return s.cfg.Links.Silent(n.Name) })) > all/2
+}
+
+func (s *Service) upNodes() (up []*state.Node) {
+	s.cfg.Node.View(func(st *state.State) { up = slices.Clone(st.Nodes()) })
+	return slices.DeleteFunc(up, func(n *state.Node) bool { return !n.Status.Up() })
+}
+
+// nodesChanged is the newest entry at which a node has come up or gone down.
+func (s *Service) nodesChanged() (index uint64) {
+	s.cfg.Node.View(func(st *state.State) {
+		for _, n := range st.Nodes() {
+			index = max(index, n.Since)
+		}
+	})
+	return index
+}
+
+func (s *Service) enabled(feature string) (enabled bool) {
+	s.cfg.Node.View(func(st *state.State) { enabled = st.FeatureEnabled(feature) })
+	return enabled
+}
+
+func (s *Service) permitsFor(node string) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.claims[d.id] = slices.DeleteFunc(s.claims[d.id], func(other *Device) bool { return other == d })
-	if len(s.claims[d.id]) == 0 {
-		delete(s.claims, d.id)
+	if s.claims.permits[node] == nil {
+		s.claims.permits[node] = make(chan struct{}, maxEvictions)
 	}
+	return s.claims.permits[node]
 }

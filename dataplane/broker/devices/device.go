@@ -18,8 +18,10 @@ type Device struct {
 	id      identity
 	user    string
 	gone    chan struct{} // closed when it can change nothing any more
+	stamp   stamp         // set by Claim
 
 	// Of the connection's goroutine.
+	claim  claim
 	hub    *hub
 	keys   []string  // of Listen
 	waited time.Time // last, for a subscriber

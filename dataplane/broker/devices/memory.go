@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // The keys of a client's rows are its identifier and one of these (docs/design/mqtt.md, Formats).
@@ -39,15 +40,14 @@ const (
 // Recall implements door.Device.
 func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m door.Memory, err error) {
 	s := d.service
-	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists {
+	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.blank {
 		return m, nil
 	}
 	// Masters take changes from a node until they know that it is down, and keep what its consumers held.
-	s.cfg.Node.AwaitEverywhere(ctx)
+	s.cfg.Node.AwaitReachable(ctx, s.nodesChanged())
 	var wills []string
 	var owned bool
-	rows := queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
-	leaving, err := s.walk(ctx, d.id.VHost, state.SessionTable, rows, func(r *queuehost.Row) error {
+	leaving, err := s.walk(ctx, d.id.VHost, state.SessionTable, d.rows(), func(r *queuehost.Row) error {
 		part := r.Key[len(d.id.ClientID):]
 		switch {
 		case part == sessionPart:
@@ -93,8 +93,8 @@ func (d *Device) awaitLeaving(ctx context.Context, patience time.Duration) (leav
 		if err != nil || !page.Leaving {
 			return false, err
 		}
-		if err := pause(ctx); err != nil {
-			return false, err
+		if !retry.Sleep(ctx, retryPause) {
+			return false, context.Cause(ctx)
 		}
 	}
 	return true, nil

@@ -23,10 +23,19 @@ type Node interface {
 	Propose(context.Context, state.Command) (state.Result, error)
 	CatchUp(context.Context) error
 	Up(protocol.NodeID) bool
-	// AwaitEverywhere returns when every node that can be reached has applied what this one has.
-	AwaitEverywhere(context.Context)
+	// Applied is the newest entry that this node has applied, and WaitApplied waits for one.
+	Applied() uint64
+	WaitApplied(ctx context.Context, index uint64) error
+	// AwaitReachable returns when every node that can be reached has applied an entry.
+	AwaitReachable(ctx context.Context, index uint64)
 	// Time is in Unix milliseconds, the same on all nodes.
 	Time() int64
+}
+
+// Links are the links to the nodes; see link.Transport.
+type Links interface {
+	link.Caller
+	Silent(node string) bool
 }
 
 // Config of a Service. Nothing may be left out.
@@ -34,7 +43,7 @@ type Config struct {
 	Log      *slog.Logger
 	Self     protocol.NodeID
 	Node     Node
-	Links    link.Caller
+	Links    Links
 	Routes   *routing.Table
 	Queues   *queueproxy.Table
 	Sessions *session.Service
@@ -57,7 +66,7 @@ type Service struct {
 	announced announcements
 
 	mu      sync.Mutex
-	claims  map[identity][]*Device
+	claims  *claims
 	hubs    map[hubKey]*hub
 	hubsYet uint64
 	writers map[tableKey]*writer
@@ -74,19 +83,9 @@ type identity struct {
 func New(ctx context.Context, cfg Config) *Service {
 	return &Service{
 		ctx: ctx, cfg: cfg, remote: queuehost.Remote{Caller: cfg.Links},
-		claims: map[identity][]*Device{}, hubs: map[hubKey]*hub{}, writers: map[tableKey]*writer{},
+		claims: newClaims(), hubs: map[hubKey]*hub{}, writers: map[tableKey]*writer{},
 	}
 }
 
 // retryPause is how long a question waits before it is asked again.
 const retryPause = 20 * time.Millisecond
-
-// pause waits for retryPause, and returns why it could not.
-func pause(ctx context.Context) error {
-	select {
-	case <-time.After(retryPause):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}

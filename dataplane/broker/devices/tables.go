@@ -14,13 +14,11 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
-const (
-	// lookupTimeout bounds the wait for a table's master, and lookupAttempt that for one answer.
-	lookupTimeout = 30 * time.Second
-	lookupAttempt = 2 * time.Second
-)
+// lookupTimeout bounds the wait for a table's master.
+const lookupTimeout = 30 * time.Second
 
 // provide finds or declares a table.
 func (s *Service) provide(ctx context.Context, vhost, name string) (*state.Queue, error) {
@@ -58,7 +56,7 @@ func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.Lo
 		if err == nil {
 			return a, nil
 		}
-		if pause(ctx) != nil {
+		if !retry.Sleep(ctx, retryPause) {
 			return a, fmt.Errorf("read queue '%s' in vhost '%s': %w", name, vhost, err)
 		}
 	}
@@ -78,10 +76,18 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 	if q, exists = s.cfg.Routes.Queue(vhost, name); !exists {
 		return a, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupAttempt)
-	defer cancel()
-	r.Queue = q.ID
-	return s.remote.Lookup(ctx, q.Master, r)
+	return s.askMaster(ctx, q, r)
+}
+
+// askMaster waits for the answer of a table's master for as long as that is its master.
+func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost.LookupRequest) (queuehost.LookupAnswer, error) {
+	ctx, stop := retry.Watch(ctx, func() bool {
+		now, exists := s.cfg.Routes.Queue(table.Vhost, table.Name)
+		return exists && now.ID == table.ID && now.Epoch == table.Epoch && now.Status == state.QueueRunning
+	})
+	defer stop()
+	r.Queue = table.ID
+	return s.remote.Lookup(ctx, table.Master, r)
 }
 
 // walk calls each for the rows of all pages, and reports whether released messages with the prefix were under way.

@@ -160,6 +160,7 @@ func (p *Peers) Close() { p.lifelines.Close() }
 // SendHeartbeat implements detector.Network; where there is no link, the silence is what the other node is to notice.
 func (p *Peers) SendHeartbeat(node string, payload []byte) {
 	_ = p.cfg.Links.Send(node, FrameHeartbeat, payload)
+	p.cfg.Links.Measure(node)
 }
 
 // Report implements detector.Network; a report that cannot be sent is replaced by the silence that the leader notices.

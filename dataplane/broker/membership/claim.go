@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/datadir"
 	"warren/dataplane/link"
 	"warren/metadata/raftstore"
+	"warren/retry"
 )
 
 // A node that joined by hand has no list of peers. When it loses its disk, only the calls of its old cluster tell it where it belongs
@@ -19,7 +20,7 @@ import (
 
 const (
 	maxCallers   = 64
-	claimTimeout = time.Second // for each question to a caller
+	claimTimeout = time.Second // for each question to a caller, at first
 	claimPoll    = time.Second
 )
 
@@ -74,9 +75,13 @@ const (
 
 func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 	put := func(kind string) (answer, error) {
-		ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+		ctx, cancel := context.WithTimeout(ctx, retry.Backoff{First: claimTimeout, Max: askTimeout}.Delay(int(m.lateCallers.Load())))
 		defer cancel()
-		return ask(ctx, m.cfg.Links, c.Address, question{Kind: kind, Node: m.cfg.Self})
+		a, err := ask(ctx, m.cfg.Links, c.Address, question{Kind: kind, Node: m.cfg.Self})
+		if ctx.Err() != nil && kind == askStanding { // the other question also times out for want of a leader
+			m.lateCallers.Add(1)
+		}
+		return a, err
 	}
 	switch a, err := put(askStanding); {
 	case err != nil:

@@ -81,6 +81,8 @@ type Members struct {
 	listenUntil time.Time     // see Config.Listen
 	called      chan struct{} // there is a new caller
 	outdated    chan struct{} // Peers has changed
+	// lateCallers counts the questions to callers that have timed out. No link measures their distance.
+	lateCallers atomic.Int32
 
 	mu      sync.Mutex
 	callers map[string]datadir.Caller

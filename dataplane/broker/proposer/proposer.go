@@ -19,7 +19,6 @@ import (
 
 const (
 	callApplied    = "metadata.applied"
-	awaitTimeout   = 2 * time.Second
 	proposeTimeout = 30 * time.Second
 	// timePerObject is added for an import.
 	timePerObject = time.Millisecond
@@ -37,8 +36,7 @@ type Metadata interface {
 	CatchUp(context.Context) error
 	Refresh(context.Context) error
 	Applied() uint64
-	// Routed is the newest command applied here that may have added a way for messages.
-	Routed() uint64
+	MadeAt(state.Route) uint64
 	RightsChanged() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 }
@@ -55,6 +53,8 @@ type Nodes interface {
 type Links interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 	HandleCall(method string, h link.CallHandler)
+	Silent(node string) bool
+	Timeout(work time.Duration) time.Duration
 }
 
 // Config of a Proposer.
@@ -87,7 +87,9 @@ func New(cfg Config) *Proposer {
 		}
 		return nil, cfg.Settle(ctx)
 	})
-	return &Proposer{cfg: cfg, progress: map[string]*progress{}}
+	p := &Proposer{cfg: cfg, progress: map[string]*progress{}}
+	cfg.Links.HandleCall(callProgress, p.answerProgress)
+	return p
 }
 
 // View reads the metadata as this node has applied them.
@@ -118,8 +120,9 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 	return p.cfg.Metadata.CatchUp(ctx)
 }
 
-// refresh returns when this node has applied every removal that anybody can know of.
-func (p *Proposer) refresh(ctx context.Context) error {
+// Refresh returns when this node has applied every removal that anybody can know of. It usually asks nobody. Errors: those
+// of CatchUp.
+func (p *Proposer) Refresh(ctx context.Context) error {
 	ctx, cancel, err := p.during(ctx, proposeTimeout)
 	if err != nil {
 		return err
@@ -136,7 +139,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	}
 	var revokes, repeats bool
 	p.View(func(s *state.State) { revokes, repeats = s.MayRevoke(cmd), s.MayRepeatRevocation(cmd) })
-	repeats = repeats && p.servesWithout(p.cfg.Metadata.RightsChanged())
+	repeats = repeats && p.revocationUnderWay()
 	r, err := p.propose(ctx, cmd)
 	switch {
 	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt
@@ -144,15 +147,24 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	case err != nil:
 	case revokes:
 		p.warnOfOlderNodes()
-		err = p.awaitRevocation(ctx, r.Index)
+		err = p.Await(ctx, Enforced, r.Index)
 	case repeats:
-		err = p.awaitRevocation(ctx, r.Index)
-	case declares(cmd):
-		p.awaitServing(ctx, r.Index)
+		err = p.Await(ctx, Enforced, r.Index)
 	default:
-		p.await(ctx, r.Index)
+		p.awaitChange(ctx, cmd, r.Index)
 	}
 	return r, err
+}
+
+// awaitChange waits for the nodes on which the author of a command, which takes no right away, may rely afterwards.
+func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) {
+	switch cmd.(type) {
+	case *state.SetHadConsumers: // it is for the next master, which a later entry names
+	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
+		_ = p.Await(ctx, Serving, index)
+	default:
+		_ = p.Await(ctx, Reachable, index)
+	}
 }
 
 // answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
@@ -161,12 +173,14 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	if p.View(look); !answered || state.CheckSizes(cmd) != nil {
 		return state.Result{}, false, nil
 	}
-	if err := p.refresh(ctx); err != nil { // what it repeats may have been deleted through another node
+	if err := p.Refresh(ctx); err != nil { // what it repeats may have been deleted through another node
 		return state.Result{}, false, err
 	}
 	if p.View(look); answered {
 		r.Index = p.cfg.Metadata.Applied()
-		p.AwaitRoutes(ctx)
+		if route, declares := state.DeclaredRoute(cmd); declares {
+			p.AwaitRoute(ctx, route)
+		}
 	}
 	return r, answered, nil
 }
@@ -223,6 +237,5 @@ func (p *Proposer) ProposeAll(ctx context.Context, cmds []state.Command) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	p.awaitServing(ctx, last)
-	return nil
+	return p.Await(ctx, Serving, last)
 }

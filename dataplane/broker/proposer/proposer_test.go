@@ -42,6 +42,10 @@ func (c *cluster) PeerApplied(node string) uint64 {
 
 func (c *cluster) Reachable(node string) bool { return node != "d" }
 
+func (c *cluster) Silent(string) bool { return false }
+
+func (c *cluster) Timeout(work time.Duration) time.Duration { return work }
+
 func (c *cluster) MayServe(*state.Node) bool { return c.serving }
 
 func (c *cluster) HandleCall(method string, h link.CallHandler) {
@@ -109,7 +113,7 @@ func TestProposeWaitsForOthers(t *testing.T) {
 func TestProposeWaitsNotForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := newProposer(t, t.Context, "b", "e")
-		ctx, cancel := context.WithTimeout(t.Context(), awaitTimeout+1)
+		ctx, cancel := context.WithTimeout(t.Context(), applyTimeout+1)
 		defer cancel()
 		if _, err := p.Propose(ctx, &state.AddVhost{Name: "x"}); err != nil || ctx.Err() != nil {
 			t.Errorf("%v, %v", err, ctx.Err())

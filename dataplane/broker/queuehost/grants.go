@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/queue/protocol"
+	"warren/retry"
 )
 
 // leasePause is how often a master that misses a lease, or a grant, looks again.
@@ -23,8 +25,8 @@ type grants struct {
 }
 
 type granter struct {
-	turn  chan struct{} // one question at a time
-	clear uint64        // as of this index of the log no grant is left; for whose turn it is
+	question retry.Question
+	clear    atomic.Uint64 // as of this index of the log no grant is left
 }
 
 func newGrants(cfg *Config) *grants { return &grants{cfg: cfg, nodes: map[protocol.NodeID]*granter{}} }
@@ -43,7 +45,7 @@ func (g *grants) want(id protocol.NodeID, index uint64) *granter {
 	g.newest = max(g.newest, index)
 	n := g.nodes[id]
 	if n == nil {
-		n = &granter{turn: make(chan struct{}, 1)}
+		n = &granter{}
 		g.nodes[id] = n
 	}
 	return n
@@ -52,26 +54,17 @@ func (g *grants) want(id protocol.NodeID, index uint64) *granter {
 // wait returns true once the node has said that no grant is left as of index, false when ctx ended before.
 func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) bool {
 	n := g.want(id, index)
-	select {
-	case n.turn <- struct{}{}:
-	case <-ctx.Done():
-		return false
-	}
-	defer func() { <-n.turn }()
-	for n.clear < index {
-		if ctx.Err() != nil {
-			return false
+	return n.question.Ask(ctx, func() bool { return n.clear.Load() >= index }, func() error {
+		for {
+			if wanted := g.wanted(); g.ask(ctx, id, wanted) == nil {
+				n.clear.Store(wanted)
+				return nil
+			}
+			if !retry.Sleep(ctx, leasePause) {
+				return ctx.Err()
+			}
 		}
-		if wanted := g.wanted(); g.ask(ctx, id, wanted) == nil {
-			n.clear = wanted
-			continue
-		}
-		select {
-		case <-time.After(leasePause):
-		case <-ctx.Done():
-		}
-	}
-	return true
+	}) == nil
 }
 
 func (g *grants) ask(ctx context.Context, id protocol.NodeID, index uint64) error {
@@ -95,9 +88,7 @@ func waitGrantsClear(ctx context.Context, l Leases, index uint64) error {
 		if left <= 0 {
 			return nil
 		}
-		select {
-		case <-time.After(left):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, left) {
 			return ctx.Err()
 		}
 	}

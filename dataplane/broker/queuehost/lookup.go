@@ -36,6 +36,8 @@ type LookupAnswer struct {
 	Next    string `msgpack:"n"`
 	More    bool   `msgpack:"m"`
 	Leaving bool   `msgpack:"l"`
+	// Leased: the master held its leases, so the page has every change that was confirmed. Older versions do not say.
+	Leased bool `msgpack:"s"`
 }
 
 // Row is a queue.Row on the wire. Size is that of the whole body.
@@ -69,7 +71,11 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 	if err != nil {
 		return LookupAnswer{}, err
 	}
-	return ask(ctx, c, func() (LookupAnswer, error) { return lookup(c.process, r) })
+	return ask(ctx, c, func() (LookupAnswer, error) {
+		a, err := lookup(c.process, r)
+		a.Leased = c.acting() && c.leases.held()
+		return a, err
+	})
 }
 
 // lookup is called by the actor. What it returns has no bytes of the store's.

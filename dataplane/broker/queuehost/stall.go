@@ -1,6 +1,7 @@
 package queuehost
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -22,10 +23,11 @@ type stall struct {
 
 	watched watched
 	rounds  mastership.Rounds
-	rested  int          // looks since something was last under way
-	wrote   bool         // this copy's disk has worked for it since the last look
-	since   atomic.Int64 // rounds.Since, for the host's probes
-	leaving atomic.Bool  // a mirror is being left out
+	rested  int           // looks since something was last under way
+	wrote   bool          // this copy's disk has worked for it since the last look
+	lapsed  time.Duration // since when clients have waited for a lease; 0: they do not
+	since   atomic.Int64  // rounds.Since or lapsed, for the host's probes
+	leaving atomic.Bool   // a mirror is being left out
 }
 
 // restingLooks is after how many looks at an idle ring its master is not watched any more. A ring in use is idle between any two messages.
@@ -50,7 +52,8 @@ func (s *stall) watchVacancy() {
 
 func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
 
-// endBatch notes whether the ring has something under way, or its master is yet to act: only then it is watched.
+// endBatch notes whether the ring has something under way, or its master is yet to act, or its clients wait for a lease:
+// only then it is watched. A silent mirror holds up a queue through its lease, too, although the ring is idle.
 func (s *stall) endBatch() {
 	p, ok := s.progress()
 	busy, vacant := ok && !p.Idle(), s.vacant()
@@ -62,10 +65,17 @@ func (s *stall) endBatch() {
 	}
 	if s.rounds.Moved(p) {
 		s.rounds.Note(s.c.host.age(), p)
-		s.since.Store(int64(s.rounds.Since()))
+	}
+	if !ok || !s.c.unleased || !s.c.actor.IsBusy() {
+		s.lapsed = 0
+	} else if s.lapsed == 0 {
+		s.lapsed = s.c.host.age()
+	}
+	if since := int64(cmp.Or(s.rounds.Since(), s.lapsed)); since != s.since.Load() {
+		s.since.Store(since)
 	}
 	switch {
-	case busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
+	case s.lapsed != 0 || busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
 		s.rested = 0
 		s.watchAs(watchedUsed)
 	case busy || vacant:

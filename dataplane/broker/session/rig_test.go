@@ -76,12 +76,14 @@ type node struct{ *rig }
 
 func (n node) View(f func(*state.State)) { n.meta.View(f) }
 func (n node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	n.AwaitRoutes(ctx)
+	n.AwaitRoute(ctx, state.Route{})
 	return n.meta.Propose(ctx, cmd)
 }
 func (n node) CatchUp(context.Context) error { return nil }
 
-func (n node) AwaitRoutes(context.Context) {
+func (n node) Refresh(context.Context) error { return nil }
+
+func (n node) AwaitRoute(context.Context, state.Route) {
 	if n.stall != nil {
 		n.stall()
 	}

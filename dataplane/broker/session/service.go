@@ -31,8 +31,10 @@ type Node interface {
 	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
 	// Like Propose, it fails on a node that has been declared down, and so may have missed that a right was taken away.
 	CatchUp(context.Context) error
-	// AwaitRoutes returns when every node that serves knows the queues, exchanges and bindings that this one knows.
-	AwaitRoutes(context.Context)
+	// Refresh is CatchUp for removals alone: what View shows afterwards does exist. It usually asks no other node.
+	Refresh(context.Context) error
+	// AwaitRoute returns when every node that serves knows a queue, exchange or binding.
+	AwaitRoute(context.Context, state.Route)
 	// Calm is closed when the node's store can take more messages; nil: it can.
 	Calm() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.

@@ -134,15 +134,21 @@ func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) er
 // find answers a passive declaration. What this node lacks may have been declared through another one, and what it has may have been
 // deleted. A queue's master tells that; an exchange has none.
 func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
-	if kind == state.KindExchange || c.missingDestination(name, kind) != nil {
-		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+	node := c.service.cfg.Node
+	if kind == state.KindExchange && c.missingDestination(name, kind) == nil {
+		if err := node.Refresh(ctx); err != nil {
+			return refusalOr(ctx, err)
+		}
+	}
+	if c.missingDestination(name, kind) != nil {
+		if err := node.CatchUp(ctx); err != nil {
 			return refusalOr(ctx, err)
 		}
 		if err := c.missingDestination(name, kind); err != nil {
 			return err
 		}
 	}
-	c.service.cfg.Node.AwaitRoutes(ctx)
+	node.AwaitRoute(ctx, state.RouteOf(kind, c.vhost, name))
 	return nil
 }
 

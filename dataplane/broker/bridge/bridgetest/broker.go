@@ -144,5 +144,5 @@ func (node) Up(protocol.NodeID) bool                                            
 func (node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) { return false, nil }
 func (node) AwaitsReplies(context.Context, protocol.NodeID, string) bool         { return false }
 
-// AwaitRoutes has no other node to wait for.
-func (node) AwaitRoutes(context.Context) {}
+// AwaitRoute has no other node to wait for.
+func (node) AwaitRoute(context.Context, state.Route) {}

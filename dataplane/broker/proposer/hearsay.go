@@ -1,0 +1,63 @@
+package proposer
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"warren/dataplane/link"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// A node may fall silent after it has confirmed a declaration to its author, and before its next heartbeat tells the
+// others. They would wait for it although all nodes know the object, so they ask each other.
+
+// callProgress names a node, and is answered with the newest entry that it is known to have applied.
+const callProgress = "metadata.progress"
+
+// hearsayDelay is how long a wait lasts before it looks whether its node is silent.
+const hearsayDelay = 10 * time.Millisecond
+
+func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+	node, applied := string(body), uint64(0)
+	if slices.ContainsFunc(p.others(), func(n *state.Node) bool { return n.Name == node }) {
+		applied = max(p.progressOf(node).enforced.Load(), p.cfg.Nodes.PeerApplied(node))
+	}
+	return binary.AppendUvarint(nil, applied), nil
+}
+
+// askOthersIfSilent asks them once how far a node is, if that falls silent before stop is called.
+func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uint64) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	timer := time.AfterFunc(hearsayDelay, func() {
+		defer close(ended)
+		if retry.Until(ctx, func() bool { return p.cfg.Links.Silent(node) }) {
+			p.askOthers(ctx, node, index)
+		}
+	})
+	return func() {
+		if cancel(); !timer.Stop() {
+			<-ended
+		}
+	}
+}
+
+func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
+	of := p.progressOf(node)
+	_ = of.hearsay.Ask(ctx, func() bool { return of.applied.Load() >= index }, func() error {
+		for _, n := range p.others() {
+			if n.Name == node || !n.Status.Up() || of.applied.Load() >= index {
+				continue
+			}
+			asking, stop := retry.Watch(ctx, func() bool { return !p.cfg.Links.Silent(n.Name) })
+			body, _ := p.cfg.Links.Call(asking, n.Name, callProgress, []byte(node)) // without an answer it knows nothing
+			stop()
+			applied, _ := binary.Uvarint(body)
+			of.applied.Store(max(of.applied.Load(), applied))
+		}
+		return nil
+	})
+}

@@ -1,0 +1,177 @@
+package raftstore
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"warren/retry"
+)
+
+// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips, and
+// keeps the leadership near the majority (docs/design/metadata.md, Distance).
+
+const (
+	// distanceStep is the least round trip that counts, so that the jitter of a busy machine changes nothing.
+	distanceStep = 50 * time.Millisecond
+	// tripsPerDial are the round trips of a message that needs a new connection.
+	tripsPerDial = 6
+	// distantFor is for how long a leader is far from the majority before it looks for a better one.
+	distantFor = 10 * time.Second
+)
+
+func (s *Store) roundTrip(node string) time.Duration {
+	return s.cfg.RoundTrip(node).Truncate(distanceStep)
+}
+
+// adaptTimeouts runs until the Store is closed. Raft sends a heartbeat only when the last one is answered, and a
+// candidate discards the votes that come after its timeout.
+func (s *Store) adaptTimeouts() {
+	changed := make(chan struct{}, 1)
+	defer s.leading.onChange(func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})()
+	for retry.SleepOr(s.ctx, tendPause, changed) {
+		var farthest time.Duration
+		for _, voter := range s.Voters() {
+			farthest = max(farthest, s.roundTrip(voter))
+		}
+		toLeader := farthest
+		if leader, _ := s.Leader(); leader != "" {
+			toLeader = s.roundTrip(leader)
+		}
+		was := s.raft.ReloadableConfig()
+		now := was
+		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader
+		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader)
+		if now == was {
+			continue
+		}
+		if err := s.raft.ReloadConfig(now); err != nil {
+			s.log.Warn("could not adapt the timeouts of the metadata group to its round trips", "error", err)
+		}
+	}
+}
+
+// distantFollowers keeps a leader from stepping down because its majority is far away. Raft's lease is fixed at its
+// start. Only the choice of the leader rests on it; reads rest on verify.
+type distantFollowers struct {
+	lease     time.Duration
+	roundTrip func(node string) time.Duration
+
+	mu   sync.Mutex
+	last map[raft.ServerID]*heartbeat
+}
+
+// heartbeat is one that is under way to a distant follower, or the last one.
+type heartbeat struct {
+	term uint64
+	done chan struct{}
+	// contact is when the follower last answered, or the term's first heartbeat was sent. It and err are guarded by mu.
+	contact time.Time
+	err     error
+}
+
+// heartbeat sends one of Raft's heartbeats. If the answer is not due yet, it reports a success and leaves it under way.
+func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	f := &t.distant
+	due := tripsPerDial * f.roundTrip(string(id))
+	if due == 0 || due < f.lease {
+		return t.appendEntries(id, to, args, resp)
+	}
+	h, contact := t.heartbeatUnderWay(id, to, *args)
+	if time.Since(contact) < due {
+		retry.SleepOr(context.Background(), f.lease/8, h.done)
+	} else {
+		<-h.done
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return h.err
+}
+
+func (t *transport) heartbeatUnderWay(id raft.ServerID, to raft.ServerAddress, args raft.AppendEntriesRequest) (h *heartbeat, contact time.Time) {
+	f := &t.distant
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	h = &heartbeat{term: args.Term, done: make(chan struct{}), contact: time.Now()}
+	if last := f.last[id]; last != nil && last.term == args.Term {
+		select {
+		case <-last.done:
+			h.contact = last.contact
+		default:
+			return last, last.contact
+		}
+	}
+	f.last[id] = h
+	if !t.aside(func() {
+		err := t.appendEntries(id, to, &args, &raft.AppendEntriesResponse{})
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if h.err = err; err == nil {
+			h.contact = time.Now()
+		}
+		close(h.done)
+	}) {
+		h.err = raft.ErrTransportShutdown
+		close(h.done)
+	}
+	return h, h.contact
+}
+
+// toMajority is the round trip within which this node reaches a majority of the voters; ok is false if too few are up.
+func (s *Store) toMajority() (d time.Duration, ok bool) {
+	voters := s.Voters()
+	var trips []time.Duration
+	for _, voter := range voters {
+		if s.isUp(voter) {
+			trips = append(trips, s.roundTrip(voter))
+		}
+	}
+	if slices.Sort(trips); len(trips) <= len(voters)/2 {
+		return 0, false
+	}
+	return trips[len(voters)/2], true
+}
+
+// leadFromNearby runs while this node leads. Every change waits for the leader's round trip to a majority, so it hands
+// the leadership to a voter that has less than half of its own.
+func (s *Store) leadFromNearby(ctx context.Context) {
+	for near := time.Now(); retry.Sleep(ctx, time.Second); {
+		own, _ := s.toMajority()
+		if own == 0 {
+			near = time.Now()
+		}
+		if time.Since(near) < distantFor {
+			continue
+		}
+		if better := s.nearerVoter(ctx, own); better != "" {
+			s.log.Info("metadata leader is far from the other voters; handing the leadership over", "round_trip", own, "to", better)
+			if err := s.StepDown(ctx, []string{better}); err != nil && ctx.Err() == nil {
+				s.log.Warn("could not hand the leadership over", "error", err)
+			}
+		}
+		near = time.Now()
+	}
+}
+
+func (s *Store) nearerVoter(ctx context.Context, own time.Duration) string {
+	for _, voter := range s.Voters() {
+		if voter == s.cfg.Self || !s.isUp(voter) {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, time.Second)
+		rep := s.forward(asking, voter, request{Kind: kindDistance})
+		cancel()
+		if rep.Yes && 2*rep.Distance < own {
+			return voter
+		}
+	}
+	return ""
+}

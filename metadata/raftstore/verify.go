@@ -1,0 +1,117 @@
+package raftstore
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// A leader may answer a read only if no other node had been elected when the read began. hashicorp/raft's VerifyLeader
+// does not show that: it counts members without a vote, and the answers to heartbeats that were sent before the call.
+// So the leader asks the voters itself.
+
+// verifications are a leader's questions whether voters are still in its term.
+type verifications struct {
+	begun atomic.Uint64 // counts calls of verify
+
+	mu     sync.Mutex
+	voters map[string]*confirmation
+}
+
+// confirmation is the newest answer of a voter.
+type confirmation struct {
+	question retry.Question
+	last     atomic.Pointer[confirmed]
+}
+
+// confirmed says that a voter was in a term after so many verifications had begun.
+type confirmed struct{ term, begun uint64 }
+
+func (v *verifications) of(voter string) *confirmation {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.voters == nil {
+		v.voters = map[string]*confirmation{}
+	}
+	if v.voters[voter] == nil {
+		v.voters[voter] = &confirmation{}
+	}
+	return v.voters[voter]
+}
+
+// verify reports whether a majority of the voters was in a term, which this node leads, after a read began. The node that asks
+// has said its term, so among three voters nobody else is asked.
+func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
+	members, err := s.Members()
+	if err != nil || !s.IsLeader() || s.raft.CurrentTerm() != term {
+		return false
+	}
+	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter })
+	needed := len(voters)/2 + 1
+	unknown := slices.DeleteFunc(slices.Clone(voters), func(m Member) bool {
+		return m.Name == s.cfg.Self || m.Name == read.Asker && read.Term == term
+	})
+	if needed -= len(voters) - len(unknown); needed <= 0 {
+		return true
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	wanted, answers := confirmed{term, s.verifications.begun.Add(1)}, make(chan bool, len(unknown))
+	for _, m := range unknown {
+		if !s.trans.aside(func() { answers <- s.confirms(ctx, m, wanted) }) {
+			return false
+		}
+	}
+	for range unknown {
+		select {
+		case yes := <-answers:
+			if !yes {
+				continue
+			}
+			if needed--; needed == 0 {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return false
+}
+
+// confirms sends a voter a heartbeat, unless one that was sent late enough has been answered.
+func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bool {
+	c := s.verifications.of(voter.Name)
+	answered := func() bool {
+		last := c.last.Load()
+		return last != nil && last.term == wanted.term && last.begun >= wanted.begun
+	}
+	return c.question.Ask(ctx, answered, func() error {
+		begun, header := s.verifications.begun.Load(), s.header()
+		var resp raft.AppendEntriesResponse
+		err := s.trans.appendEntries(raft.ServerID(voter.Name), raft.ServerAddress(voter.Addr),
+			&raft.AppendEntriesRequest{RPCHeader: header, Term: wanted.term, Leader: header.Addr}, &resp)
+		if err == nil && resp.Success {
+			c.last.Store(&confirmed{wanted.term, begun})
+		}
+		return err
+	}) == nil && answered()
+}
+
+// read answers a catch-up, perhaps with a promise.
+func (s *Store) read(ctx context.Context, req request) reply {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.leading.onChange(cancel)()
+	term := s.leading.term.Load()
+	kept := s.promise(req.Name, req.Promise)
+	if !s.verify(ctx, term, req) {
+		return reply{Retry: true}
+	}
+	return reply{Result: state.Result{Index: s.Applied()}, Yes: kept > 0, Promise: kept}
+}

@@ -181,7 +181,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, delayed("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
 			"data directory away", own, r.settled.Name, r.cluster)
 	case via != nil:
-		if err := s.enter(*via, enterTimeout+r.took); err != nil {
+		if err := s.enter(*via, enterTimeout+3*r.took); err != nil { // two questions, each on a new connection
 			d := delayed("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
 			d.ordinary = d.reason
 			return false, d

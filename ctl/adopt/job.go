@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -67,10 +68,7 @@ func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 
 // pause waits, and says whether ctx goes on.
 func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	retry.Sleep(ctx, d)
 	return ctx.Err() == nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
+	"warren/retry"
 )
 
 const (
@@ -72,8 +73,8 @@ func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, e
 		if err != nil && !mayPass || len(info.Addresses) > 0 {
 			return info, err
 		}
-		if err := pause(ctx, retryPause); err != nil {
-			return info, fmt.Errorf("wait for the first node of the cluster to start: %w", err)
+		if !retry.Sleep(ctx, retryPause) {
+			return info, fmt.Errorf("wait for the first node of the cluster to start: %w", ctx.Err())
 		}
 	}
 }
@@ -222,7 +223,7 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 
 // anywhere runs a request that every node can answer, until one does.
 func (c *cluster) anywhere(ctx context.Context, r request) error {
-	return unanswered(retry(ctx, func() error {
+	return unanswered(repeat(ctx, func() error {
 		// A node that has fallen silent is found out by a short request.
 		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
@@ -254,8 +255,8 @@ func final(err error) bool {
 		!slices.Contains([]admin.Code{admin.CodeUnavailable, admin.CodeUnreachable, admin.CodeTimeout, admin.CodeInternal}, refused.Code)
 }
 
-// retry calls try until it succeeds, fails for good, or has failed for longer than patience.
-func retry(ctx context.Context, try func() error) error {
+// repeat calls try until it succeeds, fails for good, or has failed for longer than patience.
+func repeat(ctx context.Context, try func() error) error {
 	var failing time.Time
 	for {
 		err := try()
@@ -265,18 +266,9 @@ func retry(ctx context.Context, try func() error) error {
 		if err == nil || final(err) || time.Since(failing) > patience {
 			return err
 		}
-		if err := pause(ctx, retryPause); err != nil {
-			return err
+		if !retry.Sleep(ctx, retryPause) {
+			return ctx.Err()
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

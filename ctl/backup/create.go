@@ -17,6 +17,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
+	"warren/retry"
 )
 
 const (
@@ -165,8 +166,8 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 				return err
 			}
 		}
-		if err := pause(ctx, retryPause); err != nil {
-			return err
+		if !retry.Sleep(ctx, retryPause) {
+			return ctx.Err()
 		}
 	}
 }

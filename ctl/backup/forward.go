@@ -10,6 +10,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/snapshot"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // No message of the backup moves on before the restore is whole: until then it is in the queue that counts it. The queues
@@ -281,8 +282,8 @@ func (r *restoration) awaitLetters(ctx context.Context) error {
 		if len(sending) == 0 {
 			break
 		}
-		if err := pause(ctx, retryPause); err != nil {
-			return err
+		if !retry.Sleep(ctx, retryPause) {
+			return ctx.Err()
 		}
 		if err := r.insist(ctx, sending, patience, r.count); err != nil {
 			return err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"warren/retry"
 )
 
 // Meter limits and reports the progress of a backup or a restore.
@@ -37,7 +39,8 @@ func (m *meter) throttle(ctx context.Context, bytes int) error {
 	wait := max(time.Until(m.paidAt), -catchUp) + time.Duration(float64(bytes)/float64(m.BytesPerSecond)*float64(time.Second))
 	m.paidAt = time.Now().Add(wait)
 	m.mu.Unlock()
-	return pause(ctx, wait)
+	retry.Sleep(ctx, wait)
+	return ctx.Err()
 }
 
 // expect says how many messages are left.

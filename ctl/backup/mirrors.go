@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/retry"
 )
 
 // A mirror that has missed messages of a restore does not catch up by itself if ha-sync-mode is manual.
@@ -55,8 +56,8 @@ func (r *restoration) synchronise(ctx context.Context) error {
 			}
 		}
 		r.syncMirrors(ctx, behind)
-		if err := pause(ctx, retryPause); err != nil {
-			return err
+		if !retry.Sleep(ctx, retryPause) {
+			return ctx.Err()
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/dataplane/snapshot"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.
@@ -171,8 +172,8 @@ func (r *restoration) insist(ctx context.Context, queues []*destination, limit t
 // rest is the pause between two rounds. The mirrors that queues wait for are synchronised in it.
 func (r *restoration) rest(ctx context.Context) error {
 	r.syncMirrors(ctx, filter(r.active(), func(q *destination) bool { return q.stall.needsMirrors }))
-	if err := pause(ctx, retryPause); err != nil {
-		return err
+	if !retry.Sleep(ctx, retryPause) {
+		return ctx.Err()
 	}
 	return r.list(ctx)
 }

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // A message that was passed on is subject to the rules of its target, which cannot tell it from others. So a restore
@@ -138,7 +139,8 @@ func (r *restoration) awaitRetention(ctx context.Context) error {
 	exceeds := func(q *destination) bool { return isStream(q.source.Type) && q.account.Dropped < q.excess }
 	retains := func(q admin.BackupQueue) bool { return isStream(q.Type) && rulesOf(q) != "" }
 	if slices.ContainsFunc(r.active(), exceeds) || r.hasPassedOn() && slices.ContainsFunc(r.targets.queues, retains) {
-		return pause(ctx, retentionDelay)
+		retry.Sleep(ctx, retentionDelay)
+		return ctx.Err()
 	}
 	return nil
 }
@@ -155,7 +157,7 @@ func (r *restoration) countTargets(ctx context.Context) {
 	after := r.readTargets(ctx)
 	sending := func(q admin.BackupQueue) bool { return after[nameOf(q)].MessagesDLX > 0 }
 	for since := time.Now(); slices.ContainsFunc(r.targets.queues, sending) && time.Since(since) < lettersPatience; {
-		if pause(ctx, retryPause) != nil {
+		if !retry.Sleep(ctx, retryPause) {
 			break
 		}
 		after = r.readTargets(ctx)

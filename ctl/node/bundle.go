@@ -15,6 +15,7 @@ import (
 	"warren/ctl/past"
 	"warren/ctl/redact"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // processorSample is for how long the profile of the processor is taken.
@@ -97,10 +98,7 @@ func (b *bundle) addProcess(ctx context.Context, p process) {
 	err = pprof.Lookup("heap").WriteTo(&heap, 0)
 	b.add("heap.pprof", heap.Bytes(), err)
 	if err = pprof.StartCPUProfile(&processor); err == nil {
-		select {
-		case <-time.After(processorSample):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, processorSample)
 		pprof.StopCPUProfile()
 	}
 	b.add("cpu.pprof", processor.Bytes(), err)

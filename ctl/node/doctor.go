@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -81,9 +82,7 @@ func (a *adapter) measureLettersAgain(ctx context.Context, f *doctor.Facts) erro
 	if len(keeping) == 0 {
 		return nil
 	}
-	select {
-	case <-time.After(lettersPatience):
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, lettersPatience) {
 		return ctx.Err()
 	}
 	f.Earlier = map[uint64]info.Figures{}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/places"
+	"warren/retry"
 )
 
 // failures slows down who tries passwords: after some failures from an address, each further one is answered late.
@@ -33,10 +34,7 @@ func (f *failures) wait(ctx context.Context, address string) {
 		return
 	}
 	defer places.Lend(ctx)()
-	select {
-	case <-time.After(failureDelay):
-	case <-ctx.Done():
-	}
+	retry.Sleep(ctx, failureDelay)
 }
 
 // count notes a failure and reports whether its answer is delayed.

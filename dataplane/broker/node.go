@@ -34,6 +34,7 @@ import (
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Next is what the end of a node's Run is to be followed by.
@@ -175,7 +176,7 @@ func (n *Node) Run(ctx context.Context) error {
 // incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault
 // that comes back does not keep the cluster busy with this node.
 func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error {
-	pause := 100 * time.Millisecond
+	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for again := false; ; again = true {
 		inc := newIncarnation(n, again)
 		n.newest.Store(inc)
@@ -201,14 +202,11 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 			return err
 		}
 		if time.Since(start) > time.Minute {
-			pause = 100 * time.Millisecond
+			backoff.Reset()
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return nil
 		}
-		pause = min(2*pause, 10*time.Second)
 		renewing, renewed := context.WithCancel(ctx)
 		background.Go(func() { // a stop must not wait here for a disk that hangs
 			defer renewed()

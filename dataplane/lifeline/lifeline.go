@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
+	"warren/retry"
 )
 
 const (
@@ -110,23 +111,19 @@ func (k *Keeper) Disconnect(node string) {
 
 // keep makes a line, and another when it breaks, until ctx ends.
 func (k *Keeper) keep(ctx context.Context, node, addr string) {
-	for pause := retryMin; ctx.Err() == nil; pause = min(2*pause, retryMax) {
+	for backoff := (retry.Backoff{First: retryMin, Max: retryMax}); ctx.Err() == nil; backoff.Wait(ctx) {
 		conn, err := k.cfg.Dial(ctx, node, addr)
 		switch {
 		case err == nil:
 			if k.run(conn) {
 				return // its process has ended: the next link begins anew
 			}
-			pause = retryMin
+			backoff.Reset()
 		case errors.Is(err, link.ErrProtoUnknown):
 			k.cfg.Log.Info("peer runs a version without lifelines: after its death, failover waits for its leases", "peer", node)
 			return
 		default:
 			k.cfg.Log.Debug("no lifeline to the peer yet", "peer", node, "error", err)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
 		}
 	}
 }

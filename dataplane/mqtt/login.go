@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/mqtt/packet"
 	"warren/dataplane/websocket"
+	"warren/retry"
 )
 
 // The global parameters that choose a client's virtual host.
@@ -97,10 +98,7 @@ func (c *conn) logIn(l *packet.Login) error {
 		return nil
 	}
 	c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism, "error", err)
-	select {
-	case <-time.After(c.client.Limits().RefusalDelay):
-	case <-c.ctx.Done():
-	}
+	retry.Sleep(c.ctx, c.client.Limits().RefusalDelay)
 	return packet.Errorf(packet.BadCredentials, "the login was refused; the broker's log says why")
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/retry"
 )
 
 const (
@@ -129,10 +130,7 @@ func (c *Checker) Watch(ctx context.Context) {
 func (a *asked) keepProbing(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.probe(ctx)
-		select {
-		case <-time.After(probePause):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, probePause)
 		select {
 		case <-time.After(a.interval() - probePause):
 		case <-a.watch.wanted:

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"warren/retry"
 )
 
 // leftover is what a replaced job has at its source, for as long as its Clean goes on. The next job of the key answers for it.
@@ -94,7 +96,7 @@ func (r *Runner) clean(now *running, ended func()) {
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}
 			pause(r.life, wait, nil)
-			wait = min(2*wait, longestEmptyingPause)
+			wait = retry.Backoff{Max: longestEmptyingPause}.After(wait)
 			continue
 		}
 		if attempt == cleanAttempts {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/retry"
 )
 
 // The wait before a refused message is published again doubles from firstRetry to lastRetry.
@@ -111,7 +112,7 @@ func (r *run) retry(ctx context.Context) error {
 	if costly {
 		r.awaitRoom(ctx, stuck)
 	} else {
-		pause(ctx, min(firstRetry<<min(r.failures-1, 16), lastRetry), nil)
+		pause(ctx, retry.Backoff{First: firstRetry, Max: lastRetry}.Delay(r.failures-1), nil)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -139,7 +140,7 @@ func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 		r.Refused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
 	}
 	longest := -1
-	for wait := firstRetry; r.to.Err() == nil; wait = min(2*wait, time.Second) {
+	for backoff := (retry.Backoff{First: firstRetry, Max: time.Second}); r.to.Err() == nil; {
 		if r.Depth != nil {
 			n, err := r.Depth()
 			if err != nil { // it may have been deleted
@@ -151,7 +152,7 @@ func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 			longest = n
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(backoff.Next()):
 		case <-due:
 			return
 		case <-ctx.Done():

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/info"
+	"warren/retry"
 )
 
 // list describes this node's connections that have opened a virtual host.
@@ -105,9 +105,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 			continue
 		}
 		if closed > 0 && which.Delay > 0 {
-			select {
-			case <-time.After(which.Delay):
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, which.Delay) {
 				return closed, ctx.Err()
 			}
 		}

@@ -71,7 +71,7 @@ func TestSettingsChangeWhileMessagesWait(t *testing.T) {
 				for i, settings := range edits {
 					here.federate("x", settings)
 					up.Publish("x", "k", bodies[2+i:3+i])
-					bt.Pass(2 * retry)
+					bt.Pass(2 * retryDelay)
 				}
 				arrives(t, here, up, bodies[:2+len(edits)])
 			})
@@ -97,7 +97,7 @@ func TestBindingsAreFollowedDuringAReplacement(t *testing.T) {
 		up.Publish("x", "new", "c")
 		up.Do(func(ch *amqp.Channel) error { return ch.ExchangeDelete("x", false, false) })
 		up.Do(func(ch *amqp.Channel) error { return ch.ExchangeDeclare("x", "topic", true, false, false, false, nil) })
-		bt.Pass(2 * retry)
+		bt.Pass(2 * retryDelay)
 		up.Publish("x", "k", "d")
 		arrives(t, here, up, "abcd")
 	})

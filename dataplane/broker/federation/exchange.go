@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // bindingsEvery is how often the bindings here are compared with those at the upstream.
@@ -104,9 +105,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 	again := l.rebinder()
 	defer again.Close()
 	for {
-		select {
-		case <-time.After(bindingsEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, bindingsEvery) {
 			return nil
 		}
 		if waiting == nil && l.outdated(b) {

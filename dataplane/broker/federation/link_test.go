@@ -15,7 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
-const retry = parameter.DefaultReconnectDelay
+const retryDelay = parameter.DefaultReconnectDelay
 
 // site is a broker that runs links. It has a queue q.
 type site struct {
@@ -95,7 +95,7 @@ func TestNextAddressAfterAFailure(t *testing.T) {
 	withSites(t, func(t *testing.T, here, _ *site) {
 		here.run(here.plan("q", `{"uri":["amqp://dead@","amqp://up@"]}`, onlyU))
 		here.is(bridge.Terminated, "connection refused")
-		bt.Pass(retry)
+		bt.Pass(retryDelay)
 		here.is(bridge.Running, "")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // How often a link looks at its queue: soon after something changed, and less often while nothing does.
@@ -41,7 +42,7 @@ func (l *link) followQueue(ctx context.Context) error {
 		return fmt.Errorf("upstream: %w", err)
 	}
 	l.progress.Connected(l.up.URI.Redacted(), l.Name)
-	for wait := soonest; ; wait = min(2*wait, latest) {
+	for backoff := (retry.Backoff{First: soonest, Max: latest}); ; {
 		need, err := l.demand(ctx)
 		if err != nil {
 			return err
@@ -52,10 +53,10 @@ func (l *link) followQueue(ctx context.Context) error {
 			}
 		}
 		if need.Consumers { // one may be done with its messages at any moment
-			wait = soonest
+			backoff.Reset()
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(backoff.Next()):
 		case <-l.up.Done():
 			return fmt.Errorf("the upstream closed the connection: %w", l.up.Err())
 		case <-l.here.Done():

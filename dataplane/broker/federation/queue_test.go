@@ -109,7 +109,7 @@ func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 		up.Publish("", "full", "bcdefgh")
 		for range 4 {
 			bt.Check(t, (<-deliveries).Ack(false))
-			bt.Pass(2 * retry)
+			bt.Pass(2 * retryDelay)
 		}
 		here.Holds("full", "ef")
 		here.is(bridge.Blocked, "its queue is full")
@@ -120,7 +120,7 @@ func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 		}
 		for range 4 {
 			here.Get("full")
-			bt.Pass(2 * retry)
+			bt.Pass(2 * retryDelay)
 		}
 		up.Holds("full", "")
 		here.is(bridge.Running, "")
@@ -149,7 +149,7 @@ func TestQueueLinkReconnects(t *testing.T) {
 			up.Disconnect()
 			here.is(bridge.Terminated, "thrown out")
 			up.Publish("", "q", "ab")
-			bt.Pass(retry)
+			bt.Pass(retryDelay)
 			here.consume("q", 0)
 			here.Holds("q", "ab")
 		})
@@ -161,12 +161,12 @@ func TestDeletedQueues(t *testing.T) {
 		here.federate("q", "")
 		here.consume("q", 0)
 		up.Delete("q")
-		bt.Pass(2 * retry)
+		bt.Pass(2 * retryDelay)
 		up.Publish("", "q", "a")
 		here.Holds("q", "a")
 		here.Delete("q")
 		up.Publish("", "q", "b")
-		bt.Pass(2 * retry)
+		bt.Pass(2 * retryDelay)
 		here.is(bridge.Terminated, "inspect queue 'q'")
 		up.Holds("q", "b")
 	})

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/info"
 	"warren/metadata/placement"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 // ends.
 func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 	var meter rateMeter
-	for before, round := "", minRound; pause(ctx, round); {
+	for before, round := "", minRound; retry.Sleep(ctx, round); {
 		var nodes []placement.Node
 		var queues []*state.Queue
 		calm := ""
@@ -47,15 +48,6 @@ func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 			})
 			round = max(round-time.Duration(len(steps))*stepPause, minRound/4)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) (goOn bool) {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -104,7 +96,7 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 // carryOut takes steps for as long as nothing else has happened.
 func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) {
 	for _, s := range steps {
-		if !pause(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
+		if !retry.Sleep(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
 			return
 		}
 		err := m.take(ctx, s)

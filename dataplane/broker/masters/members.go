@@ -10,6 +10,7 @@ import (
 
 	"warren/metadata/forecast"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // AddMember gives a node a copy of a quorum queue or stream. The error says in one sentence what stands in the way.
@@ -54,7 +55,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 		if _, err := m.metadata.Propose(ctx, command); !errors.Is(err, state.ErrStale) {
 			return err
 		}
-		if !pause(ctx, syncPoll) {
+		if !retry.Sleep(ctx, syncPoll) {
 			return ctx.Err()
 		}
 	}
@@ -94,7 +95,7 @@ func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, d
 		if awaited = behind; len(behind) == 0 {
 			break
 		}
-		if !pause(ctx, syncPoll) {
+		if !retry.Sleep(ctx, syncPoll) {
 			return nil, &UnsafeError{fmt.Sprintf("%s keeps its member on %s, because the copy on %s is not complete yet; "+
 				"try again later, or use --force", nameOf(q), node, strings.Join(behind, " and "))}
 		}

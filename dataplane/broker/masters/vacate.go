@@ -10,6 +10,7 @@ import (
 
 	"warren/metadata/placement"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // vacatedAtOnce is how many queues of a node are copied to their successors at a time.
@@ -49,7 +50,7 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 		if errors.Is(err, state.ErrFeature) {
 			return nil // the copy is replaced after the removal
 		}
-		if !pause(ctx, movePoll) || !m.metadata.Up() {
+		if !retry.Sleep(ctx, movePoll) || !m.metadata.Up() {
 			return fmt.Errorf("copy %s to the nodes that stay: %w", nameOf(q), errors.Join(err, ctx.Err()))
 		}
 	}

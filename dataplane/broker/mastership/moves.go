@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // MoveTimeout is after how long without a commit a planned move is taken back, and how often that is tried again
@@ -37,7 +38,7 @@ func (m *Moves) Due(now time.Time, q *state.Queue) (to string, wait time.Duratio
 	if wait = m.next.Sub(now); wait > 0 {
 		return to, wait
 	}
-	m.pause = min(max(2*m.pause, movePauseMin), movePauseMax)
+	m.pause = retry.Backoff{First: movePauseMin, Max: movePauseMax}.After(m.pause)
 	m.next = now.Add(m.pause)
 	return to, 0
 }

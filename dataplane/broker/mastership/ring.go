@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // How long a mirror is kept out that was dropped because it held up the ring: longer each time, and as at first after it was in the
@@ -175,7 +176,7 @@ func (k keepOut) again(now time.Time, joined uint64) keepOut {
 	case k.until.IsZero() || now.Sub(k.until) > keepOutMax:
 		pause = keepOutMin
 	case joined != k.joined:
-		pause = min(2*pause, keepOutMax)
+		pause = retry.Backoff{First: keepOutMin, Max: keepOutMax}.After(pause)
 	}
 	return keepOut{pause: pause, until: now.Add(pause), joined: joined}
 }

@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/vfs"
 	"warren/metadata/raftstore"
+	"warren/retry"
 )
 
 // answerPause is how long a tool has to read the answer before its connection ends.
@@ -94,10 +95,7 @@ func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
 	case <-s.asked:
 		start = s.start
 		// What was asked for by an operator's tool is answered before its connection ends.
-		select {
-		case <-time.After(answerPause):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, answerPause)
 	}
 	err = s.links.Close()
 	s.data.Close()

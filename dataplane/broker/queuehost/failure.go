@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // How long a copy that has failed is left alone before it is opened again: longer each time, and as at first once it has worked for
@@ -49,7 +50,7 @@ func (c *queueCopy) check(err error) bool {
 // begin closes the copy.
 func (f *failure) begin(err error) {
 	c, now := f.c, time.Now()
-	if f.pause = min(2*f.pause, repairMax); f.pause == 0 || now.Sub(f.again) > repairMax {
+	if f.pause = (retry.Backoff{Max: repairMax}).After(f.pause); f.pause == 0 || now.Sub(f.again) > repairMax {
 		f.pause = repairMin
 	}
 	if errors.Is(err, backingqueue.ErrFull) {

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // leases says whether this node's copy may act as master now: whether it may begin (awaitGrants), and go on (held).
@@ -143,9 +144,7 @@ func (e *expiredLeases) add(c *queueCopy) {
 // watch runs while there is a master that misses a lease.
 func (e *expiredLeases) watch() {
 	for pause := leasePause; ; {
-		select {
-		case <-time.After(pause):
-		case <-e.host.ctx.Done():
+		if !retry.Sleep(e.host.ctx, pause) {
 			return
 		}
 		e.mu.Lock()

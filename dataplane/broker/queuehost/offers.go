@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
+	"warren/retry"
 )
 
 // callOffers is callOffer for many queues. The answer names queues that clients use at the master's node.
@@ -93,7 +94,7 @@ func (o *offers) run(master string, l *offerList) {
 			}
 		case <-time.After(time.Until(again)):
 			// Each offer wakes the queue at its master: many are repeated less often.
-			pause = max(min(2*pause, offerMax), time.Duration(o.repeat(l)/offersAtOnce)*offerMin)
+			pause = max(retry.Backoff{Max: offerMax}.After(pause), time.Duration(o.repeat(l)/offersAtOnce)*offerMin)
 			again = time.Now().Add(pause)
 		case <-ctx.Done():
 		}

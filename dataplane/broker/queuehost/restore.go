@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/snapshot"
+	"warren/retry"
 )
 
 const (
@@ -242,9 +243,7 @@ func poll(ctx context.Context, try func() (bool, error)) (bool, error) {
 		if done || err != nil || waited > restoreWait {
 			return done, err
 		}
-		select {
-		case <-time.After(restorePoll + waited/8):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, restorePoll+waited/8) {
 			return false, ctx.Err()
 		}
 	}

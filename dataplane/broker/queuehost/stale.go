@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // The master of a stale copy's queue is asked so often, with such pauses, whether it has lost messages.
@@ -27,9 +28,7 @@ func (h *Host) dropStaleCopies() {
 		if stale = h.dropJudged(stale); len(stale) == 0 {
 			return
 		}
-		select {
-		case <-time.After(stalePause):
-		case <-h.ctx.Done():
+		if !retry.Sleep(h.ctx, stalePause) {
 			return
 		}
 	}

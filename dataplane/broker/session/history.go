@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -71,9 +72,7 @@ func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, erro
 		if r, err := c.propose(ctx, claim); !errors.Is(err, state.ErrInUse) {
 			return r.Created, err
 		}
-		select {
-		case <-time.After(claimPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, claimPause) {
 			return false, ctx.Err()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // BufferPrefix begins the name of the queue in which a shovel from an exchange has its messages wait.
@@ -122,9 +123,7 @@ func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*
 	again := s.rebinder()
 	defer again.Close()
 	for {
-		select {
-		case <-time.After(termsEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, termsEvery) {
 			return nil, nil
 		}
 		if now := s.terms(); now != *chosen {
@@ -322,9 +321,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer) error {
 			again := s.rebinder()
 			defer again.Close()
 			for {
-				select {
-				case <-time.After(termsEvery):
-				case <-ctx.Done():
+				if !retry.Sleep(ctx, termsEvery) {
 					return nil
 				}
 				again.Renew(ctx, waiting)

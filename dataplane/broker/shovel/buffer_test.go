@@ -37,7 +37,7 @@ func TestNewSourceIsReadWhileTheOldQueueWaits(t *testing.T) {
 		s.start(queues)
 		s.hold("", "abcde")
 		s.here.Delete("full") // the shovel declares it again, without a limit
-		bt.Pass(2 * retry)
+		bt.Pass(2 * retryDelay)
 		s.here.Holds("full", "xy")
 	})
 }

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	uris   = `"src-uri":"amqp://old@","dest-uri":"amqp://"`
-	queues = uris + `,"src-queue":"q","dest-queue":"q"`
-	retry  = parameter.DefaultReconnectDelay
+	uris       = `"src-uri":"amqp://old@","dest-uri":"amqp://"`
+	queues     = uris + `,"src-queue":"q","dest-queue":"q"`
+	retryDelay = parameter.DefaultReconnectDelay
 )
 
 // site runs a shovel between two brokers. The old one has the messages a to e in a queue q that drops what it gets back twice.
@@ -101,11 +101,11 @@ func TestDeleteAfter(t *testing.T) {
 func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(queues + `,"dest-queue-args":{"x-max-length":3,"x-overflow":"reject-publish"}`)
-		bt.Pass(30 * retry)
+		bt.Pass(30 * retryDelay)
 		s.hold("de", "abc")
 		s.is(bridge.Blocked, "its queue is full")
 		s.here.Delete("q") // the shovel declares it again
-		bt.Pass(2 * retry)
+		bt.Pass(2 * retryDelay)
 		s.hold("", "de")
 		s.is(bridge.Running, "")
 	})
@@ -114,7 +114,7 @@ func TestFullQueueDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 func TestMissingExchangeDoesNotUseUpTheDeliveryLimit(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(uris + `,"src-queue":"q","dest-exchange":"x"`)
-		bt.Pass(30 * retry)
+		bt.Pass(30 * retryDelay)
 		s.old.Holds("q", "abcde")
 		s.is(bridge.Blocked, "no exchange 'x'")
 	})
@@ -130,10 +130,10 @@ func TestReconnects(t *testing.T) {
 			b.Disconnect()
 			s.is(bridge.Terminated, "thrown out")
 			s.old.Publish("", "q", "fgh")
-			bt.Pass(5 * retry)
+			bt.Pass(5 * retryDelay)
 			s.is(bridge.Terminated, end+": connect to")
 			b.Away.Store(false)
-			bt.Pass(retry)
+			bt.Pass(retryDelay)
 			s.is(bridge.Terminated, "done")
 			s.hold("h", "abcdefg")
 		})
@@ -143,7 +143,7 @@ func TestReconnects(t *testing.T) {
 func TestEachEndFindsItsLivingAddress(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(`"src-uri":["amqp://dead@","amqp://old@"],"dest-uri":["amqp://","amqp://dead@"],"src-queue":"q","dest-queue":"q"`)
-		bt.Pass(4 * retry)
+		bt.Pass(4 * retryDelay)
 		s.is(bridge.Running, "")
 	})
 }
@@ -201,7 +201,7 @@ func TestBufferOutlastsTheShovelsNode(t *testing.T) {
 		s.old.Publish("amq.topic", "us", "d")
 		for _, want := range []string{"a", "b", "c", "d"} {
 			bt.Says(t, string(s.here.Get("q").Body), want)
-			bt.Pass(retry)
+			bt.Pass(retryDelay)
 		}
 		s.old.Holds(buffer, "")
 		s.old.Away.Store(true)

@@ -71,16 +71,17 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	return connected, nil
 }
 
-// bestVersion is "" if the client has none in common with the broker.
-func bestVersion(accepted string) (best string) {
-	for version := range strings.SplitSeq(supportedVersions, ",") {
-		for theirs := range strings.SplitSeq(accepted, ",") {
-			if strings.TrimSpace(theirs) == version {
-				best = version
+// bestVersion is "" if the client has none in common with the broker. RabbitMQ overlooks a version with a space beside it, so
+// those count last.
+func bestVersion(accepted string) string {
+	for _, text := range [...]string{accepted, strings.ReplaceAll(accepted, " ", "")} {
+		for _, version := range slices.Backward(strings.Split(supportedVersions, ",")) {
+			if slices.Contains(strings.Split(text, ","), version) {
+				return version
 			}
 		}
 	}
-	return best
+	return ""
 }
 
 // heartBeats are the broker's intervals for those that a client offers: whole seconds, as in RabbitMQ.

@@ -197,6 +197,11 @@ func (m *match) renew(name string) error {
 
 func newToken() string { return fmt.Sprintf("r%x%05d", os.Getpid(), lastRun.Add(1)) }
 
+func stepOf(message string) int {
+	i, _ := strconv.Atoi(strings.Fields(message)[0]) // see talker.heard
+	return i
+}
+
 // difference is empty if Warren does all that RabbitMQ does, or the manual says why not. Only a first run is counted.
 func (m *match) difference(lines []string, counts bool) string {
 	m.runs++
@@ -213,6 +218,12 @@ func (m *match) difference(lines []string, counts bool) string {
 	time.Sleep(settling)
 	wanted := theirs.heard()
 	theirs.close()
+	if len(steps) < len(lines) { // a refusal has sent the will
+		wanted = slices.DeleteFunc(wanted, func(message string) bool {
+			i := stepOf(message)
+			return i >= len(steps) || steps[i].verb == "connect"
+		})
+	}
 
 	excused := func(i int) bool {
 		words := m.excuse(steps[i], steps[:i])
@@ -232,8 +243,7 @@ func (m *match) difference(lines []string, counts bool) string {
 		}
 	}
 	for _, message := range wanted {
-		i, _ := strconv.Atoi(strings.Fields(message)[0])
-		if i >= len(steps) || !slices.Contains(ours.heard(), message) && excused(i) {
+		if !slices.Contains(ours.heard(), message) && excused(stepOf(message)) {
 			continue
 		}
 		for end := time.Now().Add(patience); !slices.Contains(ours.heard(), message); time.Sleep(5 * time.Millisecond) {

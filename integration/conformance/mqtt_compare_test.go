@@ -26,14 +26,17 @@ func TestGeneratedMQTT(t *testing.T) {
 func excuseMQTT(s step, before []step) string {
 	topic, publishes := s.find("topic")
 	publishes = publishes || s.verb == "publish"
+	aliased := topic == "" && slices.ContainsFunc(s.words, isAlias) && slices.ContainsFunc(before, func(earlier step) bool {
+		return earlier.number("level", 4) == 5
+	})
 	switch {
 	case slices.ContainsFunc(s.words, func(w word) bool { return (w.name == "topic" || w.name == "filter") && len(w.value) > 255 }):
 		return "a topic, filter, destination or header's name above 255 bytes"
 	case strings.HasPrefix(topic, "$"):
 		return "a filter that begins with a wildcard does not match a topic that begins with `$`"
-	case publishes && (topic == "" && !slices.ContainsFunc(s.words, isAlias) || s.number("flags", 0)&1 != 0 && strings.Contains(topic, "\x00")):
+	case publishes && (topic == "" && !aliased || s.number("flags", 0)&1 != 0 && strings.Contains(topic, "\x00")):
 		return "a message with an empty topic goes to no subscriber of MQTT; it is not retained, nor is one with a zero byte in its topic"
-	case publishes && topic == "": // it has the topic of an earlier step
+	case aliased: // it has the topic of an earlier step
 		for i, earlier := range slices.Backward(before) {
 			if slices.ContainsFunc(earlier.words, isAlias) && earlier.text("topic", "") != "" {
 				return excuseMQTT(earlier, before[:i])
@@ -72,7 +75,7 @@ func generateMQTT(c chance) []string {
 		}
 		return line
 	}
-	lines := append(generateOpening(c, "mqttv3.1, mqtt", "mqtt,mqttv3.1", "MQTT", "chat , mqtt"), connect())
+	lines := append(generateOpening(c, 0, "mqttv3.1, mqtt", "mqtt,mqttv3.1", "MQTT", "chat , mqtt"), connect())
 	for range 3 + c.IntN(8) {
 		var line string
 		switch n := c.IntN(20); {

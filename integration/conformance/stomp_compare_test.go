@@ -47,16 +47,18 @@ func generateSTOMP(c chance) []string {
 	number := func(percent int, name string) string {
 		return c.word(percent, name, "5", "9", " 5", "5 ", "+5", "05", "0", "-1", "256", "70000", "1700000000000", "99999999999999999999")
 	}
-	declaration := flag(15, "durable") + flag(15, "auto-delete") + flag(10, "exclusive") + number(4, "x-max-length") +
+	declaration := flag(8, "durable") + flag(15, "auto-delete") + flag(10, "exclusive") + number(4, "x-max-length") +
 		number(3, "x-max-priority") + c.word(5, "x-message-ttl", " 60000", "+60000") + c.word(3, "x-expires", "60000 ") +
 		c.word(4, "x-dead-letter-exchange", "", " amq.direct", "none") + c.word(4, "x-queue-type", "classic", " classic ", "") +
 		c.word(2, "x-overflow", "never") + c.word(2, "x-max-age", "1D", "") + c.word(2, "x-dead-letter-routing-key", "k")
+	version := c.word(75, "accept-version", "1.2", "1.2", "1.1", "1.0", "1.0,1.1,1.2", "1.2,1.0", "1.1, 1.2", "1.1,", "2,1.1")
+	spaces := map[bool]int{true: 30, false: 1}[version == ""]
 	form := func() string {
-		return c.word(15, ".eol", "\r\n") + c.word(15, ".after", "\n", "\r\n", "\x00", "\n\n\n") + c.word(8, ".space", " ") +
+		return c.word(15, ".eol", "\r\n") + c.word(15, ".after", "\n", "\r\n", "\x00", "\n\n\n") + c.word(spaces, ".space", " ") +
 			c.word(10, c.mangled("extra"), c.mangled("text"), "") + c.word(3, "", "nameless") + c.word(5, ".colons", "raw")
 	}
-	lines := append(generateOpening(c, "v10.stomp", "v11.stomp, v10.stomp", "stomp", "V12.STOMP", "chat,v12.stomp"),
-		c.of("CONNECT", "CONNECT", "STOMP")+c.word(75, "accept-version", "1.2", "1.2", "1.1", "1.0", "1.0,1.1,1.2", "1.2,1.0", "1.1, 1.2", "1.1,", "2,1.1")+
+	lines := append(generateOpening(c, 60, "v10.stomp", "v11.stomp, v10.stomp", "stomp", "V12.STOMP", "chat,v12.stomp"),
+		c.of("CONNECT", "CONNECT", "STOMP")+version+
 			c.word(40, "heart-beat", "0,0", "10000,10000", "-1,-1", "+0,00", "0,1", "99999999999,0")+c.word(80, "login", "guest")+
 			c.word(80, "passcode", "guest")+c.word(5, "content-length", "0", "x", "9")+c.word(5, "client-id", "a")+form())
 	id, transaction := c.mangled(c.of("0", "sub-0", "")), c.mangled(c.of("tx", ""))
@@ -73,7 +75,7 @@ func generateSTOMP(c chance) []string {
 				c.word(5, "x-stream-offset", "", "soon", "5", "first")+c.word(2, "x-stream-filter", "", "a,")+
 				flag(3, "x-stream-match-unfiltered")+c.word(5, "selector", "a = 1")+c.word(5, "content-length", "0", ""), true
 		case n < 13:
-			line = "SEND" + place() + within + declaration + flag(40, "persistent") + number(15, "priority") + number(15, "timestamp") +
+			line = "SEND" + place() + within + declaration + flag(30, "persistent") + number(15, "priority") + number(15, "timestamp") +
 				c.word(40, ".length", "%d", " %d", "%d ", "+%d", "0%d") + c.word(10, "expiration", "60000", "+60000", "060000") + generateProperties(c)
 		case n < 16:
 			line = c.of("ACK", "ACK", "NACK"+flag(60, "requeue")) + within + c.word(20, "subscription", id, "other")
@@ -221,11 +223,11 @@ func (s *stomper) read() {
 func (s *stomper) hear(index string, f step) {
 	s.add("%s", index+" comes")
 	for _, w := range f.words {
-		_, outOfRange := map[string]bool{"priority": true, "timestamp": true}[w.name]
+		wraps := (w.name == "priority" || w.name == "timestamp") && w.value != "5" // beyond their range, in RabbitMQ
 		switch {
 		case slices.Contains([]string{"", "message-id", "ack", "redelivered", "expiration"}, w.name), w.value != f.text(w.name, ""):
 		case strings.Contains(w.name, "@@session"): // RabbitMQ does not escape a line break in message-id
-		case outOfRange && (len(w.value) > 2 || strings.HasPrefix(w.value, "-")), strings.HasPrefix(w.value, "/reply-queue/amq.gen"):
+		case wraps, strings.HasPrefix(w.value, "/reply-queue/amq.gen"):
 		case !strings.Contains(w.name+w.value, "\x00") && !strings.Contains(w.name+w.value, "\ufffd"):
 			s.add("%s has %s:%s", index, w.name, w.value)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // generateOpening is the step that says how a conversation's connections are made: most over TCP, which needs none.
-func generateOpening(c chance, subprotocols ...string) []string {
+func generateOpening(c chance, textPercent int, subprotocols ...string) []string {
 	if !c.in(30) {
 		return nil
 	}
@@ -29,7 +29,7 @@ func generateOpening(c chance, subprotocols ...string) []string {
 		c.word(40, "header", "Origin: null", "Origin: file://", "Origin:", "Cookie: a=\xe9", "Content-Length: 0", "X-Empty:", "Name : a",
 			"Sec-WebSocket-Extensions: x-webkit-deflate-frame", "Authorization: Basic", "Sec-WebSocket-Version: 13", "Host: b") +
 		c.word(30, "cut", "1", "3", "50") + c.word(30, "fragments", "yes") + c.word(30, "ping", "", "alive") + c.word(10, "pong", "") +
-		c.word(30, "text", "yes")}
+		c.word(textPercent, "text", "yes")}
 }
 
 // webSocket is a client that does as its step says.

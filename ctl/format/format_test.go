@@ -5,6 +5,17 @@ import (
 	"testing"
 )
 
+func TestTablesEscapeControlCharacters(t *testing.T) {
+	for _, f := range []Format{FormatTable, FormatPretty} {
+		var b strings.Builder
+		rows := NewRows(&b, f, []string{"id"}, false, true)
+		if rows.Row([]any{"é\x1b[2J\n\u009b\x9b\xe9"}) != nil || rows.Close() != nil ||
+			!strings.Contains(b.String(), `é\x1b[2J\n\u009b\x9b`+"\xe9") {
+			t.Errorf("%s: %q", f, b.String())
+		}
+	}
+}
+
 func TestValues(t *testing.T) {
 	pid := PID{"rmq1@localhost", 1795966129, 3619, 0}
 	table := Table{{"x-max-priority", "signedint", int64(5)}, {`a"b`, "longstr", `c"\d`}, {"l", "array", List{"x", int64(1)}}, {"v", "void", nil}}

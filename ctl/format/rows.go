@@ -3,7 +3,9 @@ package format
 import (
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -77,7 +79,7 @@ func (r *Rows) Row(values []any) error {
 		}
 		text += csvLine(texts(values, Text))
 	case FormatPretty:
-		r.kept = append(r.kept, texts(values, prettyText))
+		r.kept = append(r.kept, harmless(texts(values, prettyText)))
 		return nil
 	case FormatErlang:
 		row := make(Map, len(r.columns))
@@ -90,7 +92,7 @@ func (r *Rows) Row(values []any) error {
 		if first && r.headers {
 			text = strings.Join(r.columns, "\t") + "\n"
 		}
-		text += strings.Join(texts(values, Text), "\t") + "\n"
+		text += strings.Join(harmless(texts(values, Text)), "\t") + "\n"
 	}
 	return write(r.w, text)
 }
@@ -155,6 +157,31 @@ func texts(values []any, text func(any) string) []string {
 	cells := make([]string, len(values))
 	for i, v := range values {
 		cells[i] = text(v)
+	}
+	return cells
+}
+
+// harmless escapes the control characters in the cells of a table. Clients choose many of these texts, and could otherwise
+// forge rows or command the operator's terminal. A tab stays, as in RabbitMQ.
+func harmless(cells []string) []string {
+	for i, cell := range cells {
+		if utf8.ValidString(cell) && !strings.ContainsFunc(cell, unicode.IsControl) {
+			continue
+		}
+		var b strings.Builder
+		for cell != "" {
+			r, size := utf8.DecodeRuneInString(cell)
+			if size == 1 { // a byte that is not UTF-8 is a control character where it would be one in Latin-1
+				r = rune(cell[0])
+			}
+			if unicode.IsControl(r) && r != '\t' {
+				b.WriteString(strings.Trim(strconv.Quote(cell[:size]), `"`))
+			} else {
+				b.WriteString(cell[:size])
+			}
+			cell = cell[size:]
+		}
+		cells[i] = b.String()
 	}
 	return cells
 }

@@ -38,7 +38,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			}
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
 			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
-			if s.Config.Definitions != "" {
+			if s.Config.LoadsDefinitions() {
 				print(env.Stderr, "Not checked: the definitions against what other nodes hold and this data directory does not. "+
 					"'rabbitmqctl import_definitions --dry-run' checks them against a running cluster.\n")
 			}

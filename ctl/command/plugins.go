@@ -108,12 +108,17 @@ func listPlugins(ctx context.Context, c *call) error {
 	}
 	listed, on := c.enabledProtocols(ctx)
 	explicit = append(explicit, listed...)
+	for _, name := range stampPlugins() {
+		if slices.Contains(listedNames("", c.env), name) {
+			explicit = append(explicit, name)
+		}
+	}
 	off := func(name string) bool {
 		return slices.Contains(info.ProtocolPlugins(), name) && !slices.Contains(on, name) && !slices.Contains(explicit, name)
 	}
 	var names []string
 	for _, name := range builtInPlugins() {
-		if off(name) && c.set["implicitly-enabled"] {
+		if off(name) && c.set["implicitly-enabled"] || slices.Contains(stampPlugins(), name) && !slices.Contains(explicit, name) {
 			continue
 		}
 		if ok, err := m.Match(name); err != nil {
@@ -210,7 +215,7 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 		return err
 	}
 	now := slices.DeleteFunc(builtInPlugins(), func(name string) bool {
-		if c.set["all"] || slices.Contains(c.args, name) {
+		if c.set["all"] && !(enabled && slices.Contains(stampPlugins(), name)) || slices.Contains(c.args, name) {
 			return !enabled
 		}
 		return c.command.name == "set" || !slices.Contains(before, name)
@@ -225,6 +230,14 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 		if unsaved = os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644); unsaved != nil {
 			// Only the protocols depend on it, so a container's start script must not fail here for the others.
 			text = "Plugin configuration unchanged: " + unsaved.Error()
+		}
+	}
+	for _, name := range stampPlugins() {
+		switch changed := slices.Contains(now, name) != slices.Contains(before, name); {
+		case changed && unsaved != nil:
+			return errorf(exitSoftware, "the list of plugins cannot be written: %v; run the command as a user who may write it", unsaved)
+		case changed:
+			text = "The list of explicitly enabled plugins has changed. Restart the node to apply the change of " + name + "."
 		}
 	}
 	if err := c.switchProtocols(ctx, unsaved); err != nil {

@@ -52,14 +52,13 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	s.ListedPlugins = func() launch.Plugins { return listedPlugins(configFile, env) }
 	on := s.ListedPlugins()
 	s.Config.EventExchange, s.Config.Plugins = on.EventExchange, on.Protocols
+	s.Config.Stamps.EnablePlugins(listedNames(configFile, env))
 	return warnings, nil
 }
 
 // listedPlugins is what RabbitMQ's list and that of rabbitmq-plugins turn on together.
 func listedPlugins(configFile string, env Env) launch.Plugins {
-	_, names, _, _ := rabbitPlugins(configFile, env) // the start reports a list that cannot be read
-	own, _ := (&call{env: env}).explicitPlugins()    // and so does rabbitmq-plugins
-	names = slices.Concat(names, own)
+	names := listedNames(configFile, env)
 	return launch.Plugins{Protocols: protocolPlugins(names), EventExchange: slices.Contains(names, eventPlugin)}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 )
 
@@ -13,7 +14,17 @@ import (
 
 // builtInPlugins are all names that rabbitmq-plugins takes.
 func builtInPlugins() []string {
-	return slices.Sorted(slices.Values(slices.Concat(info.Plugins(), info.ProtocolPlugins())))
+	return slices.Sorted(slices.Values(slices.Concat(info.Plugins(), info.ProtocolPlugins(), stampPlugins())))
+}
+
+// stampPlugins change every message, so they are on only where they are named. A node reads them when its process starts.
+func stampPlugins() []string { return []string{config.PluginTimestamp, config.PluginRoutingNode} }
+
+// listedNames are those of RabbitMQ's list and of that of rabbitmq-plugins.
+func listedNames(configFile string, env Env) []string {
+	_, names, _, _ := rabbitPlugins(configFile, env) // the start reports a list that cannot be read
+	own, _ := (&call{env: env}).explicitPlugins()    // and so does rabbitmq-plugins
+	return slices.Concat(names, own)
 }
 
 // protocolPlugins are those of names that open ports.
@@ -24,9 +35,7 @@ func protocolPlugins(names []string) []string {
 // enabledProtocols returns the plugins of protocols that this machine's lists name, and those that are on. Only the node
 // knows of listeners in its configuration; if it cannot be asked, the lists have to do.
 func (c *call) enabledProtocols(ctx context.Context) (listed, on []string) {
-	_, names, _, _ := rabbitPlugins("", c.env) // the node reports a list that cannot be read
-	own, _ := c.explicitPlugins()              // and so does the caller
-	listed = protocolPlugins(slices.Concat(names, own))
+	listed = protocolPlugins(listedNames("", c.env))
 	on = info.WithNeededPlugins(listed)
 	if c.set["offline"] {
 		return listed, on
@@ -46,7 +55,8 @@ func (c *call) disabledPlugins(ctx context.Context, names []string) []string {
 		_, on = c.enabledProtocols(ctx)
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return slices.Contains(info.Plugins(), name) || slices.Contains(on, name)
+		return slices.Contains(info.Plugins(), name) || slices.Contains(on, name) ||
+			slices.Contains(stampPlugins(), name) && slices.Contains(listedNames("", c.env), name)
 	})
 }
 

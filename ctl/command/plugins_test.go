@@ -67,7 +67,8 @@ func TestExplicitPlugins(t *testing.T) {
 
 func TestEnabledPluginsFile(t *testing.T) {
 	dir := t.TempDir()
-	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_amqp1_0, 'rabbitmq_event_exchange']."
+	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_amqp1_0, 'rabbitmq_event_exchange'," +
+		"rabbitmq_message_timestamp]."
 	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -75,6 +76,9 @@ func TestEnabledPluginsFile(t *testing.T) {
 	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of AMQP 1.0 cannot connect") || !node.Config.EventExchange {
 		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
+	}
+	if stamps := node.Config.Stamps; !stamps.Time.On || stamps.Node.On {
+		t.Errorf("the stamps are %+v", stamps)
 	}
 }
 

@@ -400,14 +400,20 @@ func (e *examination) closedPorts(node string, status admin.NodeStatus) {
 		})
 	}
 	for _, why := range status.ClosedPorts {
-		protocol := info.ProtocolSTOMP
-		if strings.Contains(why, "port for "+info.ProtocolMQTT) {
-			protocol = info.ProtocolMQTT
+		protocol := "HTTP"
+		for _, name := range []string{"AMQP", info.ProtocolSTOMP, info.ProtocolMQTT} {
+			if strings.Contains(why, "port for "+name) {
+				protocol = name
+			}
+		}
+		why, cure, configured := strings.Cut(why, ". ")
+		command := Command("rabbitmq-diagnostics", node, "listeners")
+		if !configured {
+			cure, command = "When the port is free, have the node try again.", Command("rabbitmqctl", node, "resume_listeners")
 		}
 		e.add(admin.Finding{
 			Kind: "port_closed", Severity: admin.SeverityWarning, Node: node, Summary: protocol + " clients cannot connect to " + node,
-			Cause: "The node has failed to " + why + ".",
-			Cure:  "When the port is free, have the node try again.", Command: Command("rabbitmqctl", node, "resume_listeners"),
+			Cause: "The node has failed to " + why + ".", Cure: cure, Command: command,
 		})
 	}
 }

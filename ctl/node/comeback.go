@@ -141,7 +141,7 @@ func (a *adapter) failsHandshakes() bool {
 func (a *adapter) checkNextDefinitions(
 	ctx context.Context, settings broker.Config, configFiles []string, patience time.Duration,
 ) (known bool, _ error) {
-	if settings.Definitions == "" {
+	if !settings.LoadsDefinitions() {
 		return true, nil
 	}
 	if a.web == nil {
@@ -150,14 +150,17 @@ func (a *adapter) checkNextDefinitions(
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	about := fmt.Sprint(stampsOf(settings.Definitions))
+	if settings.DefinitionsServer.URL != "" { // the server is asked again each minute
+		about += fmt.Sprint(time.Now().Truncate(time.Minute).Unix())
+	}
 	for _, file := range configFiles { // limits and rules for passwords decide, too
 		about += fmt.Sprint(stampsOf(file))
 	}
-	return a.web.definitions.of(ctx, about, func() error { return a.tryDefinitions(settings) })
+	return a.web.definitions.of(ctx, about, func() error { return a.tryDefinitions(context.WithoutCancel(ctx), settings) })
 }
 
-func (a *adapter) tryDefinitions(settings broker.Config) error {
-	definitions, err := definitionsToLoad(settings.Config)
+func (a *adapter) tryDefinitions(ctx context.Context, settings broker.Config) error {
+	definitions, err := definitionsToLoad(ctx, settings.Config)
 	if err != nil || len(definitions) == 0 || settings.Witness {
 		return err
 	}

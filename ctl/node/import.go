@@ -72,7 +72,7 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 	if err != nil {
 		return check.Result{}, err
 	}
-	o.Node, o.Hash = sessions.DeclareNode(), hasher(a.cfg.Config)
+	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), hasher(a.cfg.Config), defaultsOf(a.cfg.Config)
 	for attempt := 1; ; attempt++ {
 		var now *state.Image
 		var vhosts []*state.Vhost

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"sync"
@@ -53,8 +54,11 @@ func (a *adapter) ports() []clients.Port {
 	return nil
 }
 
-// closedPorts says why clients of other protocols cannot connect.
+// closedPorts says why clients cannot connect. A reason with a remedy of its own has that as a second sentence.
 func (a *adapter) closedPorts() (reasons []string) {
+	for _, u := range a.cfg.Config.Unserved {
+		reasons = append(reasons, fmt.Sprintf("open the port for %s on %s: %s. %s", u.Purpose, u.Address(), u.Cause, u.Remedy))
+	}
 	for _, p := range a.ports() {
 		if p.Err != nil {
 			reasons = append(reasons, p.Err.Error())

@@ -110,6 +110,8 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 		var refused *admin.Error
 		var missing *state.Error
 		switch {
+		case errors.Is(err, errNotNew):
+			return nil
 		case errors.Is(err, errUnchanged):
 			a.cfg.Log.Info("definitions not imported: they are those of the last import", "node", a.cfg.Node)
 			return nil
@@ -140,7 +142,10 @@ var errUnchanged = errors.New("the definitions have not changed")
 // applyChanged is apply, but heeds definitions.skip_if_unchanged.
 func (a *adapter) applyChanged(ctx context.Context, all []admin.Definition, o check.Options) (check.Result, error) {
 	cfg := a.cfg.Config
-	if !cfg.DefinitionsOnce {
+	if cfg.ImportsFirstData() {
+		o.Interrupted = a.requireEmpty
+	}
+	if !cfg.DefinitionsOnce || cfg.ImportsFirstData() {
 		return a.apply(ctx, all, false, o)
 	}
 	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.

@@ -56,7 +56,7 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	if err := checkLayout(settings.DataDir); err != nil {
 		return err
 	}
-	definitions, ofDefinitions := definitionsToLoad(settings.Config)
+	definitions, ofDefinitions := definitionsToLoad(ctx, settings.Config)
 	faults := []error{
 		ofDefinitions, checkSettings(settings, cookieFile),
 		checkWritable("data directory", settings.DataDir), checkOwnFiles(settings.DataDir),
@@ -89,6 +89,9 @@ func checkStart(ctx context.Context, settings broker.Config, cookieFile string) 
 	}
 	if err := errors.Join(faults...); err != nil {
 		return err
+	}
+	if settings.ImportsFirstData() { // only an empty cluster takes them
+		definitions = nil
 	}
 	return rehearseStart(ctx, settings, cookieFile, definitions)
 }
@@ -178,10 +181,21 @@ func checkWritable(what, path string) error {
 }
 
 // definitionsToLoad reads and checks the definitions that the configuration names.
-func definitionsToLoad(cfg *config.Config) ([]admin.Definition, error) {
+func definitionsToLoad(ctx context.Context, cfg *config.Config) ([]admin.Definition, error) {
+	if err := checkDefaults(cfg); err != nil {
+		return nil, err
+	}
+	if cfg.ImportsFirstData() {
+		return firstDefinitions(cfg), nil
+	}
 	definitions, err := readDefinitions(cfg.Definitions)
 	if err != nil {
 		return nil, err
 	}
+	fetched, err := fetchDefinitions(ctx, cfg.DefinitionsServer)
+	if err != nil {
+		return nil, err
+	}
+	definitions = append(definitions, fetched...)
 	return definitions, checkDefinitions(definitions, cfg)
 }

@@ -146,6 +146,7 @@ func rehearseImport(settings broker.Config, view func(func(*state.State)), all [
 	view(func(s *state.State) { image = s.Image() })
 	r := check.File(all, image, check.Options{
 		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip, Hash: hasher(settings.Config), Excused: excused,
+		Defaults: defaultsOf(settings.Config),
 	})
 	if r.Report.Refused > 0 && !settings.DefinitionsSkip {
 		return refusedDefinitions(&r.Report)

@@ -38,7 +38,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	case cfg.Check:
 		return checkStart(ctx, settings, cfg.CookieFile)
 	}
-	definitions, err := definitionsToLoad(cfg.Config)
+	definitions, err := definitionsToLoad(ctx, cfg.Config)
 	if err != nil {
 		return err
 	}

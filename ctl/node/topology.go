@@ -82,6 +82,11 @@ func (a *adapter) putVHost(ctx context.Context, v info.VHost) error {
 	if a.hasVhost(v.Name) {
 		return nil
 	}
+	if defaults, err := defaultsOf(a.cfg.Config)(v.Name); err != nil || len(defaults) > 0 {
+		return a.importDefinitions(ctx, []admin.Definition{definition(admin.SectionVHosts, jsonObject{
+			"name": v.Name, "description": v.Description, "tags": v.Tags, "default_queue_type": v.DefaultQueueType,
+		})})
+	}
 	return a.propose(ctx, &state.PutVhost{
 		Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: v.DefaultQueueType,
 	})

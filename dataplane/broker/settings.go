@@ -107,7 +107,7 @@ func initialData(c *config.Config) *state.InitialData {
 	usual := config.Default()
 	p := c.DefaultPermissions
 	switch {
-	case c.Definitions != "":
+	case c.LoadsDefinitions() || c.ImportsFirstData():
 		return &state.InitialData{None: true}
 	case c.DefaultVHost == usual.DefaultVHost && p == usual.DefaultPermissions && slices.Equal(c.DefaultUserTags, usual.DefaultUserTags):
 		return nil

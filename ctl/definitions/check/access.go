@@ -178,6 +178,9 @@ func (c *checker) vhost(d admin.Definition) error {
 		differs = []string{"description, tags and default queue type"}
 	}
 	err = c.replace(now, subject(d), exists, differs)
+	if err == nil && !exists {
+		err = c.defaults(v.Name)
+	}
 	if err == nil && v.Tracing != nil && bool(*v.Tracing) != was.Tracing {
 		err = c.do(&state.SetTracing{Vhost: v.Name, On: bool(*v.Tracing)}, true)
 	}

@@ -41,6 +41,8 @@ type Options struct {
 	MaxQueues int
 	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
 	Interrupted func() error
+	// Defaults, if not nil, are the entries that follow a virtual host which the import creates. Users that exist stay as they are.
+	Defaults func(vhost string) ([]admin.Definition, error)
 	// Hash salts and hashes a password.
 	Hash func(password string) ([]byte, error)
 }
@@ -154,6 +156,21 @@ func (c *checker) take(d admin.Definition) error {
 		return c.binding(d)
 	}
 	return nil // a section of another product's file, which RabbitMQ passes over too
+}
+
+// defaults gives a new virtual host what Options.Defaults has for it.
+func (c *checker) defaults(vhost string) error {
+	if c.o.Defaults == nil || c.o.Adopted { // an adopted one has all that it is to have
+		return nil
+	}
+	all, err := c.o.Defaults(vhost)
+	for _, d := range all {
+		named, _ := read[struct{ Name string }](d) // take reports what cannot be read
+		if _, exists := c.s.User(named.Name); err == nil && (d.Section != admin.SectionUsers || !exists) {
+			err = c.take(d)
+		}
+	}
+	return err
 }
 
 // do tries a command, and counts what it does. was: there is such an object, and the command makes another one of it.

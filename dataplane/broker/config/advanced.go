@@ -140,7 +140,7 @@ func (c *termConverter) plugin(group string, t term) {
 // flatten makes keys with dots of settings within settings, and numbers those of a list.
 func (c *termConverter) flatten(key string, t term) {
 	key = cmp.Or(confNames[key], key)
-	if c.special(key, t) || c.accessTerm(key, t) {
+	if c.special(key, t) || c.accessTerm(key, t) || c.defaultsTerm(key, t) {
 		return
 	}
 	if err := c.checkShape(key, t); err != nil {

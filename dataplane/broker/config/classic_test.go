@@ -114,7 +114,6 @@ func TestProtectionInTermsIsNotDropped(t *testing.T) {
 	const oauth2 = "rabbitmq_auth_backend_oauth2"
 	for _, tc := range []struct{ application, setting, want string }{
 		{"rabbit", `{ssl_options, [{verify_fun, {pins, check}}]}`, "ssl_options.verify_fun: not supported"},
-		{"rabbit", `{definitions, [{url, "https://a"}]}`, "definitions.https.url is not supported"},
 		{"rabbit", `{auth_backends, [rabbit_auth_backend_ldap]}`, "ldap needs auth_ldap.servers.1"},
 		{"rabbit", `{tcp_listeners, [{{0,0,0,0,0,0,0,1}, 5672}]}`, `expected PORT or {"ADDRESS", PORT}`},
 		{"rabbitmq_management", `{tcp_config, [{ip, {0,0,0,0,0,0,0,1}}]}`, "management.tcp.ip: expected a single value"},

@@ -26,6 +26,7 @@ type Config struct {
 	Listeners []Listener // AMQP, in the order of their numbers; empty: serve no clients
 
 	SSLListeners []Listener // AMQP over TLS, as Listeners
+	Unserved     []Unserved
 	ClientTLS    ClientTLS
 	// TLSHandshakeTimeout is the time for TLS's own handshake, before HandshakeTimeout begins.
 	TLSHandshakeTimeout time.Duration
@@ -63,7 +64,10 @@ type Config struct {
 	DefinitionsSkip  bool   // what is refused of them is left out; else the node does not start
 	DefinitionsNodes string // names of nodes in them, and in this cluster: see ParseNodeMap
 	// DefinitionsOnce: they are not imported again until they change.
-	DefinitionsOnce bool
+	DefinitionsOnce   bool
+	DefinitionsServer DefinitionsServer
+	VHostDefaults     VHostDefaults
+	Stamps            Stamps
 	// Auth says who checks passwords.
 	Auth Auth
 	// LoopbackUsers may only connect through the loopback interface. Sorted.
@@ -240,6 +244,7 @@ func Default() *Config {
 		DefaultUserTags:     []string{"administrator"},
 		DefaultPermissions:  Permissions{".*", ".*", ".*"},
 		DefaultVHost:        "/",
+		DefinitionsServer:   DefinitionsServer{TLS: defaultServiceTLS()},
 		LoopbackUsers:       []string{"guest"},
 		Auth:                defaultAuth(),
 		Passwords:           defaultPasswords(),

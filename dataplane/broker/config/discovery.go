@@ -17,6 +17,12 @@ func (p *parser) setDiscovery(_, value string) error {
 		at := p.place
 		p.numberedPeers = &at
 		return nil
+	case "consul", "etcd", "aws":
+		return fmt.Errorf("%q is not supported; replace the line by these, with the names of all your nodes:\n"+
+			"    cluster_formation.peer_discovery_backend = classic_config\n"+
+			"    cluster_formation.classic_config.nodes.1 = rabbit@host1\n"+
+			"    cluster_formation.classic_config.nodes.2 = rabbit@host2\n"+
+			"    cluster_formation.classic_config.nodes.3 = rabbit@host3", value)
 	}
 	return fmt.Errorf("%q is not supported; use classic_config, dns or k8s", clip(value))
 }

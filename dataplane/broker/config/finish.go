@@ -23,6 +23,7 @@ func (p *parser) finish() {
 	p.finishMQTT()
 	p.finishLog()
 	p.finishAuth()
+	p.finishDefinitions()
 	p.warnOfUnusedLists()
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal

@@ -22,10 +22,7 @@ func TestEveryLineOfASetUpIsNeeded(t *testing.T) {
 		tokens + "auth_oauth2.signing_keys.k = f",
 		"#; auth_oauth2.scope_aliases.1.alias = a; auth_oauth2.scope_aliases.1.scope = s",
 		"#; warren.internode.tls.cacertfile = a; warren.internode.tls.certfile = c; warren.internode.tls.keyfile = k",
-		"listeners.ssl.1 = 5671; ssl_options.certfile = c; ssl_options.keyfile = k",
-		"auth_mechanisms.1 = EXTERNAL; ssl_options.verify = verify_peer; ssl_options.cacertfile = a",
-		"management.ssl.port = 443; management.ssl.certfile = c; management.ssl.keyfile = k",
-		"prometheus.ssl.port = 443; prometheus.ssl.certfile = c; prometheus.ssl.keyfile = k",
+		"definitions.import_backend = https; definitions.https.url = https://a",
 	} {
 		lines := strings.Split(setUp, "; ")
 		checkSettings(t, mustParse(t, lines...))

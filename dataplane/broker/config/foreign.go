@@ -43,12 +43,7 @@ const (
 func foreign() []foreignKey {
 	never := []string{}
 	return []foreignKey{
-		{"default_limits.**", "set limits with set_vhost_limits", never},
-		{"default_policies.**", "set policies with set_operator_policy", never},
-		{"default_users.**", "add users with add_user", never},
-		{"message_interceptors.**", "Warren has no message interceptors", never},
-		{"definitions.https.**", "definitions come from a file: load_definitions", never},
-		{"definitions.tls.**", "definitions come from a file: load_definitions", nil},
+		{"definitions.tls.**", "certificates and keys come from files, and Go's TLS has no other such setting", nil},
 		{"definitions.hashing.algorithm", "definitions are compared by SHA-256", nil},
 		{"ssl_options.verify_fun", noErlang, never},
 		{"*.ssl.verify_fun", noErlang, never},

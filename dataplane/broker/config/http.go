@@ -104,16 +104,17 @@ func (p *parser) finishHTTP() {
 		if !p.httpSet[h] {
 			h.TCP = Listener{}
 		}
-		p.finishSecure(group, h)
+		p.finishSecure(group, map[string]string{"management": "the HTTP API", "prometheus": "the metrics"}[group]+" over TLS", h)
 	}
 }
 
 // finishSecure completes and checks the TLS of a group that has a port for it.
-func (p *parser) finishSecure(group string, h *HTTP) {
+func (p *parser) finishSecure(group, purpose string, h *HTTP) {
 	p.inheritCertificate(group+".ssl", &h.TLS)
 	p.checkVerify(group+".ssl", &h.TLS)
-	if h.TLS.CertFile == "" || h.TLS.KeyFile == "" {
-		p.fail(fmt.Errorf("%s.ssl.port needs %s.ssl.certfile and %s.ssl.keyfile, or those of ssl_options", group, group, group))
+	port := []Listener{h.SSL}
+	if p.needCertificate(&port, purpose, group+".ssl", &h.TLS); len(port) == 0 {
+		h.SSL = Listener{}
 	}
 }
 

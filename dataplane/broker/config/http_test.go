@@ -54,13 +54,11 @@ func TestParseHTTP(t *testing.T) {
 	for text, want := range map[string]string{
 		"management.tcp.port = 0":        "is not a number between 1 and 65535",
 		"management.tcp.ip = localhost":  "is not an IP address",
-		"management.listener.ssl = true": "management.ssl.port",
 		"management.tcp = 80":            `only "none" is possible here; the port is a key of its own`,
 		"management.path_prefix = a":     "does not begin with a slash",
 		"prometheus.path = //metrics":    "is not a plain path",
 		"prometheus.path = /a/../m":      "is not a plain path",
 		"prometheus.path = /{x":          "is not a plain path",
-		"prometheus.ssl.port = 443":      "prometheus.ssl.port needs prometheus.ssl.certfile and prometheus.ssl.keyfile",
 		"management.ssl.verify = always": "is neither verify_none nor verify_peer",
 	} {
 		if _, _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {

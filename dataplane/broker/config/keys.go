@@ -11,12 +11,11 @@ import (
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
 		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
-		stompKeys(), mqttKeys(),
+		stompKeys(), mqttKeys(), definitionsKeys(), defaultsKeys(), stampKeys(),
 		queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), signOnKeys(), logKeys(), warrenKeys())
 }
 
 func clientKeys() []key {
-	definitions := value("load_definitions", func(c *Config) *string { return &c.Definitions }, optional(text()))
 	return []key{
 		none("listeners.tcp", "; a port is set by listeners.tcp.default", func(p *parser) { p.noListeners = true },
 			func(c *Config) bool { return len(c.Listeners) == 0 }),
@@ -48,11 +47,6 @@ func clientKeys() []key {
 		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, pattern()),
 		value("default_vhost", func(c *Config) *string { return &c.DefaultVHost }, text()),
 		value("event_exchange.vhost", func(c *Config) *string { return &c.EventVhost }, optional(text())),
-		definitions,
-		again("management.load_definitions", definitions),
-		again("definitions.local.path", definitions),
-		accepted("definitions.import_backend", definitionsBackend),
-		value("definitions.skip_if_unchanged", func(c *Config) *bool { return &c.DefinitionsOnce }, optional(flag())),
 		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) { p.c.LoopbackUsers = nil }, never),
 		set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {}),
 	}
@@ -204,14 +198,6 @@ func connectionMax() form[int] {
 		}
 		return always(n)
 	}}
-}
-
-func definitionsBackend(s string) (string, error) {
-	switch s {
-	case "local_filesystem", "local", "rabbit_definitions_import_local_filesystem":
-		return s, nil
-	}
-	return "", fmt.Errorf("%q is not supported; definitions come from a file or a directory: local_filesystem", clip(s))
 }
 
 func syncBatch() form[int] {

@@ -59,7 +59,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 		"debug", "random", "verify_peer", "common_name", "email", "verify_none", "anon", "{constant, false}", "[{a, {constant, true}}]",
 		"rabbit_password_hashing_md5", ValidatorPattern, "quorum", "always", "9000", "$D0", "tcp", "rfc5424", "local0", "binary", "idp_initiated",
 	}
-	follows := map[string]string{"auth_oauth2.resource_server_id": "auth_oauth2.scope_prefix"}
+	follows := map[string]string{"auth_oauth2.resource_server_id": "auth_oauth2.scope_prefix", "definitions.https.url": "definitions.import_backend"}
 	exempt := []string{"default_pass", "auth_oauth2.scope_prefix", "cluster_partition_handling"} // hidden; shown with another; fixed
 	exempt = append(exempt, "web_stomp.tcp.listener", "web_mqtt.tcp.listener")                   // shown as an address and a port
 	for _, k := range keys() {
@@ -91,7 +91,6 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 func TestProtectionIsNotDropped(t *testing.T) {
 	for _, line := range []string{
 		"auth_oauth2.resource_servers.1.resource_server_type = a",
-		"default_policies.operator.1.max_length = 5",
 	} {
 		refused(t, line, "is not supported")
 	}

@@ -20,9 +20,9 @@ func TestSecretsAreNotQuoted(t *testing.T) {
 		"default_pass = encrypted:hunter2",
 		"default_password = hunter2",
 		"management.ssl.password = 'hunter2",
-		"default_users.ops.password = hunter2",
+		"default_users.ops.password = encrypted:hunter2",
 		"ssl_options.key.RSAPrivateKey = hunter2",
-		"definitions.https.url = https://ops:hunter2@example.com/",
+		"definitions.https.url = htps://ops:hunter2@example.com/",
 		"auth_ldap.dn_lookup_bind.passwd = hunter2",
 	} {
 		_, warnings, err := Parse("f", []byte(line))

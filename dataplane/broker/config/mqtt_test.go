@@ -33,7 +33,6 @@ func TestMQTTPorts(t *testing.T) {
 			t.Errorf("%q with %q: %q, want %q", c.text, c.plugin, got, c.want)
 		}
 	}
-	refused(t, "mqtt.listeners.ssl.1 = 8883", "needs ssl_options.certfile")
 	refused(t, "web_mqtt.allow_origins = https://shop.example.com", "web_mqtt.allow_origins.1")
 	cfg := mustParse(t, certificate, "trust_store.directory = /trusted", "mqtt.listeners.ssl.1 = 2")
 	if !cfg.ClientTLS.FailIfNoPeerCert || !cfg.UsesClientTLS() {

@@ -7,6 +7,7 @@ var pluginGroups = map[string]string{
 	"syslog":                       "log.syslog",
 	"kernel":                       "kernel",
 	"rabbitmq_prometheus":          "prometheus",
+	PluginTimestamp:                "message_timestamp",
 	"rabbitmq_stomp":               "stomp",
 	"rabbitmq_web_stomp":           "web_stomp",
 	"rabbitmq_mqtt":                "mqtt",
@@ -24,7 +25,11 @@ var confNames = map[string]string{
 	"quorum_cluster_size":           "quorum_queue.initial_cluster_size",
 	"definitions.local_path":        "definitions.local.path",
 	"definitions.hashing_algorithm": "definitions.hashing.algorithm",
+	"definitions.ssl_options":       "definitions.tls",
 	"definitions.url":               "definitions.https.url",
+
+	"incoming_message_interceptors.set_header_timestamp":    "message_interceptors.incoming.set_header_timestamp.overwrite",
+	"incoming_message_interceptors.set_header_routing_node": "message_interceptors.incoming.set_header_routing_node.overwrite",
 
 	"web_stomp.tcp_config": "web_stomp.tcp",
 	"web_stomp.ssl_config": "web_stomp.ssl",

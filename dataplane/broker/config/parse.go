@@ -46,6 +46,7 @@ type parser struct {
 	noLogFile     bool
 	tagsSet       bool
 	noSSL         bool
+	fetches       bool // definitions.import_backend is https
 	listeners     []entry[Listener]
 
 	sslListeners []entry[Listener]

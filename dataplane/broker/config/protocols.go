@@ -262,9 +262,7 @@ func (p *parser) finishServing(f family) {
 	} else {
 		s.SSLListeners = p.finishList(f.group+".listeners.ssl", lines.sslListeners, s.Listeners...)
 	}
-	if len(s.SSLListeners) > 0 && (node.CertFile == "" || node.KeyFile == "") {
-		p.fail(fmt.Errorf("%s.listeners.ssl needs ssl_options.certfile and ssl_options.keyfile", f.group))
-	}
+	p.needCertificate(&s.SSLListeners, f.name+" over TLS", "ssl_options", node)
 	web, webGroup := &s.Web, "web_"+f.group
 	web.Origins = inOrder(lines.origins)
 	p.finishOffer(webGroup+".ssl", &web.TLS)
@@ -273,7 +271,7 @@ func (p *parser) finishServing(f family) {
 		web.TCP = Listener{}
 	}
 	if web.SSL.Port != 0 {
-		p.finishSecure(webGroup, &web.HTTP)
+		p.finishSecure(webGroup, f.name+" over WebSockets with TLS", &web.HTTP)
 	}
 	if s.CertLogin && !node.VerifyPeer && !web.TLS.VerifyPeer {
 		p.warn("%s.ssl_cert_login has no effect: clients are asked for certificates only with ssl_options.verify = verify_peer",

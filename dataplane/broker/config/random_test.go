@@ -32,6 +32,9 @@ auth_oauth2.issuer = https://a
 auth_ldap.ssl_options.certfile = c
 auth_http.ssl_options.certfile = c
 warren.crl.fetch_timeout = 1s
+definitions.import_backend = https
+definitions.https.url = https://a
+definitions.tls.certfile = c
 `
 
 // samples returns, for every key that Settings shows, the settings that it accepts of a mix of values. A new key joins the tests below

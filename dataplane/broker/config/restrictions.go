@@ -139,7 +139,7 @@ func (p *parser) finishRestrictions() {
 		p.warn("credential_validator has no effect: credential_validator.validation_backend names no validator")
 		c.Passwords.Pattern, c.Passwords.MinLength = "", defaultPasswords().MinLength
 	}
-	if err := c.Passwords.Check(string(c.DefaultPassword)); err != nil && c.Definitions == "" {
+	if err := c.Passwords.Check(string(c.DefaultPassword)); err != nil && !c.LoadsDefinitions() {
 		if c.DefaultPassword == Default().DefaultPassword {
 			p.warn("a new cluster's first user gets the password guest, which credential_validator refuses; set default_pass")
 		} else {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -27,6 +28,11 @@ func checkSettings(t *testing.T, c *Config) {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
 		x.STOMP.DefaultPassword, x.STOMP.Web.TLS.Password = "", ""
 		x.MQTT.DefaultPassword, x.MQTT.Web.TLS.Password = "", ""
+		x.DefinitionsServer.TLS.Password, x.VHostDefaults.Users = "", slices.Clone(x.VHostDefaults.Users)
+		for i, user := range x.VHostDefaults.Users {
+			x.VHostDefaults.Users[i].Values = maps.Clone(user.Values)
+			delete(x.VHostDefaults.Users[i].Values, "password")
+		}
 		on := &x.Management.SignOn
 		on.Secret, on.Servers = "", slices.Clone(on.Servers)
 		for i := range on.Servers {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +22,8 @@ func sslKeys() []key {
 		warned("ssl_options.honor_cipher_order", true, honor),
 		warned("ssl_options.honor_ecc_order", true, honor),
 		value("ssl_handshake_timeout", func(c *Config) *time.Duration { return &c.TLSHandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
-		list("auth_mechanisms.*", func(p *parser) *[]entry[string] { return &p.mechanisms }, word("PLAIN", "AMQPLAIN", "EXTERNAL").read,
+		list("auth_mechanisms.*", func(p *parser) *[]entry[string] { return &p.mechanisms },
+			word("PLAIN", "AMQPLAIN", "EXTERNAL", "ANONYMOUS", "RABBIT-CR-DEMO").read,
 			func(c *Config) []string { return c.AuthMechanisms }),
 		value("ssl_cert_login_from", func(c *Config) *string { return &c.CertLogin.From },
 			synonym(word(LoginDistinguishedName, LoginCommonName, LoginAlternativeName), "subject_alt_name", LoginAlternativeName)),
@@ -114,21 +114,32 @@ func openSSLName(name string) string {
 func (p *parser) finishSSL() {
 	t := &p.c.ClientTLS
 	p.finishOffer("ssl_options", t)
-	if len(p.mechanisms) > 0 {
-		p.c.AuthMechanisms = nil
-	}
+	p.checkVerify("ssl_options", t)
+	p.needCertificate(&p.c.SSLListeners, "AMQP 0-9-1 over TLS", "ssl_options", t)
+	p.finishMechanisms()
+}
+
+// finishMechanisms leaves out those with which nobody could log in, as RabbitMQ does.
+func (p *parser) finishMechanisms() {
+	var usable []string
 	sortEntries(p.mechanisms)
 	for _, e := range p.mechanisms {
-		if !slices.Contains(p.c.AuthMechanisms, e.value) {
-			p.c.AuthMechanisms = append(p.c.AuthMechanisms, e.value)
+		switch p.place = e.place; {
+		case e.value == "EXTERNAL" && !p.c.ClientTLS.VerifyPeer:
+			p.warn("auth_mechanisms.%s has no effect: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer", e.name)
+		case e.value == "ANONYMOUS" || e.value == "RABBIT-CR-DEMO":
+			p.warn("auth_mechanisms.%s has no effect: %s is not offered to clients", e.name, e.value)
+		case !slices.Contains(usable, e.value):
+			usable = append(usable, e.value)
 		}
 	}
-	p.checkVerify("ssl_options", t)
-	switch {
-	case len(p.c.SSLListeners) > 0 && (t.CertFile == "" || t.KeyFile == ""):
-		p.fail(errors.New("listeners.ssl needs ssl_options.certfile and ssl_options.keyfile"))
-	case slices.Contains(p.c.AuthMechanisms, "EXTERNAL") && !t.VerifyPeer:
-		p.fail(errors.New("auth_mechanisms: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer"))
+	p.nowhere()
+	if len(usable) > 0 {
+		p.c.AuthMechanisms = usable
+	} else if len(p.mechanisms) > 0 { // the default ones would let in clients that the file does not
+		const cause, remedy = "none of auth_mechanisms can be offered", "Add PLAIN to auth_mechanisms, and restart the node."
+		p.closeListeners(&p.c.Listeners, "AMQP 0-9-1", cause, remedy)
+		p.closeListeners(&p.c.SSLListeners, "AMQP 0-9-1 over TLS", cause, remedy)
 	}
 }
 

@@ -34,7 +34,6 @@ func TestSTOMPPorts(t *testing.T) {
 			t.Errorf("%q with %q: %q, want %q", c.text, c.plugin, got, c.want)
 		}
 	}
-	refused(t, "stomp.listeners.ssl.1 = 61614", "needs ssl_options.certfile")
 	refused(t, "web_stomp.allow_origins.1 = shop.example.com", "is not an origin")
 	refused(t, "web_stomp.allow_origins = https://shop.example.com", "web_stomp.allow_origins.1")
 }

@@ -1,0 +1,34 @@
+package amqp
+
+import "time"
+
+// Stamps are what RabbitMQ's message interceptors write into a message that is published.
+type Stamps struct {
+	Time, OverwriteTime bool
+	Node                string // empty: none
+	OverwriteNode       bool
+}
+
+// Apply returns the properties with the stamps. Those that cannot be read stay as they are.
+func (s Stamps) Apply(properties []byte, now int64) []byte {
+	e := EditProperties(properties)
+	set := func(name string, value any, overwrite bool) {
+		if _, has := e.Header(name); overwrite || !has {
+			e.SetHeader(name, value)
+		}
+	}
+	if s.Time {
+		set("timestamp_in_ms", now, s.OverwriteTime)
+		if s.OverwriteTime || *e.field(PropTimestamp) == nil {
+			e.Replace(Properties{Present: PropTimestamp, Timestamp: Timestamp(time.UnixMilli(now).Unix())})
+		}
+	}
+	if s.Node != "" {
+		set("x-routed-by", s.Node, s.OverwriteNode)
+	}
+	stamped, err := e.Bytes()
+	if err != nil {
+		return properties
+	}
+	return stamped
+}

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"reflect"
+	"strings"
+)
+
+// DefinitionsServer is where definitions are fetched at each start, after those of Config.Definitions are read.
+type DefinitionsServer struct {
+	URL string // empty: nowhere
+	TLS ServiceTLS
+}
+
+// String is the URL without what may be secret in it.
+func (s DefinitionsServer) String() string {
+	u, err := url.Parse(s.URL)
+	if err != nil || u.User == nil && u.RawQuery == "" {
+		return hideLogin(s.URL)
+	}
+	u.User, u.RawQuery = nil, ""
+	return u.String()
+}
+
+// LoadsDefinitions says whether the node imports definitions at its start.
+func (c *Config) LoadsDefinitions() bool { return c.Definitions != "" || c.DefinitionsServer.URL != "" }
+
+func definitionsKeys() []key {
+	const backend, address = "definitions.import_backend", "definitions.https.url"
+	file := value("load_definitions", func(c *Config) *string { return &c.Definitions }, optional(text()))
+	server := value(address, func(c *Config) *string { return &c.DefinitionsServer.URL }, httpURL())
+	server.show = func(s *settings, c *Config) {
+		if c.DefinitionsServer.URL != "" {
+			s.add(backend, "https")
+			s.add(address, c.DefinitionsServer.String())
+		}
+	}
+	all := []key{
+		file, again("management.load_definitions", file), again("definitions.local.path", file), server,
+		{name: backend, set: (*parser).setDefinitionsBackend},
+		value("definitions.skip_if_unchanged", func(c *Config) *bool { return &c.DefinitionsOnce }, optional(flag())),
+	}
+	return append(all, serviceTLSKeys("definitions.tls", func(c *Config) *ServiceTLS { return &c.DefinitionsServer.TLS })...)
+}
+
+func (p *parser) setDefinitionsBackend(_, value string) error {
+	switch strings.TrimPrefix(strings.TrimPrefix(value, "rabbit_definitions_import_"), "rabbitmq_definitions_import_") {
+	case "local_filesystem", "local":
+		p.fetches = false
+	case "https", "http":
+		p.fetches = true
+	default:
+		return fmt.Errorf("%q is neither local_filesystem nor https", clip(value))
+	}
+	return nil
+}
+
+func (p *parser) finishDefinitions() {
+	s, unset := &p.c.DefinitionsServer, DefinitionsServer{TLS: defaultServiceTLS()}
+	switch {
+	case p.fetches && s.URL == "":
+		p.fail(errors.New("definitions.import_backend = https needs definitions.https.url"))
+	case p.fetches:
+		p.finishServiceTLS("definitions.tls", &s.TLS)
+	case !reflect.DeepEqual(*s, unset):
+		p.warn("definitions.https and definitions.tls have no effect: definitions.import_backend is not https")
+		*s = unset
+	}
+}

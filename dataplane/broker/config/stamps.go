@@ -1,0 +1,44 @@
+package config
+
+import "slices"
+
+// The plugins that RabbitMQ had for stamps before it had message_interceptors.
+const (
+	PluginTimestamp   = "rabbitmq_message_timestamp"
+	PluginRoutingNode = "rabbitmq_routing_node_stamp"
+)
+
+// Stamps are what a node writes into each message that is published at it.
+type Stamps struct {
+	Time Stamp // the property timestamp and the header timestamp_in_ms
+	Node Stamp // the header x-routed-by
+	// PluginOverwrites is Time.Overwrite if only PluginTimestamp turns that on.
+	PluginOverwrites bool
+}
+
+// Stamp says whether one is set, and whether it replaces the publisher's own.
+type Stamp struct{ On, Overwrite bool }
+
+// EnablePlugins turns on the stamps of the plugins among names. A key for the same stamp comes first.
+func (s *Stamps) EnablePlugins(names []string) {
+	if !s.Time.On && slices.Contains(names, PluginTimestamp) {
+		s.Time = Stamp{On: true, Overwrite: s.PluginOverwrites}
+	}
+	s.Node.On = s.Node.On || slices.Contains(names, PluginRoutingNode)
+}
+
+func stampKeys() []key {
+	const group = "message_interceptors.incoming."
+	overwrite := form[Stamp]{func(text string) (Stamp, error) {
+		on, err := parseBool(text)
+		return Stamp{On: true, Overwrite: on}, err
+	}, func(s Stamp) (string, bool) {
+		text, _ := always(s.Overwrite)
+		return text, s.On
+	}}
+	return []key{
+		value(group+"set_header_timestamp.overwrite", func(c *Config) *Stamp { return &c.Stamps.Time }, overwrite),
+		value(group+"set_header_routing_node.overwrite", func(c *Config) *Stamp { return &c.Stamps.Node }, overwrite),
+		value("message_timestamp.overwrite_timestamps", func(c *Config) *bool { return &c.Stamps.PluginOverwrites }, optional(flag())),
+	}
+}

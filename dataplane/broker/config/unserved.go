@@ -1,0 +1,34 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// Unserved is a listener that the configuration names, and that could serve nobody. RabbitMQ or an earlier release has
+// started with it, so the node does, too. It is in no other field of the Config.
+type Unserved struct {
+	Listener
+	Purpose string // such as "STOMP over TLS"
+	Cause   string
+	Remedy  string // a whole sentence
+}
+
+// closeListeners takes listeners out of the configuration, and says why.
+func (p *parser) closeListeners(all *[]Listener, purpose, cause, remedy string) {
+	for _, at := range *all {
+		p.c.Unserved = append(p.c.Unserved, Unserved{at, purpose, cause, remedy})
+		p.warn("the listener for %s on %s stays closed: %s. %s", purpose, at.Address(), cause, remedy)
+	}
+	*all = nil
+}
+
+// needCertificate closes listeners whose group of keys names no certificate. As in RabbitMQ, its file may hold the key, too.
+func (p *parser) needCertificate(all *[]Listener, purpose, group string, t *ClientTLS) {
+	if t.CertFile == "" {
+		p.closeListeners(all, purpose, "it has no certificate",
+			fmt.Sprintf("Set %s.certfile and %[1]s.keyfile, or remove the listener; then restart the node.", group))
+	} else if len(*all) > 0 {
+		t.KeyFile = cmp.Or(t.KeyFile, t.CertFile)
+	}
+}

@@ -270,7 +270,8 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	} else {
 		err = c.ask(func(ch *door.Channel) error {
 			classic := door.Table{"x-queue-type": "classic"}
-			_, err := ch.QueueDeclare(c.ctx, door.QueueDeclare{Name: from.queue, Durable: true, Exclusive: true, Arguments: classic})
+			queue := door.QueueDeclare{Name: from.queue, Durable: true, Exclusive: true, Arguments: classic}
+			_, err := ch.QueueDeclare(door.BindingFollows(c.ctx), queue)
 			return err
 		})
 	}

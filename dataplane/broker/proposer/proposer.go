@@ -161,7 +161,9 @@ func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uin
 	switch cmd.(type) {
 	case *state.SetHadConsumers: // it is for the next master, which a later entry names
 	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
-		_ = p.Await(ctx, Serving, index)
+		if !door.HasBindingFollowing(ctx) {
+			_ = p.Await(ctx, Serving, index)
+		}
 	default:
 		_ = p.Await(ctx, Reachable, index)
 	}

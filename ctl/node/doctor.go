@@ -19,6 +19,7 @@ import (
 const (
 	// reportTimeout is how long another node may take to describe itself, and figuresTimeout all masters for their figures.
 	reportTimeout  = 3 * time.Second
+	reportRequests = 11 // one after the other
 	figuresTimeout = 20 * time.Second
 	// lettersPatience is how long a queue may pass no dead letter on.
 	lettersPatience = time.Second
@@ -122,8 +123,6 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 
 // reports asks all members at once, whatever the metadata say of them. One that does not answer is not in the result.
 func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doctor.Report {
-	describing, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	all := map[string]doctor.Report{}
@@ -132,6 +131,8 @@ func (a *adapter) reports(ctx context.Context, nodes []info.Node) map[string]doc
 			continue
 		}
 		asking.Go(func() {
+			describing, cancel := context.WithTimeout(ctx, reportTimeout+reportRequests*a.n.RoundTrip(n.Name))
+			defer cancel()
 			report, err := askReport(describing, a.member(n.Name))
 			if err == nil && report.Status.Running {
 				report.Refusals, err = a.refusalsOf(describing, n.Name)

@@ -33,7 +33,7 @@ type survey struct {
 // survey asks all members that this node hears. It waits for each as long as a silent node needs to count as
 // unreachable, and a forecast does not count on one that has not answered by then.
 func (a *adapter) survey(ctx context.Context) (s survey) {
-	hearing, cancel := context.WithTimeout(ctx, a.n.HearingLimit())
+	hearing, cancel := context.WithTimeout(ctx, a.n.Timeout(a.n.HearingLimit()))
 	defer cancel()
 	nodes := a.n.Masters.OutlookOf().Nodes
 	open, knows := make([]bool, len(nodes)), make([]admin.Knowledge, len(nodes))

@@ -176,6 +176,12 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	return faults, nil
 }
 
+// RoundTrip is the measured round trip to a node.
+func (n *Node) RoundTrip(node string) time.Duration { return n.links.RoundTrip(node) }
+
+// Timeout adds a few of the longest round trips to the timeout of work that asks other nodes several times.
+func (n *Node) Timeout(work time.Duration) time.Duration { return n.links.Timeout(work) }
+
 // DialLimit is how long TryLinks waits for a connection.
 func (n *Node) DialLimit() time.Duration {
 	return n.links.Timeout(max(n.HearingLimit(), 2*time.Second))

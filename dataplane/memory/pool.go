@@ -1,0 +1,230 @@
+package memory
+
+import (
+	"container/list"
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Pool counts the bytes that are held for one purpose, and serves those who wait for room in the order in which they
+// came. It has room while less than its limit is held. So it takes a message of any size, and only its last holder
+// exceeds the limit. While it has room, no method locks or allocates.
+//
+// A nil Pool has no limit and counts nothing. The methods may be called from any goroutine.
+type Pool struct {
+	limit, used atomic.Int64
+	waiting     atomic.Int64 // the length of line
+	onFull      func()
+
+	mu   sync.Mutex
+	line list.List // of *Ticket
+}
+
+// Ticket is a place in the line of a pool.
+type Ticket struct {
+	pool    *Pool
+	bytes   int64
+	who     string
+	granted func()
+	place   *list.Element // nil once it has left the line
+}
+
+// NewPool makes a pool with a limit in bytes.
+func NewPool(limit int64) *Pool {
+	p := &Pool{}
+	p.SetLimit(limit)
+	return p
+}
+
+// OnFull has f called whenever bytes are added and the pool has no room left, or somebody begins to wait. f must not
+// wait. OnFull comes before any use of the pool.
+func (p *Pool) OnFull(f func()) { p.onFull = f }
+
+// SetLimit changes the limit. What is held stays.
+func (p *Pool) SetLimit(bytes int64) {
+	p.limit.Store(max(bytes, 1))
+	p.serve()
+}
+
+// Limit is the pool's size in bytes.
+func (p *Pool) Limit() int64 {
+	if p == nil {
+		return math.MaxInt64
+	}
+	return p.limit.Load()
+}
+
+// Used is how many bytes are held.
+func (p *Pool) Used() int64 {
+	if p == nil {
+		return 0
+	}
+	return p.used.Load()
+}
+
+// Full reports whether a newcomer would have to wait.
+func (p *Pool) Full() bool {
+	return p != nil && (p.used.Load() >= p.limit.Load() || p.waiting.Load() > 0)
+}
+
+// TryTake takes room if that needs no wait.
+func (p *Pool) TryTake(bytes int64) bool { return p == nil || p.waiting.Load() == 0 && p.take(bytes) }
+
+func (p *Pool) take(bytes int64) bool {
+	for {
+		used := p.used.Load()
+		if used >= p.limit.Load() {
+			return false
+		}
+		if p.used.CompareAndSwap(used, used+bytes) {
+			p.noteUse(used + bytes)
+			return true
+		}
+	}
+}
+
+func (p *Pool) noteUse(used int64) {
+	if p.onFull != nil && used >= p.limit.Load() {
+		p.onFull()
+	}
+}
+
+// Add counts bytes that are in memory already, whether there is room or not.
+func (p *Pool) Add(bytes int64) {
+	if p != nil && bytes != 0 {
+		p.noteUse(p.used.Add(bytes))
+	}
+}
+
+// Give returns room.
+func (p *Pool) Give(bytes int64) {
+	if p != nil && bytes != 0 {
+		p.used.Add(-bytes)
+		p.serve()
+	}
+}
+
+// serve grants what there is room for.
+func (p *Pool) serve() {
+	for p.waiting.Load() > 0 && p.used.Load() < p.limit.Load() {
+		t := p.next()
+		if t == nil {
+			return
+		}
+		t.granted()
+	}
+}
+
+func (p *Pool) next() *Ticket {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first := p.line.Front()
+	if first == nil {
+		return nil
+	}
+	t := first.Value.(*Ticket)
+	if !p.take(t.bytes) {
+		return nil
+	}
+	t.leave()
+	return t
+}
+
+// Enqueue waits for room without blocking: granted is called once the bytes are counted. That may be before Enqueue
+// returns, or under the locks of whoever gives room back, so granted must not wait. who is shown to operators.
+func (p *Pool) Enqueue(bytes int64, who string, granted func()) *Ticket {
+	t := &Ticket{pool: p, bytes: bytes, who: who, granted: granted}
+	p.mu.Lock()
+	t.place = p.line.PushBack(t)
+	p.waiting.Add(1)
+	p.mu.Unlock()
+	p.serve()
+	p.noteUse(p.used.Load())
+	return t
+}
+
+// leave is called with the pool's lock.
+func (t *Ticket) leave() {
+	t.pool.line.Remove(t.place)
+	t.pool.waiting.Add(-1)
+	t.place = nil
+}
+
+// Cancel leaves the line. It reports false if the room was granted first.
+func (t *Ticket) Cancel() bool {
+	t.pool.mu.Lock()
+	defer t.pool.mu.Unlock()
+	if t.place == nil {
+		return false
+	}
+	t.leave()
+	return true
+}
+
+// Force grants the room at once, beyond the limit. It is for holders who would otherwise wait for each other.
+func (t *Ticket) Force() {
+	if t.Cancel() {
+		t.pool.Add(t.bytes)
+		t.granted()
+	}
+}
+
+// Take waits for room. It fails only when ctx ends.
+func (p *Pool) Take(ctx context.Context, bytes int64, who string) error {
+	if p.TryTake(bytes) {
+		return nil
+	}
+	granted := make(chan struct{})
+	t := p.Enqueue(bytes, who, func() { close(granted) })
+	select {
+	case <-granted:
+		return nil
+	case <-ctx.Done():
+	}
+	if !t.Cancel() {
+		p.Give(bytes)
+	}
+	return context.Cause(ctx)
+}
+
+// Lease is Take for a holder who then waits for another node. The room returns with release, but after the term at the
+// latest, so that a silent node does not stop the others.
+func (p *Pool) Lease(ctx context.Context, bytes int64, who string, term time.Duration) (release func(), err error) {
+	if err := p.Take(ctx, bytes, who); err != nil {
+		return nil, err
+	}
+	expiry := time.AfterFunc(term, func() { p.Give(bytes) })
+	return func() {
+		if expiry.Stop() {
+			p.Give(bytes)
+		}
+	}, nil
+}
+
+// namedWaiters is how many of those who wait a Usage names.
+const namedWaiters = 5
+
+// Usage is how a pool stands.
+type Usage struct {
+	Used, Limit int64
+	Waiting     int
+	// Waiters are the first different names in the line.
+	Waiters []string
+}
+
+// Usage looks at the pool.
+func (p *Pool) Usage() Usage {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	u := Usage{Used: max(p.used.Load(), 0), Limit: p.limit.Load(), Waiting: p.line.Len()}
+	for e := p.line.Front(); e != nil && len(u.Waiters) < namedWaiters; e = e.Next() {
+		if who := e.Value.(*Ticket).who; !slices.Contains(u.Waiters, who) {
+			u.Waiters = append(u.Waiters, who)
+		}
+	}
+	return u
+}

@@ -1,0 +1,301 @@
+package outgoing
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/queue/deque"
+)
+
+// Conn is a connection whose writer can be relieved of what the peer does not read. While it is diverted, writes go to
+// the spool and return; the backlog follows as fast as the peer reads. Otherwise a write waits until the backlog is
+// sent, as it would for a full socket.
+//
+// It lies beneath TLS and WebSockets, because those do not survive an interrupted write. It has one writer at a time.
+type Conn struct {
+	net.Conn
+	writing atomic.Bool
+	unusual atomic.Bool  // a write has to look at what mu guards
+	spooled atomic.Int64 // bytes
+	sending sync.WaitGroup
+
+	mu          sync.Mutex
+	pager       *Pager
+	diverted    bool
+	interrupted bool      // the connection's deadline is in the past, to end a write that waits
+	deadline    time.Time // that its user has set for writes
+	backlog     deque.Deque[extent]
+	err         error         // why nothing more can be sent
+	changed     chan struct{} // nil unless somebody waits
+	whenSent    func()
+}
+
+// Wrap makes a Conn.
+func Wrap(nc net.Conn) *Conn { return &Conn{Conn: nc} }
+
+type listener struct{ net.Listener }
+
+// NewListener wraps the connections of a listener.
+func NewListener(inner net.Listener) net.Listener { return listener{inner} }
+
+// Accept implements net.Listener.
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return Wrap(nc), nil
+}
+
+// NetConn is the connection that was wrapped.
+func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// Write implements net.Conn.
+func (c *Conn) Write(b []byte) (n int, err error) {
+	c.writing.Store(true)
+	defer c.writing.Store(false)
+	if !c.unusual.Load() {
+		if n, err = c.Conn.Write(b); !c.wasInterrupted(err) {
+			return n, err
+		}
+	}
+	rest, err := c.writeUnusual(&net.Buffers{b[n:]})
+	return n + int(rest), err
+}
+
+// WriteBuffers writes all of parts and takes out what has left, like net.Buffers.WriteTo.
+func (c *Conn) WriteBuffers(parts *net.Buffers) (n int64, err error) {
+	c.writing.Store(true)
+	defer c.writing.Store(false)
+	if !c.unusual.Load() {
+		if n, err = c.send(parts); !c.wasInterrupted(err) {
+			return n, err
+		}
+	}
+	rest, err := c.writeUnusual(parts)
+	return n + rest, err
+}
+
+func (c *Conn) send(parts *net.Buffers) (int64, error) {
+	if gathering, ok := c.Conn.(interface {
+		WriteBuffers(*net.Buffers) (int64, error)
+	}); ok {
+		return gathering.WriteBuffers(parts)
+	}
+	return parts.WriteTo(c.Conn)
+}
+
+func (c *Conn) wasInterrupted(err error) bool {
+	if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.interrupted
+}
+
+func (c *Conn) writeUnusual(parts *net.Buffers) (written int64, err error) {
+	for len(*parts) > 0 {
+		pager, err := c.awaitTurn()
+		if err != nil {
+			return written, err
+		}
+		if pager == nil {
+			n, err := c.send(parts)
+			if written += n; !c.wasInterrupted(err) {
+				return written, err
+			}
+		} else if first := (*parts)[0]; len(first) == 0 || c.spool(pager, first) {
+			written, *parts = written+int64(len(first)), (*parts)[1:]
+		}
+	}
+	return written, nil
+}
+
+// awaitTurn waits until the writer may use the spool of the pager that it returns, or (nil) the socket.
+func (c *Conn) awaitTurn() (*Pager, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.err == nil && !c.diverted && c.backlog.Len() > 0 {
+		changed := c.nextChange()
+		c.mu.Unlock()
+		<-changed // the backlog is sent under the same deadline
+		c.mu.Lock()
+	}
+	if c.interrupted {
+		c.interrupted = false
+		_ = c.Conn.SetWriteDeadline(c.deadline) // a connection that is closed fails the write
+	}
+	if c.err != nil || c.diverted {
+		return c.pager, c.err
+	}
+	c.unusual.Store(false)
+	return nil, nil
+}
+
+// nextChange and announce need the lock.
+func (c *Conn) nextChange() <-chan struct{} {
+	if c.changed == nil {
+		c.changed = make(chan struct{})
+	}
+	return c.changed
+}
+
+func (c *Conn) announce() {
+	if c.changed != nil {
+		close(c.changed)
+		c.changed = nil
+	}
+}
+
+// spool adds to the backlog. If the disk does not take it, the writer waits for the socket until it is diverted again.
+func (c *Conn) spool(pager *Pager, b []byte) bool {
+	e, err := pager.put(b)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.diverted = false
+		return false
+	}
+	c.spooled.Add(e.size)
+	if c.backlog.Push(e); c.backlog.Len() == 1 {
+		if c.interrupted { // by a diversion that came while this was written
+			c.interrupted = false
+			_ = c.Conn.SetWriteDeadline(c.deadline) // a connection that is closed fails the write
+		}
+		c.sending.Go(func() { c.sendBacklog(pager, e) })
+	}
+	return true
+}
+
+// sendBacklog runs until the backlog, which begins with e, is empty. After an error it only frees it.
+func (c *Conn) sendBacklog(pager *Pager, e extent) {
+	buffer := make([]byte, pieceSize)
+	var err error
+	var sent func()
+	for more := true; more; {
+		if err == nil {
+			if err = c.sendExtent(pager, &e, buffer); err != nil {
+				c.fail(err)
+			}
+		}
+		pager.spool.free(e)
+		c.mu.Lock()
+		c.spooled.Add(-c.backlog.Pop().size)
+		if more = c.backlog.Len() > 0; more {
+			e = *c.backlog.At(0)
+		} else {
+			c.backlog, c.diverted = deque.Deque[extent]{}, false
+			sent, c.whenSent = c.whenSent, nil
+			c.announce()
+		}
+		c.mu.Unlock()
+	}
+	if sent != nil && err == nil {
+		sent()
+	}
+}
+
+func (c *Conn) sendExtent(pager *Pager, e *extent, buffer []byte) error {
+	for i := range e.sums {
+		piece, err := e.read(i, buffer)
+		if err != nil {
+			pager.log.Error("connection closed: what waited for its client is unreadable",
+				"remote", c.RemoteAddr().String(), "error", err)
+			return err
+		}
+		if _, err := c.Conn.Write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fail closes the connection, so that its reader notices.
+func (c *Conn) fail(err error) {
+	c.mu.Lock()
+	if c.err == nil {
+		c.err = err
+	}
+	c.announce()
+	c.mu.Unlock()
+	_ = c.Conn.Close() // err says what has happened
+}
+
+// divert has the write that is under way, and those that follow, go to the spool.
+func (c *Conn) divert(pager *Pager) {
+	if !c.writing.Load() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.diverted {
+		return
+	}
+	c.pager, c.diverted = pager, true
+	c.unusual.Store(true)
+	if c.backlog.Len() == 0 {
+		c.interrupted = true
+		_ = c.Conn.SetWriteDeadline(time.Unix(1, 0)) // a connection that is closed has ended the write
+	}
+	c.announce()
+}
+
+// endDiversion says that the writer holds nothing any more.
+func (c *Conn) endDiversion() {
+	if c.unusual.Load() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.diverted = false
+	}
+}
+
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.deadline = t; c.interrupted {
+		return nil
+	}
+	return c.Conn.SetWriteDeadline(t)
+}
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+// Spooled is how many bytes wait in the spool.
+func (c *Conn) Spooled() int64 { return c.spooled.Load() }
+
+// Sent is nil if nothing waits in the spool. Otherwise it is closed when that may have changed.
+func (c *Conn) Sent() <-chan struct{} {
+	if c.Spooled() == 0 {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.backlog.Len() == 0 {
+		return nil
+	}
+	return c.nextChange()
+}
+
+// WhenSent has f called once the backlog is sent, in place of the function that it was given before. It reports false,
+// and keeps nothing, if there is no backlog.
+func (c *Conn) WhenSent(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.backlog.Len() == 0 {
+		return false
+	}
+	c.whenSent = f
+	return true
+}
+
+// Wait returns when the backlog is sent or given up. The last write must have returned.
+func (c *Conn) Wait() { c.sending.Wait() }

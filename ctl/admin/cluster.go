@@ -111,6 +111,8 @@ type NodeStatus struct {
 
 	MemoryTotal     uint64        `msgpack:"memory_total"`
 	MemoryBreakdown []MemoryShare `msgpack:"memory_breakdown"`
+	// MemoryPlan is nil if the node's version has none.
+	MemoryPlan *MemoryPlan `msgpack:"memory_plan,omitempty"`
 	// MemoryLimitSetting is the high watermark as configured ("0.4 of available memory", "2147483648"), MemoryLimit what
 	// it comes to; empty and 0: none is enforced.
 	MemoryLimitSetting string `msgpack:"memory_limit_setting"`

@@ -331,12 +331,15 @@ func memoryBreakdownCommand() command {
 				return fixedText(100*float64(m.Bytes)/float64(max(s.MemoryTotal, 1)), 100)
 			}
 			if c.format == format.FormatJSON {
+				number := func(bytes uint64) float64 {
+					p, _ := strconv.ParseFloat(percent(admin.MemoryShare{Bytes: bytes}), 64)
+					return p
+				}
 				document := make(format.Map, len(shares))
 				for i, m := range shares {
-					p, _ := strconv.ParseFloat(percent(m), 64)
-					document[i] = format.Pair{Name: m.Name, Value: map[string]any{"bytes": m.Bytes, "percentage": p}}
+					document[i] = format.Pair{Name: m.Name, Value: map[string]any{"bytes": m.Bytes, "percentage": number(m.Bytes)}}
 				}
-				return c.document(document)
+				return c.document(append(document, poolPairs(s.MemoryPlan, number)...))
 			}
 			unit := "gb"
 			if u, ok := c.text["unit"]; ok {
@@ -345,6 +348,7 @@ func memoryBreakdownCommand() command {
 			for _, m := range shares {
 				print(c.env.Stdout, fmt.Sprintf("%s: %s (%s%%)\n", m.Name, inUnit(m.Bytes, unit), percent(m)))
 			}
+			print(c.env.Stdout, poolText(s.MemoryPlan, unit))
 			return nil
 		})
 	cmd.flags = []flag{{"unit", 0, flagText}}

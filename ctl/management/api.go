@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	pools "warren/dataplane/memory"
 )
 
 // Node is the node that the API belongs to.
@@ -40,6 +41,8 @@ type Node interface {
 	Follow(about info.Connection, user amqp.User, end func(reason string)) (done func())
 	// Budget is the memory that traces share with the node's shovels and links.
 	Budget() *amqp.Budget
+	// Answers is the memory for large answers that hold messages.
+	Answers() *pools.Pool
 }
 
 const (

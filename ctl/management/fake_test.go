@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	pools "warren/dataplane/memory"
 )
 
 // fakeNode has a user for each tag, who has the tag's name as password too, and the virtual hosts / (where all have permissions) and
@@ -30,6 +31,7 @@ func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 func (*fakeNode) RefreshRights(context.Context) error { return nil }
 
 func (*fakeNode) Budget() *amqp.Budget { return nil }
+func (*fakeNode) Answers() *pools.Pool { return nil }
 
 func (*fakeNode) Follow(info.Connection, amqp.User, func(string)) func() { return func() {} }
 

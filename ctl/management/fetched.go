@@ -1,6 +1,10 @@
 package management
 
-import "warren/metadata/bounds"
+import (
+	"net/http"
+
+	"warren/metadata/bounds"
+)
 
 // mostFetchedBytes limits the messages of one answer, as JSON.
 const mostFetchedBytes = 32 << 20
@@ -16,20 +20,57 @@ func jsonSize(text string) int {
 	return size
 }
 
+// answerFactor is how many times its size a message takes until it has been sent as JSON.
+const answerFactor = 4
+
 // fetched adds up the messages of an answer.
 type fetched struct {
 	request *request
 	bytes   int
+	large   bool // it has room in the node's memory
 }
 
-// add counts a message, and reports whether the answer is full. An answer that grows large first waits until the user has no other one.
-func (f *fetched) add(bytes int) (full bool, err error) {
-	before := f.bytes
-	if f.bytes += bytes; before <= bounds.Document && f.bytes > bounds.Document {
-		err = f.request.take(&f.request.api.admission.fetches, 1)
+// room waits until a body may be read.
+func (f *fetched) room(body int64) error {
+	if int64(f.bytes)+body <= bounds.Document {
+		return nil
 	}
-	if err == nil {
+	if f.large { // it must not wait for the pool that it holds
+		f.request.holdMemory(answerFactor * body)
+		return nil
+	}
+	f.large = true
+	return f.request.takeLargeAnswer(int64(f.bytes) + body)
+}
+
+// add counts a message, and reports whether the answer is full.
+func (f *fetched) add(bytes int) (full bool, err error) {
+	if !f.large {
+		err = f.room(int64(bytes))
+	}
+	if f.bytes += bytes; err == nil {
 		err = f.request.Context().Err() // messages must not be acknowledged for a client that has left
 	}
 	return f.bytes > mostFetchedBytes, err
+}
+
+// takeLargeAnswer waits until the user has no other large answer, and the node has room for messages of so many bytes.
+func (r *request) takeLargeAnswer(bytes int64) error {
+	if err := r.take(&r.api.admission.fetches, 1); err != nil {
+		return err
+	}
+	pool, size := r.api.node.Answers(), answerFactor*bytes
+	if pool.Take(r.Context(), size, "user '"+r.user.Name+"'") != nil {
+		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
+			reason: "the node had no memory for the messages in time; ask for fewer, or try again"}
+	}
+	*r.held = append(*r.held, func() { pool.Give(size) })
+	return r.reauthorise()
+}
+
+// holdMemory counts more of an answer that has its room.
+func (r *request) holdMemory(bytes int64) {
+	pool := r.api.node.Answers()
+	pool.Add(bytes)
+	*r.held = append(*r.held, func() { pool.Give(bytes) })
 }

@@ -58,7 +58,7 @@ func (r *request) getMessages() (any, error) {
 		var last uint64
 		answer := fetched{request: r}
 		for range min(count, mostMessages) {
-			d, ok, err := ch.Get(r.path["name"])
+			d, ok, err := ch.GetWithin(r.path["name"], answer.room)
 			if err != nil {
 				return err
 			}

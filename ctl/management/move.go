@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 )
 
 // Limits of a request that moves messages: clients repeat it for more, as fast as they choose.
@@ -68,8 +69,16 @@ func (r *request) move() (any, error) {
 		if err := ch.Confirm(); err != nil {
 			return err
 		}
+		large := false
+		room := func(body int64) error { // it holds one message at a time
+			if large || body <= bounds.Document {
+				return nil
+			}
+			large = true
+			return r.takeLargeAnswer(body)
+		}
 		for end := time.Now().Add(longestMoved); count > 0 && time.Now().Before(end); count-- {
-			d, ok, err := ch.Get(r.path["name"])
+			d, ok, err := ch.GetWithin(r.path["name"], room)
 			if err != nil || !ok {
 				return err
 			}

@@ -56,6 +56,8 @@ type nodeFigures struct {
 	ProcUsed      uint64 `json:"proc_used"`
 	NetTickTime   int    `json:"net_ticktime"`
 	Masters       uint64 `json:"warren_masters"` // of queues: a node that is drained gives up those that have a synchronised mirror
+
+	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
 	unmeasured
 	nodeChurn
 }
@@ -199,6 +201,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out.FDTotal, out.FDUsed, out.SocketsTotal, out.SocketsUsed = s.FilesLimit, s.FilesUsed, s.SocketsLimit, s.SocketsUsed
 	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.KnownDiskFree()
 	out.MemAlarm, out.DiskFreeAlarm = slices.Contains(s.AlarmResources, "memory"), slices.Contains(s.AlarmResources, "disk")
+	out.MemoryPlan = s.MemoryPlan
 	out.ProcUsed, out.ProcTotal = s.Goroutines, 1<<20
 	out.Applications = append(out.Applications, application{"rabbit", "Warren", s.Version})
 	for _, m := range s.AuthMechanisms {

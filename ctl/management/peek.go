@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"unicode/utf8"
 
 	"warren/ctl/admin"
@@ -56,7 +57,7 @@ func (r *request) peek() (any, error) {
 		return nil, err
 	}
 	if truncate == 0 || count*truncate > bounds.Document {
-		if err := r.take(&r.api.admission.fetches, 1); err != nil {
+		if err := r.takeLargeAnswer(min(cmp.Or(count*truncate, mostFetchedBytes), mostFetchedBytes)); err != nil {
 			return nil, err
 		}
 	}

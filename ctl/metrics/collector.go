@@ -77,6 +77,7 @@ func (c *collector) collect() error {
 	c.knowledge(&f)
 	c.bridges()
 	c.mqtt(&f)
+	c.memory(&f)
 	for _, m := range ofNode {
 		if c.wants(m.family) && f.knows(m.name) {
 			c.send(m.name, m.help, m.of(&f), nil)

@@ -61,6 +61,7 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	}
 	memory, _ := a.n.Alarms.Limits()
 	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, setting(memory)
+	s.MemoryPlan = memoryPlan(a.n.Alarms.Plan(r.Bodies))
 	s.DiskFree, s.DiskFreeLimit = r.DiskFree, r.DiskFreeLimit
 	if r.DiskUnmeasured != nil {
 		s.DiskFree = 0
@@ -73,6 +74,17 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 		}
 	}
 	return s, nil
+}
+
+func memoryPlan(p alarms.Plan) *admin.MemoryPlan {
+	out := &admin.MemoryPlan{Spooled: uint64(p.Spooled), AdmissionLimit: p.AdmissionLimit, Refused: p.Refused}
+	for _, pool := range p.Pools {
+		out.Pools = append(out.Pools, admin.MemoryPool{
+			Name: pool.Name, Used: uint64(pool.Used), Limit: uint64(pool.Limit), Waiting: pool.Waiting,
+			Waiters: append([]string{}, pool.Waiters...),
+		})
+	}
+	return out
 }
 
 // serviceState is the part of the status that says whether the node is in service.

@@ -27,6 +27,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	"warren/dataplane/memory"
 	"warren/dataplane/places"
 	"warren/dataplane/stall"
 )
@@ -278,6 +279,9 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 
 // Budget implements management.Node.
 func (n *webNode) Budget() *amqp.Budget { return n.a.n.Dialer().Budget }
+
+// Answers implements management.Node.
+func (n *webNode) Answers() *memory.Pool { return n.a.n.Alarms.Pools.HTTP }
 
 // Follow implements management.Node.
 func (n *webNode) Follow(about info.Connection, user amqp.User, end func(reason string)) (done func()) {

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/door"
+	"warren/dataplane/memory"
 )
 
 // TestUnfinishedBodiesAreLimited: who begins more large messages than there is room for is not read any more, while others publish; a
@@ -18,7 +21,7 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 	const limit, largest, frame = 4 << 20, 8 << 20, 128 << 10
 	synctest.Test(t, func(t *testing.T) {
 		b := newFakeBroker()
-		s, r := pipe(t, b, Config{UnfinishedBytes: limit, MaxMessageSize: largest}, usualTune)
+		s, r := pipe(t, b, Config{Memory: door.MemoryPlan{Incoming: memory.NewPool(limit)}, MaxMessageSize: largest}, usualTune)
 		const channels = 10
 		for n := range uint16(channels) {
 			r.openChannel(n + 1)
@@ -86,7 +89,7 @@ func publishParts(r *rawClient, parts ...[]byte) {
 // several at once.
 func TestLargeMessagesDoNotWaitForEachOther(t *testing.T) {
 	b := newFakeBroker()
-	s, addr := serve(t, b, Config{UnfinishedBytes: 1 << 20, MaxMessageSize: 64 << 20})
+	s, addr := serve(t, b, Config{Memory: door.MemoryPlan{Incoming: memory.NewPool(1 << 20)}, MaxMessageSize: 64 << 20})
 	const connections, channels, size = 4, 4, 3 << 20
 	declare(t, open(t, dial(t, addr)), "q")
 	var wg sync.WaitGroup

@@ -184,12 +184,20 @@ func (ch *channel) waitRoom(ctx context.Context) error {
 	return ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight })
 }
 
-// wait waits until ok, which is asked under the outbox's lock whenever something changed.
+// wait waits until ok, which is asked under the outbox's lock whenever something changed. No window bounds gets and
+// returns, so it also waits until the client has read those that were spooled.
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()
-		fine := ok(&ch.out)
+		fine, fetched := ok(&ch.out), ch.out.fetched > maxWeight
+		if fine && fetched {
+			ch.out.fetched = 0
+		}
 		ch.out.mu.Unlock()
+		if fine && fetched && ch.conn.nc.Spooled() {
+			ch.backend.Flush()
+			ch.conn.client.AwaitSent(ctx)
+		}
 		if fine {
 			return nil
 		}

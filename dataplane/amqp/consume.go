@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"warren/dataplane/door"
+	"warren/dataplane/outgoing"
 )
 
 func (ch *channel) basicMethod(ctx context.Context, m method) error {
@@ -105,7 +106,13 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 			ch.cancelled(c)
 		}
 	}
+	var early outgoing.Tally
+	for i := range c.held {
+		early.Add(&c.held[i].Message)
+	}
 	c.held = nil
+	o.w.held.Hold(&o.arrived)
+	o.w.held.Release(&early)
 	o.mu.Unlock()
 	o.ready()
 }

@@ -3,8 +3,9 @@ package amqp
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"warren/dataplane/memory"
 )
 
 const (
@@ -18,24 +19,20 @@ const (
 	longestAsk = time.Second
 )
 
-// Budget is the memory that the windows of a node share.
+// Budget is how the windows of a node share their pool. They do not wait in its line, because an answer may lie behind
+// the message that would wait: what finds no room goes to the spool, or takes a turn beyond the limit.
 type Budget struct {
-	// Limit is its size in bytes.
-	Limit func() int64
+	*memory.Pool
 	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
 	Short func() bool
 	// Spool, if not nil, takes the bodies for which the budget has no room.
 	Spool Spool
-	held  atomic.Int64
 
 	mu     sync.Mutex
 	turns  map[any]time.Time // since when a message beyond the limit is in memory, by its holder
 	wanted time.Time         // when a message that nobody has refused last waited for a turn
 	asking chan struct{}     // holds a token during Ask
 }
-
-// Held is how many bytes the windows hold in memory.
-func (b *Budget) Held() int64 { return b.held.Load() }
 
 // takeTurn reports whether a message for which the budget has no room may be in memory now. Such messages go one after
 // the other, since each costs several times its size while it moves. yields: other messages that wait go first.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/large"
@@ -58,6 +59,7 @@ type OutboundChannel struct {
 	done    chan struct{}
 	turn    chan struct{} // holds a token while a call waits for its answer
 	answers chan answer
+	gate    atomic.Pointer[bodyGate] // of the call that waits, if it has one
 
 	// Guarded by conn.mu.
 	err        error
@@ -187,21 +189,55 @@ func (ch *OutboundChannel) cast(m method) error {
 	return err
 }
 
-func (ch *OutboundChannel) ask(m method) (answer, error) {
+func (ch *OutboundChannel) ask(m method) (answer, error) { return ch.askWithin(m, nil) }
+
+// bodyGate lets a call decide when the body of its answer is read.
+type bodyGate struct {
+	size chan int64 // has room for one, like read
+	read chan bool
+}
+
+// admits is called with conn.mu held, which it gives up meanwhile. g may be nil.
+func (g *bodyGate) admits(c *Outbound, size int64) bool {
+	if g == nil {
+		return true
+	}
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	g.size <- size
+	return <-g.read
+}
+
+// askWithin is ask with the room of GetWithin, which may be nil.
+func (ch *OutboundChannel) askWithin(m method, room func(body int64) error) (answer, error) {
 	ch.turn <- struct{}{}
 	defer func() { <-ch.turn }()
+	var gate bodyGate
+	if room != nil {
+		gate = bodyGate{make(chan int64, 1), make(chan bool, 1)}
+		ch.gate.Store(new(gate))
+		defer close(gate.read)
+		defer ch.gate.Store(nil)
+	}
 	if err := ch.cast(m); err != nil {
 		return answer{}, err
 	}
 	defer ch.expectAnswer()()
-	select {
-	case a := <-ch.answers:
-		return a, nil
-	case <-ch.done:
-		return answer{}, ch.Err()
-	case <-ch.conn.late():
-		ch.beginClose()
-		return answer{}, fmt.Errorf("the broker has not answered %s within %v", m.name(), ch.conn.timeout)
+	for {
+		select {
+		case a := <-ch.answers:
+			return a, nil
+		case size := <-gate.size:
+			if err := room(size); err != nil {
+				return answer{}, err
+			}
+			gate.read <- true
+		case <-ch.done:
+			return answer{}, ch.Err()
+		case <-ch.conn.late():
+			ch.beginClose()
+			return answer{}, fmt.Errorf("the broker has not answered %s within %v", m.name(), ch.conn.timeout)
+		}
 	}
 }
 
@@ -270,6 +306,9 @@ func (ch *OutboundChannel) receiveContent(p packet) error {
 		if _, delivery := in.method.(*basicDeliver); delivery && ch.window != nil {
 			spooled, keep := ch.window.admit(int64(len(in.message.Properties)), int64(in.size))
 			in.message.Spooled, in.dropped = spooled, !keep
+		}
+		if _, got := in.method.(*basicGetOk); got {
+			in.dropped = !ch.gate.Swap(nil).admits(ch.conn, int64(in.size))
 		}
 		if !in.dropped && in.message.Spooled == nil { // the announced size is not trusted with more memory than a large frame takes
 			in.message.Body = make([]byte, 0, min(in.size, maxOutboundFrame))

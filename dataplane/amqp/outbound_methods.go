@@ -124,10 +124,16 @@ func (ch *OutboundChannel) Cancel(tag string) error {
 
 // Get takes one message, which is to be acknowledged; ok is false if the queue is empty.
 func (ch *OutboundChannel) Get(queue string) (d Received, ok bool, err error) {
+	return ch.GetWithin(queue, nil)
+}
+
+// GetWithin is Get, but calls room with the length of the body before it reads that. room may wait. If it fails, the
+// body is thrown away, and the caller closes the channel to give the message back.
+func (ch *OutboundChannel) GetWithin(queue string, room func(body int64) error) (d Received, ok bool, err error) {
 	if err := sendable(nil, queue); err != nil {
 		return d, false, err
 	}
-	a, err := ch.ask(&basicGet{Queue: queue})
+	a, err := ch.askWithin(&basicGet{Queue: queue}, room)
 	_, ok = a.method.(*basicGetOk)
 	return a.message, ok, err
 }

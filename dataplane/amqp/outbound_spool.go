@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"time"
+
+	"warren/dataplane/outgoing"
 )
 
 // A body for which a window has no memory is written to a file as it arrives, and published from there frame by frame.
@@ -19,19 +20,10 @@ const PrefetchBytes = "x-prefetch-bytes"
 var ErrSpool = errors.New("a message that waited on this node's disk cannot be read; the source delivers it again")
 
 // Spool is disk space for bodies.
-type Spool interface {
-	// HasRoom reports whether so many more bytes may be written.
-	HasRoom(bytes int64) bool
-	// Create makes a file that is gone when it is closed, or when the process ends.
-	Create() (SpoolFile, error)
-}
+type Spool = outgoing.Disk
 
 // SpoolFile is a file of a Spool.
-type SpoolFile interface {
-	io.ReaderAt
-	io.WriterAt
-	io.Closer
-}
+type SpoolFile = outgoing.File
 
 // spoolFile has the bodies of one window, up to about the window's size.
 type spoolFile struct {
@@ -124,13 +116,13 @@ func (w *Window) Lend(s *Spooled) bool {
 		s.waitsFrom = time.Now()
 	}
 	// Blocked windows may fill the budget for good, so loans have a window's size on top of it.
-	within := w.lent+s.size <= minWindow || s.size <= w.size && w.budget.Held()+s.size <= w.budget.Limit()+w.size
+	within := w.lent+s.size <= minWindow || s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
 	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitsFrom) < longestYield) {
 		return false
 	}
 	s.lent, s.waitsFrom = true, time.Time{}
 	w.lent += s.size
-	w.budget.held.Add(s.size)
+	w.budget.Add(s.size)
 	return true
 }
 
@@ -150,7 +142,7 @@ func (w *Window) takeBack(s *Spooled) {
 	}
 	s.lent, s.refused = false, true
 	w.lent -= s.size
-	w.budget.held.Add(-s.size)
+	w.budget.Give(s.size)
 	w.budget.endTurn(s)
 }
 

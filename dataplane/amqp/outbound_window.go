@@ -1,6 +1,10 @@
 package amqp
 
-import "time"
+import (
+	"time"
+
+	"warren/dataplane/memory"
+)
 
 // A prefetch count bounds how many deliveries an OutboundChannel holds, and says nothing of their size. A window bounds
 // their bytes: the connection is not read while the window is full, so the rest waits at the broker.
@@ -44,7 +48,7 @@ func (c *Content) Size() int64 { return int64(len(c.Properties) + len(c.Body)) }
 func (ch *OutboundChannel) OpenWindow() *Window {
 	w := &Window{ch: ch, budget: ch.conn.budget}
 	if w.budget == nil {
-		w.budget = &Budget{Limit: func() int64 { return 4 * MaxWindow }}
+		w.budget = &Budget{Pool: memory.NewPool(4 * MaxWindow)}
 	}
 	w.size = max(minWindow, min(MaxWindow, w.budget.Limit()/4))
 	ch.conn.mu.Lock()
@@ -99,7 +103,7 @@ func (w *Window) Close() {
 
 func (w *Window) add(bytes int64) {
 	w.held += bytes
-	if w.budget.held.Add(bytes); w.held == 0 {
+	if w.budget.Add(bytes); w.held == 0 {
 		w.budget.endTurn(w)
 	}
 }
@@ -107,7 +111,7 @@ func (w *Window) add(bytes int64) {
 // fits reports whether a delivery has room in the memory of a window that is enlarged by a factor.
 func (w *Window) fits(bytes, factor int64) bool {
 	after := w.held + w.onDisk + bytes
-	return after <= minWindow || after <= factor*w.size && w.budget.Held()+bytes <= factor*w.budget.Limit()
+	return after <= minWindow || after <= factor*w.size && w.budget.Used()+bytes <= factor*w.budget.Limit()
 }
 
 // admit waits until a delivery has room, and says whether to keep it, and where on disk if not in memory. The
@@ -156,7 +160,7 @@ func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) 
 	}
 	// An answer cannot wait for a turn, and throwing away the only message would cost it an attempt each time.
 	alone, awaited := w.held+w.onDisk == 0, factor > 1
-	if w.fits(bytes, factor) || alone && (awaited || w.budget.Held()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)) {
+	if w.fits(bytes, factor) || alone && (awaited || w.budget.Used()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)) {
 		w.add(bytes)
 		return nil, true
 	}

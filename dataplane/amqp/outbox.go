@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 // Kinds of items in an outbox.
@@ -54,7 +55,9 @@ type outbox struct {
 
 	mu        sync.Mutex
 	items     []item
-	weight    int // octets, roughly, of replies, gets and returns
+	arrived   outgoing.Tally // of the items, what the connection's account has not been told
+	fetched   int            // octets of gets and returns since the channel last waited for the spool
+	weight    int            // octets, roughly, of replies, gets and returns
 	queued    bool
 	closed    bool
 	confirms  confirms
@@ -85,6 +88,12 @@ func (o *outbox) push(it item) {
 		}
 	}
 	o.items = append(o.items, it)
+	if it.kind != itemReply {
+		o.arrived.Add(&it.msg)
+	}
+	if it.kind == itemGet || it.kind == itemReturn {
+		o.fetched += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
+	}
 	if it.kind != itemDeliver {
 		o.weight += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
 	}
@@ -94,6 +103,7 @@ func (o *outbox) push(it item) {
 // ready has the writer come; the caller does not hold mu.
 func (o *outbox) ready() {
 	o.mu.Lock()
+	o.w.held.Hold(&o.arrived)
 	first := !o.queued
 	o.queued = true
 	o.mu.Unlock()
@@ -129,6 +139,7 @@ func (o *outbox) take(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.queued = false
+	o.w.held.Hold(&o.arrived)
 	b.items, o.items = o.items, b.items[:0]
 	b.confirms = b.confirms[:0]
 	if !o.closed && !o.tx.active {

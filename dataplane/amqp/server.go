@@ -18,7 +18,6 @@ type Config struct {
 	ChannelMax       uint16        // 2047
 	Heartbeat        time.Duration // whole seconds; 60 s; negative: off
 	MaxMessageSize   int64         // octets of a body; 134217728
-	UnfinishedBytes  int64         // of bodies that have not come whole, over all connections; 134217728; see SetUnfinished
 	ConsumerTimeout  time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	HandshakeTimeout time.Duration // from accept (or the end of TLS's handshake) to connection.open; 10 s
 	TLSTimeout       time.Duration // from accept to the end of TLS's handshake; 5 s
@@ -41,6 +40,7 @@ type Config struct {
 	ClusterName      func() string // server-properties: cluster_name; may be nil
 	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
 	Logger           *slog.Logger  // slog.Default()
+	Memory           door.MemoryPlan
 	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.
 	Now func() int64
 	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
@@ -94,7 +94,7 @@ func (c Config) withDefaults() Config {
 // Door is the part of the configuration that holds for all protocols.
 func (c Config) Door() door.Config {
 	return door.Config{
-		MaxMessageSize: c.MaxMessageSize, UnfinishedBytes: c.UnfinishedBytes, ConsumerTimeout: c.ConsumerTimeout,
+		MaxMessageSize: c.MaxMessageSize, Memory: c.Memory, ConsumerTimeout: c.ConsumerTimeout,
 		HandshakeTimeout: c.HandshakeTimeout, TLSTimeout: c.TLSTimeout, CloseTimeout: c.CloseTimeout,
 		WindowMessages: c.WindowMessages, WindowBytes: c.WindowBytes, MaxUnconfirmed: c.MaxUnconfirmed,
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,

@@ -27,6 +27,7 @@ func (ch *channel) Deliver(ds []Delivery) {
 		c.bytes += int64(len(d.Message.Body))
 		if c.waiting {
 			c.held = append(c.held, *d)
+			o.arrived.Add(&d.Message)
 			continue
 		}
 		o.deliver(c, d)

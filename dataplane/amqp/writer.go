@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 // the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
 type writer struct {
 	nc       *door.Meter
+	held     *outgoing.Account
 	frameMax int
 	bufs     *sync.Pool // of *[]byte; a connection holds a buffer only while it writes
 
@@ -45,10 +47,10 @@ type writer struct {
 	batch batch
 }
 
-// newWriter makes a writer; broken is called when a write failed.
-func newWriter(nc *door.Meter, frameMax uint32, bufs *sync.Pool, broken func()) *writer {
+// newWriter makes a writer, which cancels the client when a write fails.
+func newWriter(c *door.Client, frameMax uint32, bufs *sync.Pool) *writer {
 	return &writer{
-		nc: nc, frameMax: int(frameMax), bufs: bufs, broken: broken,
+		nc: c.Socket, held: c.Held, frameMax: int(frameMax), bufs: bufs, broken: c.Cancel,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 }
@@ -207,14 +209,20 @@ func (w *writer) outbox(o *outbox) {
 	for _, c := range w.batch.confirms {
 		w.buf = w.confirm(w.buf, o.channel, c)
 	}
-	clear(items)
 	if cap(items) > 1024 {
 		w.batch.items = nil
 	}
 }
 
-// report gives window back for the deliveries among items that were not reported yet.
+// report lets go of items that are written, and gives window back for the deliveries among them.
 func (w *writer) report(o *outbox, items []item) {
+	var written outgoing.Tally
+	for i := range items {
+		if items[i].kind != itemReply {
+			written.Add(&items[i].msg)
+		}
+	}
+	w.held.Release(&written)
 	for i := range items {
 		c := items[i].consumer
 		if c == nil || c.drained == 0 {
@@ -224,6 +232,7 @@ func (w *writer) report(o *outbox, items []item) {
 		c.drained, c.drainedBytes = 0, 0
 		o.sent(c, n, bytes)
 	}
+	clear(items)
 }
 
 func (w *writer) item(o *outbox, it *item) {
@@ -258,7 +267,9 @@ func (w *writer) content(channel uint16, m *message.Message) {
 		start := len(w.buf)
 		w.buf = openFrame(w.buf, frameBody, channel)
 		if len(part) < directSize {
-			w.buf = closeFrame(append(w.buf, part...), start)
+			if w.buf = closeFrame(append(w.buf, part...), start); len(w.buf) >= writeSize && len(body) > 0 {
+				w.flush() // small frames must not add up to a copy of the body
+			}
 			continue
 		}
 		n := uint32(len(part))

@@ -122,7 +122,11 @@ type Queue interface {
 // Cursor reads a Queue beside its owner, and reads ahead for itself alone. It has one caller at a time. Get fails once the queue is closed.
 type Cursor interface {
 	Get(seq uint64) (e Entry, ok bool, err error)
+	// GetWithin is Get, but reads no body of more than most bytes: it returns that body's length as beyond instead.
+	GetWithin(seq uint64, most int64) (e Entry, beyond int64, ok bool, err error)
 	Next(from uint64) (seq uint64, ok bool)
+	// Release drops what the cursor has read ahead. It may be used again.
+	Release()
 }
 
 // Options of Open.

@@ -122,6 +122,17 @@ func (h *memHandle) Files() int { return 0 }
 // Cursor implements Queue.
 func (h *memHandle) Cursor() Cursor { return h }
 
+// GetWithin implements Cursor.
+func (h *memHandle) GetWithin(seq uint64, most int64) (e Entry, beyond int64, ok bool, err error) {
+	if e, ok, err = h.Get(seq); int64(len(e.Message.Body)) > most {
+		return Entry{}, int64(len(e.Message.Body)), ok, err
+	}
+	return e, 0, ok, err
+}
+
+// Release implements Cursor.
+func (h *memHandle) Release() {}
+
 // FirstProperties implements Queue.
 func (h *memHandle) FirstProperties() []byte {
 	h.q.store.mu.Lock()

@@ -2,9 +2,15 @@ package backingqueue
 
 import "sort"
 
+// Log is what Since reads.
+type Log interface {
+	Get(seq uint64) (e Entry, ok bool, err error)
+	Next(from uint64) (seq uint64, ok bool)
+}
+
 // Since returns the first position whose Message.Expiry is at least millis, or end if there is none before that. The times must not fall
 // from one message to the next, as in a stream.
-func Since(c Cursor, end uint64, millis int64) (position uint64, err error) {
+func Since(c Log, end uint64, millis int64) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {
 		return end, nil

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/logcategory"
 	"warren/dataplane/message"
@@ -32,6 +33,8 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		HeardAll: n.peers.HeardAll, Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		LowOnMemory:   func() bool { return n.Alarms.All()&alarms.Memory != 0 },
 		ReplaceLeader: n.replaceLeader(),
+		Pools:         n.Alarms.Pools,
+		Held:          n.relay.Held,
 		Deaths:        &n.Traffic.Deaths,
 		RetainedLimit: n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
@@ -136,7 +139,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
-		Declare: cfg.DeclareNode(),
+		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager,
 	}
 }
 
@@ -218,7 +221,8 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	n := inc.node
 	server := clients.AMQPConfig(n.cfg.Config)
 	server.Logger = logcategory.Connection.Of(inc.log)
-	server.Version, server.UnfinishedBytes = n.cfg.Version, alarms.UnfinishedBytes(n.Alarms.MemoryLimit())
+	server.Version = n.cfg.Version
+	server.Memory = door.MemoryPlan{Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford}
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate

@@ -88,7 +88,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	}
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
-		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm,
+		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
 	})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
@@ -97,7 +97,10 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.gate.Network = n.machine.Dial
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
-	inc.relay = relay.Local{Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay}
+	inc.relay = relay.Local{
+		Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay,
+		Pools: n.Alarms.Pools, Resume: inc.queues.Resume, MayHold: inc.queues.KnowsRelease4,
+	}
 	return inc
 }
 

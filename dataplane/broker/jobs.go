@@ -193,11 +193,6 @@ func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgre
 	return err
 }
 
-// transferShare is the part of the memory limit that the messages of shovels, links, adoptions and traces may take.
-const transferShare = 0.2
-
-func (n *Node) transferBytes() int64 { return int64(transferShare * float64(n.Alarms.MemoryLimit())) }
-
 func (n *Node) shortOfMemory() bool { return n.Alarms.Own()&alarms.Memory != 0 }
 
 // changesJobs says whether a node may have other jobs after a change.

@@ -24,6 +24,7 @@ const (
 	_ = membership.FrameAddress // 37
 	_ = queuehost.FrameSync     // 38
 	_ = relay.FrameReply        // 39
+	_ = relay.FrameHold         // 44
 	_ = queuehost.FrameProbe    // 48
 	_ = queuehost.FrameEcho     // 49
 )

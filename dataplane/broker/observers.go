@@ -23,6 +23,7 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 func (inc *incarnation) tapConfig() tap.Config {
 	return tap.Config{
 		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
+		Pool: inc.node.Alarms.Pools.Firehose,
 	}
 }
 

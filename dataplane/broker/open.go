@@ -36,7 +36,7 @@ import (
 
 // open opens the parts of the node that last as long as its process, each after those that it needs.
 func (n *Node) open() (err error) {
-	messages, flood := filepath.Join(n.cfg.DataDir, "queues"), make(chan struct{}, 1)
+	messages := filepath.Join(n.cfg.DataDir, "queues")
 	if err := store.Release(n.files, messages); err != nil {
 		return err
 	}
@@ -62,19 +62,9 @@ func (n *Node) open() (err error) {
 	if n.links, err = link.New(links); err != nil {
 		return err
 	}
-	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
-	opening := storage.New(storage.Config{
-		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
-	})
-	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
+	if err := n.openStorage(messages); err != nil {
 		return err
 	}
-	n.storage = opening
-	n.Alarms = alarms.New(alarms.Config{
-		Machine: n.machine,
-		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
-		Flood: flood, Limited: present{n}.memoryLimited, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
-	})
 	n.host = driver.NewHost(n.links, driver.Config{Log: logcategory.Mirroring.Of(n.cfg.Log)})
 	n.members = membership.New(membership.Config{
 		Self: n.cfg.Node, Address: n.cfg.InternodeAddress(), DataDir: n.cfg.DataDir, Log: n.log, Data: n.data, Links: n.links, Peers: n.cfg.Peers,
@@ -102,6 +92,29 @@ func (n *Node) open() (err error) {
 	}
 	n.meta.Release()
 	n.members.Connect()
+	return nil
+}
+
+// openStorage opens the store of messages, the pools of memory, and the alarms that watch both.
+func (n *Node) openStorage(messages string) error {
+	flood := make(chan struct{}, 1)
+	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
+	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
+	n.transfers = &amqp.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
+	n.backups.Pool = pools.Backups
+	opening := storage.New(storage.Config{
+		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
+		Pools: pools,
+	})
+	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
+		return err
+	}
+	n.storage = opening
+	n.Alarms = alarms.New(alarms.Config{
+		Machine: n.machine,
+		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
+		Flood: flood, Pools: pools, Spool: disk, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
+	})
 	return nil
 }
 
@@ -202,7 +215,7 @@ func (n *Node) openParts() {
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
 	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
-		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n)
+		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Salvage = salvage.New(salvage.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage,
 		Blocked: func() bool { return n.Alarms.All() != 0 },
@@ -222,7 +235,6 @@ func Start(cfg Config) (*Node, error) {
 		stopAsked: make(chan struct{}), anchor: anchor, files: vfs.Watch(anchor), Traffic: traffic.NewRegister(),
 	}
 	n.Events = events.New(cfg.Node, n.Traffic)
-	n.transfers = &amqp.Budget{Limit: n.transferBytes, Short: n.shortOfMemory, Spool: &spool{node: n}}
 	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}

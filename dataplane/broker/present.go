@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/relay"
 	"warren/dataplane/broker/salvage"
@@ -57,13 +56,6 @@ func (p present) HandOverMasters(ctx context.Context) {
 func (p present) updateClients() {
 	if inc := p.current.Load(); inc != nil {
 		inc.clients.Update()
-	}
-}
-
-// memoryLimited is alarms.Config's Limited.
-func (p present) memoryLimited(memoryLimit uint64) {
-	if inc := p.current.Load(); inc != nil {
-		inc.clients.SetUnfinished(alarms.UnfinishedBytes(memoryLimit))
 	}
 }
 

@@ -156,7 +156,7 @@ func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
 					check(t, err)
 					ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 					defer cancel()
-					direct.Go(func() { _, _ = r.Read(ctx) }) // they only meet the damage
+					direct.Go(func() { _, _ = r.Read(ctx, 1) }) // they only meet the damage
 				}
 				direct.Wait()
 				for _, m := range n {

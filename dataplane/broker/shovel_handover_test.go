@@ -240,6 +240,7 @@ func TestShovelKeepsARelativeStart(t *testing.T) {
 func TestShovelEmptiesItselfDuringAMemoryAlarm(t *testing.T) {
 	for _, source := range []string{sourceHere, sourceElsewhere} {
 		inCluster(t, 1, "vm_memory_high_watermark.absolute = 40MiB", func(t *testing.T, n []*member) {
+			n[0].transfers.SetLimit(8 << 20)
 			c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
 			large := func(i int) string { return fmt.Sprint(i, strings.Repeat(" ", 3<<20)) }
 			c.publish("ha.to", "in the way")

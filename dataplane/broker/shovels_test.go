@@ -327,8 +327,9 @@ func TestShovelBeginsAStreamAnewThatWasReplaced(t *testing.T) {
 
 // A shovel holds no more bytes than its window while the destination is full, and moves everything in order afterwards.
 func TestShovelWindowIsBoundedInBytes(t *testing.T) {
-	inCluster(t, 1, "vm_memory_high_watermark.absolute = 40MiB", func(t *testing.T, n []*member) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		const window = 2 << 20
+		n[0].transfers.SetLimit(4 * window)
 		c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
 		var bodies []string
 		for i := range 24 {
@@ -337,7 +338,7 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 		c.publish("from", bodies...)
 		setShovel(n, sourceHere+`,"src-queue":"from"`)
 		time.Sleep(5 * time.Minute)
-		if held := n[0].transfers.Held(); held > window || held < window/2 || window > amqp.MaxWindow {
+		if held := n[0].transfers.Used(); held > window || held < window/2 || window > amqp.MaxWindow {
 			t.Errorf("the shovel holds %d bytes, and its window has %d", held, window)
 		}
 		for i := range bodies {
@@ -346,7 +347,7 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 				t.Fatalf("message %d is %.3q", i, d.Body)
 			}
 		}
-		until(t, "the shovel holds nothing", func() bool { return n[0].transfers.Held() == 0 })
+		until(t, "the shovel holds nothing", func() bool { return n[0].transfers.Used() == 0 })
 	})
 }
 

@@ -4,20 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/alarms"
+	"warren/dataplane/vfs"
 )
 
 // spoolMargin is how much free disk space above the limit of the disk alarm the spool leaves to the queues.
 const spoolMargin = 256 << 20
 
-// spool is the disk space for messages that shovels and links have no memory for. Its files have no names, so none
-// outlasts the process.
+// spool is the disk space for messages that shovels, links and slow clients have no memory for. Its files have no
+// names, so none outlasts the process.
 type spool struct {
 	node *Node
-	mu   sync.Mutex // for the one name that each file has at first
+	mu   vfs.DiskLock // for the one name that each file has at first
 }
 
 // HasRoom implements amqp.Spool.

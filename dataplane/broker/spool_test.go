@@ -13,8 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// smallWatermark gives the windows of a node 400 KiB together.
-const smallWatermark = "vm_memory_high_watermark.absolute = 2000KiB"
+// smallPool is what the windows of a node have together.
+const smallPool = 400 << 10
 
 func (m *member) shovelBetween(from, to, ends string) {
 	m.t.Helper()
@@ -25,7 +25,7 @@ func (m *member) shovelBetween(from, to, ends string) {
 // mostHeld is the most that the node's windows hold in memory within a time.
 func (m *member) mostHeld(within time.Duration) (most int64) {
 	for began := time.Now(); time.Since(began) < within; time.Sleep(50 * time.Millisecond) {
-		most = max(most, m.transfers.Held())
+		most = max(most, m.transfers.Used())
 	}
 	return most
 }
@@ -42,7 +42,8 @@ func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
 		"remote": {nil, sourceElsewhere + `,"dest-uri":"amqp://guest:guest@a"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+			inCluster(t, 1, "", func(t *testing.T, n []*member) {
+				n[0].transfers.SetLimit(smallPool)
 				c := n[0].client().declare("full", roomForOne).declare("free", nil).declare("healthy", tc.args)
 				c.publish("full", "in the way")
 				left := map[string]bool{"in the way": true}
@@ -72,7 +73,7 @@ func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
 					}
 					delete(left, string(d.Body))
 				}
-				until(t, "the windows are empty", func() bool { return n[0].transfers.Held() == 0 })
+				until(t, "the windows are empty", func() bool { return n[0].transfers.Used() == 0 })
 			})
 		})
 	}
@@ -80,7 +81,8 @@ func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
 
 // What a source on this node has delivered, and the shovel has not read, is in this node's memory.
 func TestBlockedShovelLeavesFurtherMessagesInTheirQueue(t *testing.T) {
-	inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].transfers.SetLimit(smallPool)
 		c := n[0].client().declare("full", roomForOne).declare("from", nil)
 		c.publish("full", "in the way")
 		large := strings.Repeat(" ", 5<<20)
@@ -99,7 +101,8 @@ func TestBlockedShovelLeavesFurtherMessagesInTheirQueue(t *testing.T) {
 }
 
 func TestLargeMessagesTakeTurnsWithoutDiskSpace(t *testing.T) {
-	inCluster(t, 1, smallWatermark, func(t *testing.T, n []*member) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].transfers.SetLimit(smallPool)
 		const size = 500 << 10
 		c := n[0].client().declare("full", roomForOne)
 		c.publish("full", "in the way")

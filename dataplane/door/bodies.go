@@ -1,18 +1,19 @@
 package door
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
+
+	"warren/dataplane/memory"
 )
 
 // Bodies that have not come whole take memory before anyone has looked at their messages. A door counts them over all its
-// connections. Beyond Config.UnfinishedBytes their connections are not read until others are complete; so that they cannot wait for each
+// connections. While MemoryPlan.Incoming is full, their connections are not read until others are complete; so that they cannot wait for each
 // other for ever, one connection at a time goes on beyond the limit. The first part of a body never waits: ordinary messages pass
 // whatever large ones do.
 const (
-	// defaultUnfinished is the limit where the configuration has none.
-	defaultUnfinished = 128 << 20
 	// FirstPart is how much of a body is taken without waiting.
 	FirstPart = 256 << 10
 	// standstill is how long no unfinished body may grow by at least leastGrowth while others wait, before the connection that holds
@@ -21,12 +22,14 @@ const (
 	leastGrowth = 64 << 10
 )
 
-// bodies is the memory of unfinished bodies.
+// bodies says who holds the pool of unfinished bodies.
 type bodies struct {
+	pool *memory.Pool
+	// beyond is how far the exempt connection may exceed the limit: by the largest message, after another one has
+	// passed the limit with its last buffer but one (large.Room).
+	beyond int64
+
 	mu      sync.Mutex
-	limit   int64
-	largest int64 // message: what the exempt connection may have beyond the limit
-	used    int64
 	holders map[*Client]*holder
 	exempt  *Client // goes on beyond the limit
 	line    []*bodyWait
@@ -43,39 +46,33 @@ type holder struct {
 type bodyWait struct {
 	c       *Client
 	n       int64
+	ticket  *memory.Ticket
 	granted chan struct{}
 }
 
-func newBodies(limit, largest int64) bodies {
-	return bodies{limit: limit, largest: largest, holders: map[*Client]*holder{}}
+func newBodies(pool *memory.Pool, largest int64) bodies {
+	return bodies{pool: pool, beyond: largest + largest/8, holders: map[*Client]*holder{}}
 }
 
-func (b *bodies) setLimit(limit int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.limit = limit
-	b.pass()
-}
-
-// take counts n octets more that c holds.
-func (b *bodies) take(c *Client, n int64) {
+// note counts n octets more that c has taken from the pool.
+func (b *bodies) note(c *Client, n int64) {
 	h := b.holders[c]
 	if h == nil {
 		h = &holder{}
 		b.holders[c] = h
 	}
 	h.bytes += n
-	b.used += n
 }
 
 // add counts what need not wait.
 func (b *bodies) add(c *Client, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.take(c, n)
+	b.pool.Add(n)
+	b.note(c, n)
 }
 
-// free gives back what add and claim have counted.
+// free gives back what add and claim have counted, but no more than c holds.
 func (b *bodies) free(c *Client, n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -83,76 +80,87 @@ func (b *bodies) free(c *Client, n int64) {
 	if h == nil {
 		return
 	}
-	b.used -= n
+	n = min(n, h.bytes)
 	if h.bytes -= n; h.bytes == 0 {
 		delete(b.holders, c)
 		if b.exempt == c {
 			b.exempt = nil
 		}
 	}
-	b.pass()
+	b.pool.Give(n)
+	b.breakDeadlock()
 }
 
 // drop forgets a connection that has ended.
-func (b *bodies) drop(c *Client) {
-	b.mu.Lock()
-	n := int64(0)
-	if h := b.holders[c]; h != nil {
-		n = h.bytes
-	}
-	b.line = slices.DeleteFunc(b.line, func(w *bodyWait) bool { return w.c == c })
-	b.mu.Unlock()
-	b.free(c, n)
-}
+func (b *bodies) drop(c *Client) { b.free(c, math.MaxInt64) }
 
-// claim counts n octets more if there is room for them, or if c may exceed the limit; else it returns a wait whose channel is closed
-// when they were counted.
+// claim counts n octets more if there is room for them, or if c may exceed the limit. Otherwise it returns a wait, which
+// the caller ends with leave.
 func (b *bodies) claim(c *Client, n int64) *bodyWait {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.line) == 0 && b.fits(c, n) || b.exempt == c && b.fits(c, n) {
-		b.take(c, n)
-		return nil
+	switch {
+	case b.pool.TryTake(n):
+	case b.mayExceed(c, n):
+		b.pool.Add(n)
+	default:
+		w := &bodyWait{c: c, n: n, granted: make(chan struct{})}
+		if len(b.line) == 0 {
+			b.moved = time.Now()
+		}
+		b.line = append(b.line, w)
+		w.ticket = b.pool.Enqueue(n, "connection "+c.Info.Name(), func() { close(w.granted) })
+		b.breakDeadlock()
+		return w
 	}
-	w := &bodyWait{c: c, n: n, granted: make(chan struct{})}
-	if len(b.line) == 0 {
-		b.moved = time.Now()
-	}
-	b.line = append(b.line, w)
-	b.pass()
-	return w
+	b.note(c, n)
+	return nil
 }
 
-func (b *bodies) fits(c *Client, n int64) bool {
-	return b.used+n <= b.limit || b.exempt == c && b.used+n <= b.limit+b.largest
+// leave ends a wait. The connection holds the room if it was granted.
+func (b *bodies) leave(w *bodyWait) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !w.ticket.Cancel() {
+		b.note(w.c, w.n)
+	}
+	b.line = slices.DeleteFunc(b.line, func(other *bodyWait) bool { return other == w })
+	if b.exempt == w.c && b.holders[w.c] == nil {
+		b.exempt = nil
+	}
+	b.breakDeadlock()
 }
 
-// pass lets those go on for whom there is room, in turn. If everybody who holds something waits, the first becomes exempt.
-func (b *bodies) pass() {
-	for len(b.line) > 0 {
-		i := slices.IndexFunc(b.line, func(w *bodyWait) bool { return w.c == b.exempt })
-		i = max(i, 0)
-		w := b.line[i]
-		if !b.fits(w.c, w.n) && b.exempt == nil && b.stuck() {
-			b.exempt = w.c
+func (b *bodies) mayExceed(c *Client, n int64) bool {
+	return b.exempt == c && b.pool.Used()+n-b.pool.Limit() <= b.beyond
+}
+
+// breakDeadlock makes the first in line exempt if everybody who holds something waits, and lets the exempt one go on.
+func (b *bodies) breakDeadlock() {
+	if len(b.line) > 0 && b.exempt == nil && b.stuck() {
+		b.exempt = b.line[0].c
+	}
+	for _, w := range b.line {
+		if b.mayExceed(w.c, w.n) {
+			w.ticket.Force()
 		}
-		if !b.fits(w.c, w.n) {
-			return
-		}
-		b.line = slices.Delete(b.line, i, i+1)
-		b.take(w.c, w.n)
-		close(w.granted)
 	}
 }
 
 // stuck tells whether all that hold something wait for room.
 func (b *bodies) stuck() bool {
-	for c := range b.holders {
-		if !slices.ContainsFunc(b.line, func(w *bodyWait) bool { return w.c == c }) {
+	waiting := 0
+	for _, w := range b.line {
+		select {
+		case <-w.granted:
 			return false
+		default:
+		}
+		if b.holders[w.c] != nil {
+			waiting++
 		}
 	}
-	return true
+	return waiting == len(b.holders)
 }
 
 // victim is called by those that wait, now and then. It returns the connection that has to end, where no unfinished body has grown for
@@ -190,6 +198,7 @@ func (c *Client) ClaimBody(n int64) bool {
 }
 
 func (c *Client) awaitBody(w *bodyWait) bool {
+	defer c.door.bodies.leave(w)
 	c.block("low on memory")
 	defer c.block("")
 	tick := time.NewTicker(standstill / 10)
@@ -213,11 +222,4 @@ func (c *Client) awaitBody(w *bodyWait) bool {
 func (c *Client) FreeBody(n int64) { c.door.bodies.free(c, n) }
 
 // Unfinished is how many octets unfinished bodies hold.
-func (d *Door) Unfinished() int64 {
-	d.bodies.mu.Lock()
-	defer d.bodies.mu.Unlock()
-	return d.bodies.used
-}
-
-// SetUnfinished changes Config.UnfinishedBytes.
-func (d *Door) SetUnfinished(bytes int64) { d.bodies.setLimit(bytes) }
+func (d *Door) Unfinished() int64 { return d.bodies.pool.Used() }

@@ -34,6 +34,11 @@ type Channel struct {
 
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
 func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front) (*Channel, error) {
+	if info.ID > 1 { // the first one was admitted with its connection
+		if refusal := c.afford("channel", channelCost, PreconditionFailed); refusal != nil {
+			return nil, refusal
+		}
+	}
 	backend, err := c.Session.OpenChannel(ctx, info, front)
 	if err != nil {
 		return nil, err
@@ -168,6 +173,9 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	if cfg.MaxConsumers > 0 && others >= cfg.MaxConsumers {
 		return Errorf(NotAllowed, "reached maximum (%d) of consumers per channel", cfg.MaxConsumers)
 	}
+	if refusal := ch.client.afford("consumer", consumerCost, PreconditionFailed); refusal != nil {
+		return refusal
+	}
 	c.Queue, c.WindowMessages, c.WindowBytes = CleanName(c.Queue), cfg.WindowMessages, cfg.WindowBytes
 	if ch.client.Ticket.Withholds(c.Queue) {
 		return nil
@@ -208,8 +216,12 @@ func (ch *Channel) Settle(o Outcome, tokens []Token) { ch.backend.Settle(o, toke
 // Flush is ChannelBackend.Flush.
 func (ch *Channel) Flush() { ch.backend.Flush() }
 
-// Drained is ChannelBackend.Drained.
+// Drained is ChannelBackend.Drained, once the client has read what is spooled.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
+	if c := ch.client; c.Socket.Spooled() {
+		c.unread.add(unreadRun{ch, tag, messages, bytes}, c.Socket.backlog)
+		return
+	}
 	ch.backend.Drained(tag, messages, bytes)
 }
 

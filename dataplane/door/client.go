@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/dataplane/outgoing"
 )
 
 // ErrGone is the cause of a client's Context when its connection is gone or failing.
@@ -23,7 +25,9 @@ const MechanismExternal = "EXTERNAL"
 // OpenChannel, and in the end Close. Unless a method says otherwise, it is called on the goroutine of Conn.Serve.
 type Client struct {
 	Socket *Meter
-	Log    *slog.Logger
+	// Held counts the messages that the protocol holds for the client, from their arrival until they are written.
+	Held *outgoing.Account
+	Log  *slog.Logger
 	// Info is completed by the protocol and by the methods here. It does not change after Open.
 	Info ConnectionInfo
 	// Local is the user of a connection from within this process; see Door.Enter.
@@ -44,6 +48,7 @@ type Client struct {
 	waiting      atomic.Int64 // before the login: since when the client has been silent, ms since 1970; 0: it is the node's turn
 	crowdedOut   atomic.Bool  // closed by lobby.evict
 	held         atomic.Bool  // it is not read, as it publishes while memory or disk are short
+	unread       unread
 
 	mu       sync.Mutex
 	channels map[*Channel]struct{}
@@ -56,6 +61,7 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, Local: local,
 		door: d, began: time.Now(), returnTicket: func() {},
 	}
+	c.Held = d.cfg.Memory.Pager.Open(c.Socket.backlog)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }
@@ -177,6 +183,9 @@ func (c *Client) checkCertificate() error {
 // passed through gives nil.
 func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	c.Info.VHost = vhost
+	if refusal := c.afford("connection", connectionCost, ResourceError); refusal != nil {
+		return refusal
+	}
 	c.lookUpHosts()
 	err := c.takeTicket()
 	switch _, again := c.Info.ClientProperties[ViaProperty]; {

@@ -11,7 +11,6 @@ import (
 // Config of a [Door]. The zero value of a field means its default.
 type Config struct {
 	MaxMessageSize   int64         // octets of a body; 134217728
-	UnfinishedBytes  int64         // of bodies that have not come whole, over all connections; 134217728
 	ConsumerTimeout  time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	HandshakeTimeout time.Duration // for which a client waits for a place, or at the gate of an adoption; 10 s
 	TLSTimeout       time.Duration // from accept to the end of TLS's handshake; 5 s
@@ -28,6 +27,7 @@ type Config struct {
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
 	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
 	Logger           *slog.Logger  // slog.Default()
+	Memory           MemoryPlan
 	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.
 	Now func() int64
 	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
@@ -54,7 +54,6 @@ func orDefault[T ~int | ~int64](setting *T, usual T) {
 
 func (c Config) withDefaults() Config {
 	orDefault(&c.MaxMessageSize, 128<<20)
-	orDefault(&c.UnfinishedBytes, defaultUnfinished)
 	orDefault(&c.HandshakeTimeout, 10*time.Second)
 	orDefault(&c.TLSTimeout, 5*time.Second)
 	orDefault(&c.CloseTimeout, 5*time.Second)
@@ -64,6 +63,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxHandshakes, defaultHandshakes)
 	orDefault(&c.Patience, defaultPatience)
 	orDefault(&c.RefusalDelay, defaultRefusalDelay)
+	c.Memory = c.Memory.withDefaults()
 	if c.Now == nil {
 		c.Now = func() int64 { return time.Now().UnixMilli() }
 	}

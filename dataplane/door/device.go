@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 // DeviceSession is a Session that can serve a client with a lasting identity, User.ClientID, as MQTT has them.
@@ -26,7 +27,8 @@ type Device interface {
 	// May refuses what the user may not do in the virtual host.
 	May(Question) error
 	// Retained returns retained messages whose routing keys match a binding key, from a key on. next is "" after the last.
-	Retained(ctx context.Context, pattern, from string) (page []message.Message, next string, err error)
+	// The caller releases them. If they find no room in memory, it waits or, unless it is patient, fails.
+	Retained(ctx context.Context, pattern, from string, patient bool) (page []*outgoing.Parked, next string, err error)
 	// ProvideRetained comes before a publish with Publish.Retain.
 	ProvideRetained(ctx context.Context) error
 	// WhenSettled calls then once the deliveries of a token's queue that were settled so far can never come again.
@@ -125,8 +127,8 @@ type Sent struct {
 
 // DeviceSink is a protocol's side of a Device. Its methods may be called from any goroutine, and do not wait.
 type DeviceSink interface {
-	// Offer hands over a message of Listen, which other sinks share.
-	Offer(*message.Message)
+	// Offer hands over a message of Listen, which other sinks share. A sink that keeps it retains it.
+	Offer(*outgoing.Shared)
 	// TakenOver ends the connection in favour of a later one.
 	TakenOver()
 	Fail(error)

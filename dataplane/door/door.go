@@ -70,7 +70,7 @@ func New(cfg Config, b Backend) *Door {
 		cfg: cfg, backend: b,
 		over:      make(chan struct{}),
 		lobby:     newLobby(),
-		bodies:    newBodies(cfg.UnfinishedBytes, cfg.MaxMessageSize),
+		bodies:    newBodies(cfg.Memory.Incoming, cfg.MaxMessageSize),
 		listeners: make(map[net.Listener]struct{}),
 		clients:   make(map[uint64]*Client),
 	}
@@ -152,7 +152,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		c.conn.Serve()
 		c.ReturnTicket()
 		c.Cancel()
-		c.Cut()
+		c.finish()
 		d.mu.Lock()
 		delete(d.clients, c.Info.ID)
 		d.mu.Unlock()

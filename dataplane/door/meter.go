@@ -1,10 +1,14 @@
 package door
 
 import (
+	"crypto/tls"
+	"errors"
 	"net"
 	"sync/atomic"
 	"syscall"
+	"time"
 
+	"warren/dataplane/outgoing"
 	"warren/dataplane/socket"
 )
 
@@ -19,11 +23,65 @@ type Traffic struct {
 // Meter counts what a connection carries.
 type Meter struct {
 	net.Conn
-	data                          net.Conn // the same, for reading and writing
+	data, out                     net.Conn // the same, for reading and for writing
+	backlog                       *outgoing.Conn
 	received, reads, sent, writes atomic.Uint64
 }
 
-func newMeter(nc net.Conn) *Meter { return &Meter{Conn: nc, data: socket.Wrap(nc)} }
+// newMeter looks for the outgoing.Conn beneath TLS and WebSockets, which their listeners have to put there.
+func newMeter(nc net.Conn) *Meter {
+	m := &Meter{Conn: nc, data: socket.Wrap(nc)}
+	m.backlog = outgoing.Wrap(m.data)
+	_, secure := nc.(*tls.Conn)
+	if _, web := nc.(upgrader); !secure && !web {
+		m.out = m.backlog
+		return m
+	}
+	m.out = nc
+	for upper, ok := nc.(layer); ok; upper, ok = upper.NetConn().(layer) {
+		if c, found := upper.(*outgoing.Conn); found {
+			m.backlog = c
+		}
+	}
+	return m
+}
+
+// Close implements net.Conn. The last words of TLS would wait behind what is spooled.
+func (m *Meter) Close() error {
+	if m.backlog.Spooled() > 0 {
+		_ = m.backlog.Close() // the next one reports what there is to say
+	}
+	return m.Conn.Close()
+}
+
+// SetWriteDeadline implements net.Conn.
+func (m *Meter) SetWriteDeadline(t time.Time) error { return m.out.SetWriteDeadline(t) }
+
+// SetDeadline implements net.Conn.
+func (m *Meter) SetDeadline(t time.Time) error { return m.out.SetDeadline(t) }
+
+// CloseWrite ends the sending side after all that was written. errors.ErrUnsupported: the connection cannot do that.
+func (m *Meter) CloseWrite() error {
+	m.awaitSent(nil)
+	half, ok := m.Conn.(interface{ CloseWrite() error })
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return half.CloseWrite()
+}
+
+// Spooled reports whether the client has yet to read what was written to the spool; see package outgoing.
+func (m *Meter) Spooled() bool { return m.backlog.Spooled() > 0 }
+
+func (m *Meter) awaitSent(stop <-chan struct{}) {
+	for sent := m.backlog.Sent(); sent != nil; sent = m.backlog.Sent() {
+		select {
+		case <-sent:
+		case <-stop:
+			return
+		}
+	}
+}
 
 // Read implements net.Conn.
 func (m *Meter) Read(b []byte) (int, error) {
@@ -37,7 +95,7 @@ func (m *Meter) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (m *Meter) Write(b []byte) (int, error) {
-	n, err := m.data.Write(b)
+	n, err := m.out.Write(b)
 	if n > 0 {
 		m.sent.Add(uint64(n))
 		m.writes.Add(1)
@@ -45,15 +103,22 @@ func (m *Meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// WriteParts writes parts one after the other, with one system call where the connection can do that.
+// partWriter is a WebSocket.
+type partWriter interface {
+	WriteMessage(parts [][]byte) (int64, error)
+}
+
+// WriteParts writes parts one after the other, without copying them: with one system call where the connection can do
+// that, and as one message over a WebSocket.
 func (m *Meter) WriteParts(parts net.Buffers) (err error) {
 	var n int64
-	if c, ok := m.data.(interface {
-		WriteBuffers(*net.Buffers) (int64, error)
-	}); ok {
+	switch c := m.out.(type) {
+	case *outgoing.Conn:
 		n, err = c.WriteBuffers(&parts)
-	} else {
-		n, err = parts.WriteTo(m.data)
+	case partWriter:
+		n, err = c.WriteMessage(parts)
+	default:
+		n, err = parts.WriteTo(c)
 	}
 	if n > 0 {
 		m.sent.Add(uint64(n))
@@ -82,7 +147,7 @@ func descriptor(nc net.Conn) (number int) {
 	return number
 }
 
-// Data is the connection through which the meter reads and writes.
+// Data is the connection through which the meter reads.
 func (m *Meter) Data() net.Conn { return m.data }
 
 // ResetOnClose has the connection end with a reset instead of the end of its stream.

@@ -25,6 +25,7 @@ const (
 func (cfg *Config) Attach(client *door.Client) door.Conn {
 	c := &conn{cfg: cfg, client: client, ctx: client.Context, version: packet.V311}
 	c.out.conn, c.out.changed, c.out.paused = c, make(chan struct{}, 1), true
+	client.Held.OnStall(c.out.park)
 	return c
 }
 

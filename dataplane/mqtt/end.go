@@ -146,6 +146,7 @@ func (c *conn) finish(err error) {
 	c.client.ReturnTicket()
 	c.logEnd(err)
 	c.out.writing.Wait()
+	c.out.discard()
 	// Unread bytes would reset the connection, and that could destroy what was sent last.
 	if c.failed() != hungUp && c.client.Socket.SetReadDeadline(time.Time{}) == nil {
 		_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/deque"
 )
 
@@ -50,7 +51,9 @@ type outbox struct {
 	arrivals        deque.Deque[arrival] // the others
 	unsettled       door.Deliveries
 	deliveries      uint64
-	ready           deque.Deque[outgoing]
+	ready           deque.Deque[prepared]
+	missing         *outgoing.Parked // is next, and has to be loaded
+	loaded          loading
 	flights         flights
 	settlements     []settlement // for the writer to pass on
 }
@@ -68,7 +71,7 @@ const (
 
 // arrival is a message that waits for its turn.
 type arrival struct {
-	message     *message.Message
+	held
 	from        *source // nil: the device has offered it
 	delivery    uint64  // its tag in outbox.unsettled; 0: none
 	redelivered bool
@@ -252,11 +255,13 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 	messages := make([]message.Message, len(ds))
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	var arrived outgoing.Tally
 	for i := range ds {
 		messages[i] = ds[i].Message
-		a := arrival{message: &messages[i], from: o.sources[ds[i].ConsumerTag], redelivered: ds[i].Redelivered}
+		a := arrival{held: held{message: &messages[i]}, from: o.sources[ds[i].ConsumerTag], redelivered: ds[i].Redelivered}
 		switch {
-		case a.from == nil:
+		case a.from == nil || o.phase == closed:
+			continue
 		case a.from.qos == 0:
 			o.post(a)
 		default:
@@ -265,18 +270,20 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 			o.unsettled.Add(a.delivery, ds[i].Token)
 			o.arrivals.Push(a)
 		}
+		a.count(&arrived)
 	}
+	o.conn.client.Held.Hold(&arrived)
 	o.wake()
 }
 
 // post needs the lock.
 func (o *outbox) post(a arrival) {
 	o.mailbox.Push(a)
-	o.mailboxBytes += len(a.message.Body) + len(a.message.Properties)
+	o.mailboxBytes += a.bytes()
 }
 
 // Offer implements door.DeviceSink.
-func (o *outbox) Offer(m *message.Message) {
+func (o *outbox) Offer(s *outgoing.Shared) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	soft := o.conn.cfg.MailboxLimit
@@ -287,7 +294,11 @@ func (o *outbox) Offer(m *message.Message) {
 		o.dropped++
 		o.conn.device.Count(0, 1)
 	default:
-		o.post(arrival{message: m})
+		s.Retain()
+		o.post(arrival{held: held{message: &s.Message, shared: s}})
+		var offered outgoing.Tally
+		offered.AddShared(s)
+		o.conn.client.Held.Hold(&offered)
 		o.wake()
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message"
 	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/outgoing"
 )
 
 // Which message is sent next, and how. Every method of the outbox here needs its lock.
@@ -16,8 +16,8 @@ import (
 // batchSize is how many messages are prepared at a time.
 const batchSize = 64
 
-// outgoing is a message whose turn has come.
-type outgoing struct {
+// prepared is a message whose turn has come.
+type prepared struct {
 	arrival
 	extras extras
 	terms
@@ -30,13 +30,18 @@ type outgoing struct {
 // retainedRun is the retained messages that a new subscription has yet to get.
 type retainedRun struct {
 	subscription *subscription
-	page         []message.Message
+	page         []*outgoing.Parked
 	next         string
 	last         bool // page is
 }
 
 func (o *outbox) dropRetained(name string) {
-	o.retained = slices.DeleteFunc(o.retained, func(r retainedRun) bool { return r.subscription.name() == name })
+	o.retained = slices.DeleteFunc(o.retained, func(r retainedRun) bool {
+		if r.subscription.name() == name {
+			releaseAll(r.page)
+		}
+		return r.subscription.name() == name
+	})
 }
 
 func (o *outbox) sendsMessages() bool { return o.phase == connected && !o.paused }
@@ -49,7 +54,7 @@ func (o *outbox) hasWork() bool {
 	case !o.sendsMessages():
 		return false
 	}
-	return o.headIsReady() || o.needsPage() || o.mayPrepare()
+	return o.headIsReady() || o.needsPage() || o.needsLoad() || o.mayPrepare()
 }
 
 func (o *outbox) headIsReady() bool {
@@ -60,14 +65,18 @@ func (o *outbox) headIsReady() bool {
 	return f == nil || !f.noting
 }
 
-// needsPage reports whether the writer has to fetch retained messages.
+// needsPage reports whether the writer has to fetch retained messages. It may wait for memory then, so it first sends
+// what is ready, which the node cannot take from it.
 func (o *outbox) needsPage() bool {
-	return o.sendsMessages() && len(o.retained) > 0 && len(o.retained[0].page) == 0
+	return o.sendsMessages() && o.ready.Len() == 0 && len(o.retained) > 0 && len(o.retained[0].page) == 0
 }
+
+// needsLoad is needsPage for a message in the spool.
+func (o *outbox) needsLoad() bool { return o.sendsMessages() && o.ready.Len() == 0 && o.missing != nil }
 
 func (o *outbox) mayPrepare() bool {
 	switch {
-	case o.ready.Len() >= batchSize:
+	case o.ready.Len() >= batchSize || o.missing != nil:
 		return false
 	case len(o.retained) > 0: // a newer message of the same topic must not overtake them
 		run := &o.retained[0]
@@ -83,20 +92,21 @@ func (o *outbox) prepare() {
 			o.prepareRetained()
 			continue
 		}
-		if o.mailbox.Len() > 0 {
+		if o.mailbox.Len() > 0 && o.unpark(&o.mailbox.At(0).held) {
 			a := o.mailbox.Pop()
-			o.mailboxBytes -= len(a.message.Body) + len(a.message.Properties)
+			o.mailboxBytes -= a.bytes()
 			o.prepareArrival(a)
 		}
-		if o.arrivals.Len() > 0 && o.hasWindow() {
+		if o.missing == nil && o.arrivals.Len() > 0 && o.hasWindow() && o.unpark(&o.arrivals.At(0).held) {
 			o.prepareArrival(o.arrivals.Pop())
 		}
 	}
 }
 
 // tookPage gives a run the page that the writer has fetched, unless the subscription has ended meanwhile.
-func (o *outbox) tookPage(of retainedRun, page []message.Message, next string) {
+func (o *outbox) tookPage(of retainedRun, page []*outgoing.Parked, next string) {
 	if len(o.retained) == 0 || o.retained[0].subscription != of.subscription {
+		releaseAll(page)
 		return
 	}
 	o.retained[0] = retainedRun{of.subscription, page, next, next == ""}
@@ -114,13 +124,18 @@ func (o *outbox) endRunIfOver() {
 
 func (o *outbox) prepareRetained() {
 	run := &o.retained[0]
-	m, s := &run.page[0], run.subscription
-	run.page = run.page[1:]
-	o.endRunIfOver()
-	if s.hides(m) {
+	h, s := held{parked: run.page[0]}, run.subscription
+	if !o.unpark(&h) {
 		return
 	}
-	out := outgoing{arrival: arrival{message: m}, extras: extrasOf(m), key: o.safeKey(m.RoutingKey), retain: true}
+	m := h.message
+	run.page[0], run.page = nil, run.page[1:]
+	o.endRunIfOver()
+	out := prepared{arrival: arrival{held: h}, extras: extrasOf(m), key: o.safeKey(m.RoutingKey), retain: true}
+	if out.skipped = s.hides(m); out.skipped {
+		o.ready.Push(out)
+		return
+	}
 	out.qos = min(s.qos, out.extras.qos(m))
 	if s.id != 0 {
 		out.ids = []uint32{s.id}
@@ -136,7 +151,7 @@ func (o *outbox) prepareArrival(a arrival) {
 	if a.from != nil && a.message.RoutingKey == a.from.queue && !isTopic(a.from.queue) {
 		a.message = withTopic(*a.message)
 	}
-	out := outgoing{arrival: a, extras: extrasOf(a.message), key: o.safeKey(a.message.RoutingKey)}
+	out := prepared{arrival: a, extras: extrasOf(a.message), key: o.safeKey(a.message.RoutingKey)}
 	var wanted bool
 	out.terms, wanted = o.subscriptions.termsOf(a.message, a.from, out.extras.publisher == o.conn.id)
 	if out.qos > 0 {
@@ -170,7 +185,7 @@ func (o *outbox) prepareArrival(a arrival) {
 
 // fingerprint tells a message with QoS 2 from all others. Its identity alone does not: a shovel or an application passes that on with
 // the headers, under another topic or with another body.
-func (out *outgoing) fingerprint() string {
+func (out *prepared) fingerprint() string {
 	if out.extras.identity == "" {
 		return ""
 	}
@@ -192,7 +207,7 @@ func (o *outbox) safeKey(key string) string {
 }
 
 // skip settles a message that is not sent.
-func (o *outbox) skip(out *outgoing, outcome door.Outcome) {
+func (o *outbox) skip(out *prepared, outcome door.Outcome) {
 	out.skipped = true
 	if outcome == door.Rejected {
 		o.dropped++

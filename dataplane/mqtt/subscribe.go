@@ -53,15 +53,15 @@ func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
 	for _, s := range subscriptions {
 		run := retainedRun{subscription: s}
 		if room > 0 {
-			page, next, err := c.device.Retained(c.ctx, s.key, "")
-			if err != nil { // the writer tries again, and ends the connection with the reason
+			page, next, err := c.device.Retained(c.ctx, s.key, "", false)
+			if err != nil { // the writer tries again, and waits for memory or ends the connection with the reason
 				room = 0
 			} else {
 				run = retainedRun{s, page, next, next == ""}
 			}
 		}
-		for i := range run.page {
-			room -= len(run.page[i].RoutingKey) + len(run.page[i].Properties) + len(run.page[i].Body)
+		for _, k := range run.page {
+			room -= int(k.Bytes())
 		}
 		runs = append(runs, run)
 	}

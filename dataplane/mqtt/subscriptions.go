@@ -104,7 +104,7 @@ func (s *subscription) hides(m *message.Message) bool {
 // subscriptions are those of a session.
 type subscriptions struct {
 	byName  map[string]*subscription
-	inexact []*subscription
+	inexact exchange.Patterns // under their names
 	noLocal int
 }
 
@@ -115,7 +115,7 @@ func (all *subscriptions) put(s *subscription) {
 	}
 	all.byName[s.name()] = s
 	if !s.isExact() {
-		all.inexact = append(all.inexact, s)
+		all.inexact.Add(s.key, s.name())
 	}
 	if s.noLocal {
 		all.noLocal++
@@ -129,7 +129,7 @@ func (all *subscriptions) remove(name string) {
 	}
 	delete(all.byName, name)
 	if !s.isExact() {
-		all.inexact = slices.DeleteFunc(all.inexact, func(other *subscription) bool { return other == s })
+		all.inexact.Remove(s.key, name)
 	}
 	if s.noLocal {
 		all.noLocal--
@@ -160,11 +160,11 @@ func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t
 	if s := all.byName[m.RoutingKey]; s != nil && s.isExact() && s.from == from {
 		consider(s)
 	}
-	for _, s := range all.inexact {
-		if s.from == from && exchange.Matches(s.key, m.RoutingKey) && !s.hides(m) {
+	all.inexact.Match(m.RoutingKey, func(name string) {
+		if s := all.byName[name]; s.from == from && !s.hides(m) {
 			consider(s)
 		}
-	}
+	})
 	switch {
 	case matched:
 		return t, wanted

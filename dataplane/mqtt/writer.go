@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/outgoing"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 type writer struct {
 	*conn
 	buf   []byte
-	batch []outgoing
+	batch []prepared
 	err   error
 }
 
@@ -49,6 +50,10 @@ func (w *writer) step() bool {
 		w.batch = append(w.batch, o.ready.Pop())
 	}
 	last, fetches := o.phase == closing, o.needsPage()
+	var load *outgoing.Parked
+	if o.needsLoad() {
+		load = o.missing
+	}
 	var run retainedRun
 	if fetches {
 		run = o.retained[0]
@@ -58,15 +63,16 @@ func (w *writer) step() bool {
 	signal(o.changed)
 
 	w.sendBatch()
-	if fetches && w.err == nil {
-		w.fetch(run)
-	}
 	if all := o.takeSettlements(); len(all) > 0 {
 		w.settle(all...)
 		w.flush()
 	}
 	if last || w.err != nil {
 		w.hangUp()
+	} else if w.client.AwaitSent(w.ctx); load != nil {
+		w.load(load)
+	} else if fetches {
+		w.fetch(run)
 	}
 
 	o.mu.Lock()
@@ -81,7 +87,6 @@ func (w *writer) step() bool {
 
 // hangUp ends the sending side, and wakes the reader.
 func (w *writer) hangUp() {
-	half, ok := w.client.Socket.Conn.(interface{ CloseWrite() error })
 	switch {
 	case w.err != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
 		w.mu.Lock()
@@ -89,7 +94,7 @@ func (w *writer) hangUp() {
 		if w.failure == nil {
 			w.after(linger, w.abandon)
 		}
-	case w.err != nil || w.failed() == hungUp || !w.spoke || !ok || half.CloseWrite() != nil:
+	case w.err != nil || w.failed() == hungUp || !w.spoke || w.client.Socket.CloseWrite() != nil:
 		w.client.Cut()
 	default:
 		_ = w.client.Socket.SetReadDeadline(time.Now()) // a socket that is closed fails the read
@@ -97,7 +102,7 @@ func (w *writer) hangUp() {
 }
 
 func (w *writer) fetch(run retainedRun) {
-	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next)
+	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true)
 	if err != nil {
 		w.end(w.reasonOf(err))
 		return
@@ -117,6 +122,11 @@ func (w *writer) sendBatch() {
 	if w.err == nil {
 		w.noteSent()
 	}
+	var written outgoing.Tally
+	for i := range w.batch {
+		w.batch[i].drop(&written)
+	}
+	w.client.Held.Release(&written)
 	clear(w.batch)
 	w.batch = w.batch[:0]
 }
@@ -148,7 +158,7 @@ func (w *writer) noteSent() {
 }
 
 // publish writes a message, or gathers it. One that is larger than the client takes is rejected, as the standard says.
-func (w *writer) publish(out *outgoing) {
+func (w *writer) publish(out *prepared) {
 	m := out.message
 	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(out.key), Payload: m.Body, QoS: out.qos, Retain: out.retain}
 	if out.flight != nil {

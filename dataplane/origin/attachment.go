@@ -19,6 +19,9 @@ type Config struct {
 	NextSession func() uint64
 	// Turns may be nil: then no message waits for its turn.
 	Turns Turns
+	// Short, if not nil, reports whether the node has no room for small deliveries. A consumer that has read all of them
+	// then says so at once, which earns it another memory.Allowance.
+	Short func() bool
 }
 
 // Attachment is this node's half of one queue. See the package comment for how to drive it.
@@ -107,6 +110,7 @@ type consumer struct {
 	turn    protocol.Turn
 	// Credit: what the channel has to take, what of that belongs to an earlier session, and what is to be granted back.
 	untaken, skip, taken protocol.Credit
+	rationed             bool // a delivery has come while Config.Short
 }
 
 type outstanding struct {
@@ -294,11 +298,13 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	c.skip.Bytes -= skip.Bytes
 	c.taken.Count += count - skip.Count
 	c.taken.Bytes += bytes - skip.Bytes
-	if a.state != open || (c.taken.Count*2 < a.window.Count && c.taken.Bytes*2 < a.window.Bytes) {
+	due := c.taken.Count*2 >= a.window.Count || c.taken.Bytes*2 >= a.window.Bytes ||
+		c.rationed && c.untaken.Count == 0 && c.taken.Count > 0
+	if a.state != open || !due {
 		return
 	}
 	a.grant(c, c.taken)
-	c.taken = protocol.Credit{}
+	c.taken, c.rationed = protocol.Credit{}, false
 }
 
 func (a *Attachment) grant(c *consumer, credit protocol.Credit) {

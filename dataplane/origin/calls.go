@@ -243,6 +243,7 @@ func (a *Attachment) cancelled(m *protocol.Cancelled) {
 // deliver hands deliveries to their channels, runs of one channel together.
 func (a *Attachment) deliver(m *protocol.Deliver) {
 	ds := make([]Delivery, 0, len(m.Items))
+	short := a.cfg.Short != nil && a.cfg.Short()
 	for i := range m.Items {
 		item := &m.Items[i]
 		c := a.consumers[item.Consumer]
@@ -255,6 +256,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 		if !d.NoAck {
 			c.ch.outstanding[d.ID] = a.outstandingOf(m, item)
 		}
+		c.rationed = c.rationed || short
 		c.untaken.Count++
 		c.untaken.Bytes += d.Size
 		ds = append(ds, d)

@@ -51,6 +51,12 @@ func (p *Process) serveCalls() (served bool) {
 			}
 		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters() || c.call.Op == protocol.OpDepth && p.aboutToGo():
 			p.calls = append(p.calls, c)
+		case c.call.Op == protocol.OpGet:
+			if p.get(c.node, c.call) {
+				served = true
+			} else {
+				p.calls = append(p.calls, c)
+			}
 		default:
 			p.serve(c.node, c.call)
 			served = true
@@ -79,8 +85,6 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		if !p.endIfUnused() { // else its deletion answers
 			p.reply(n, m.ID, 0, 0)
 		}
-	case protocol.OpGet:
-		p.get(n, m)
 	case protocol.OpDepth:
 		p.reply(n, m.ID, 0, p.readyCount())
 	case protocol.OpPurge:
@@ -118,15 +122,18 @@ func (p *Process) someGet() bool {
 }
 
 // get answers a basic.get. It runs in Flush alone, as what it delivers must reach its node or stay.
-func (p *Process) get(n *node, m *protocol.Call) {
+// It reports false if the call has to wait for memory.
+func (p *Process) get(n *node, m *protocol.Call) (served bool) {
+	p.used()
 	r := &protocol.Reply{Header: p.head(n), ID: m.ID}
 	var e backingqueue.Entry
 	ok := p.fits(n) // if not, the queue is empty for that node
+	t := taker{node: n}
 	if ok {
-		e, ok = p.next()
+		e, ok = p.next(&t)
 	}
-	if p.err != nil {
-		return
+	if p.err != nil || t.waits {
+		return !t.waits
 	}
 	if ok {
 		p.count(m.NoAck, info.Got, info.GotNoAck, e.Delivered)
@@ -145,6 +152,7 @@ func (p *Process) get(n *node, m *protocol.Call) {
 	p.expireHeads() // what comes next is not counted if it expired
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)
 	p.toNode(n, r)
+	return true
 }
 
 // prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.

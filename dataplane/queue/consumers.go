@@ -21,6 +21,8 @@ type consumer struct {
 	stale   bool // not named in the node's newest session so far
 	idle    bool // of a queue with a single active consumer: its turn has not begun
 	at      int  // in turns.waiting, unless it is active
+
+	overdrawn bool // see taker
 }
 
 // consumers are all consumers of the queue, those with room in line per priority.
@@ -193,6 +195,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 			if g.Credit == (protocol.Credit{}) {
 				c.credit = g.Credit
 			}
+			c.overdrawn = false
 			c.credit.Count += g.Count
 			c.credit.Bytes += g.Bytes
 			p.activate(c)
@@ -209,7 +212,7 @@ func (p *Process) dispatch() (more bool) {
 	for _, c := range passed {
 		p.activate(c)
 	}
-	for budget := flushBudget; p.active(); budget-- {
+	for budget := flushBudget; p.active(); {
 		c := p.nextConsumer()
 		if c == nil {
 			break
@@ -223,11 +226,18 @@ func (p *Process) dispatch() (more bool) {
 			p.passed = append(p.passed, c)
 			continue
 		}
-		e, ok := p.next()
+		t := taker{node: c.node, overdrawn: c.overdrawn}
+		e, ok := p.next(&t)
+		if t.waits {
+			p.passed = append(p.passed, c)
+			continue
+		}
 		if !ok {
 			p.unget(c)
 			break
 		}
+		c.overdrawn = t.overdrawn
+		budget--
 		p.deliver(c, &e)
 		p.activate(c)
 	}

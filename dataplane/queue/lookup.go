@@ -17,6 +17,8 @@ const (
 type Query struct {
 	Prefix string
 	From   string // the lowest key
+	// Most, unless it is 0, is how many bytes the messages of the page may have; see Page.Needs.
+	Most int64
 	// Match selects among the keys with the prefix, and says whether the row's message is wanted, too.
 	Match func(key string, held bool) (selected, withMessage bool)
 }
@@ -35,6 +37,8 @@ type Page struct {
 	// Next is the Query.From of the next page, if there is More.
 	Next string
 	More bool
+	// Needs is the size of a page that is beyond Query.Most. It has no rows then.
+	Needs int64
 	// Leaving: released messages whose keys begin as the prefix does have not reached all their targets.
 	Leaving bool
 }
@@ -47,6 +51,7 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 	owner, _, _ := strings.Cut(q.Prefix, KeySeparator)
 	page.Leaving = p.rows.leaving[owner] > 0
 	keys, bytes := 0, int64(0)
+	var seqs []uint64 // of the rows; 0: its message is not wanted
 	p.rows.byKey.Ascend(max(q.Prefix, q.From), func(key string, r *row) bool {
 		if !strings.HasPrefix(key, q.Prefix) {
 			return false
@@ -60,17 +65,33 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 		if !selected || r.release == 0 && r.due != 0 && r.due <= p.now {
 			return true
 		}
-		found := Row{Key: key, Releasing: r.release != 0}
+		page.Rows, seqs = append(page.Rows, Row{Key: key, Releasing: r.release != 0}), append(seqs, 0)
 		if withMessage {
-			e, stored, failure := p.b.Get(r.seq)
-			if err = failure; !stored {
-				return err == nil
-			}
-			found.Message = e.Message
-			bytes += r.size
+			seqs[len(seqs)-1], bytes = r.seq, bytes+r.size
 		}
-		page.Rows = append(page.Rows, found)
 		return true
 	})
+	if q.Most > 0 && bytes > q.Most {
+		return Page{Needs: bytes}, nil
+	}
+	page.Rows, err = withMessages(p.b, page.Rows, seqs)
 	return page, err
+}
+
+// withMessages reads the messages of rows, and leaves out the rows whose messages are gone.
+func withMessages(b Backing, rows []Row, seqs []uint64) ([]Row, error) {
+	found := rows[:0]
+	for i, r := range rows {
+		if seqs[i] != 0 {
+			e, stored, err := b.Get(seqs[i])
+			if err != nil {
+				return found, err
+			}
+			if r.Message = e.Message; !stored {
+				continue
+			}
+		}
+		found = append(found, r)
+	}
+	return found, nil
 }

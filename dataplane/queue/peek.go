@@ -20,7 +20,7 @@ type Peeked struct {
 // Limits of one Peek, which holds up the queue.
 const (
 	peekPositions = 10_000
-	peekBytes     = 16 << 20 // of bodies
+	PeekBytes     = 16 << 20 // of bodies
 )
 
 // Peek returns messages in the order of their positions and changes nothing. It begins at a position and passes over skip messages. It
@@ -36,7 +36,7 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 		if !ok {
 			return out, 0, skip, nil
 		}
-		if skip == 0 && (len(out) >= count || bytes >= peekBytes) {
+		if skip == 0 && (len(out) >= count || bytes >= PeekBytes) {
 			return out, seq, 0, nil
 		}
 		if from = seq + 1; skip > 0 {

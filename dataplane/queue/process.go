@@ -32,8 +32,9 @@ type Options struct {
 	Delays Delays
 	// Keys is not nil if the queue is a table (keyed.go).
 	Keys Keys
-	// Copies may be nil.
-	Copies Copies
+	// Copies and Permits may be nil.
+	Copies  Copies
+	Permits Permits
 	// Log is not nil if the queue is a stream (log.go). Its Backing is a LogBacking then.
 	Log Log
 	// Letters is how many dead letters may be under way.

@@ -20,6 +20,7 @@ type ready struct {
 	redelivered map[uint64]struct{}
 	levels      []level // of a priority queue, the lowest first
 	scanned     bool    // levels know all that is ready
+	small       bool    // the last message that was read for a consumer was small
 	bias        consumerBias
 }
 
@@ -219,9 +220,10 @@ func (p *Process) first() (l int, e backingqueue.Entry, ok bool) {
 }
 
 // next takes the ready message with the highest priority and the lowest position; what has expired on the way is dropped.
-func (p *Process) next() (backingqueue.Entry, bool) {
+// It stays if the taker has to wait for memory.
+func (p *Process) next(t *taker) (backingqueue.Entry, bool) {
 	var rs []backingqueue.Range
-	for p.active() {
+	for p.active() && t.mayRead(p) {
 		l, e, ok := p.first()
 		if !ok {
 			p.remove(rs, ReasonExpired)
@@ -236,10 +238,16 @@ func (p *Process) next() (backingqueue.Entry, bool) {
 			rs = p.discard(rs, &e, reason)
 			continue
 		}
+		if !t.take(p, &e) {
+			break
+		}
 		p.popHead(l, e.Seq)
 		p.remove(rs, ReasonExpired)
 		p.ready.bias.countDelivery(e.Message.Body)
 		return e, true
+	}
+	if t.waits {
+		p.remove(rs, ReasonExpired)
 	}
 	return backingqueue.Entry{}, false
 }

@@ -8,11 +8,10 @@ import (
 	"time"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/memory"
 )
 
 const (
-	// KeptBytes is how much of removed messages a node keeps for backups: so much of queues that pass messages on, and as much of others.
-	KeptBytes = 32 << 20
 	// maxSessions is how many backups and restores may hold memory on a node at a time.
 	maxSessions = 16
 	// maxTransfers is how many large blocks one session may have under way.
@@ -30,9 +29,13 @@ var (
 
 // Sessions is what backups and restores keep in the memory of a node. The zero value is ready for use by any goroutine.
 type Sessions struct {
+	// Pool has the removed messages that the node keeps for backups: half of it those of queues that pass messages on,
+	// and half those of others. It is set before the first use.
+	Pool *memory.Pool
+
 	mu   sync.Mutex
 	open map[uint64]*session
-	kept [2]int // bytes, by pool
+	kept [2]int // bytes, by watch.half
 }
 
 type session struct {
@@ -96,7 +99,7 @@ func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 	}
 	w := &watch{sessions: s, tap: t, from: target.From, end: MaxPosition}
 	if target.Moves {
-		w.pool = 1
+		w.half = 1
 	}
 	one.watches[target.Queue] = w
 	t.watches = append(slices.DeleteFunc(t.watches, func(w *watch) bool { return w.ended }), w)

@@ -26,7 +26,7 @@ func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
 type watch struct {
 	sessions *Sessions
 	tap      *Tap
-	pool     int
+	half     int // of Sessions.Pool
 	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
 	from, end uint64
 	kept      map[uint64]message.Message
@@ -128,7 +128,7 @@ func (w *watch) removing() (from, end uint64, active bool) {
 func (w *watch) hasRoom() bool {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
-	return w.sessions.kept[w.pool] < KeptBytes
+	return int64(w.sessions.kept[w.half]) < w.sessions.Pool.Limit()/2
 }
 
 // keptOverhead is the memory that a kept message takes beside its bytes.
@@ -145,11 +145,13 @@ func (w *watch) add(position uint64, m message.Message) {
 	}
 	size := keptOverhead + message.Size(&m)
 	w.kept[position], w.bytes = m, w.bytes+size
-	w.sessions.kept[w.pool] += size
+	w.sessions.kept[w.half] += size
+	w.sessions.Pool.Add(int64(size))
 }
 
 // release is called with Sessions.mu held.
 func (w *watch) release() {
-	w.sessions.kept[w.pool] -= w.bytes
+	w.sessions.kept[w.half] -= w.bytes
+	w.sessions.Pool.Give(int64(w.bytes))
 	w.kept, w.bytes, w.ended = nil, 0, true
 }

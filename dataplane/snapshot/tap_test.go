@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/vfs"
 )
@@ -81,12 +82,16 @@ func TestTapKeepsWhatTheBackupHasNotRead(t *testing.T) {
 }
 
 func TestTapKeepsLimitedBytes(t *testing.T) {
-	c, s := newTapped(t), new(Sessions)
+	const half = 8 << 20
+	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(2 * half)}
 	defer s.End(7)
 	must(t, s.Watch(7, c.Tap, Target{Queue: 1, Moves: true}))
-	c.publish(12, make([]byte, KeptBytes/8))
+	c.publish(12, make([]byte, half/8))
 	if c.purge(); c.found(s).Count() != 8 {
 		t.Errorf("kept %v, want eight messages", c.found(s))
+	}
+	if s.End(7); s.Pool.Used() != 0 {
+		t.Errorf("%d bytes are still counted", s.Pool.Used())
 	}
 }
 

@@ -35,7 +35,7 @@ type Config struct {
 func (cfg *Config) Attach(client *door.Client) door.Conn {
 	c := &conn{cfg: cfg, client: client, ctx: client.Context, busy: make(chan struct{}, 1)}
 	c.web, _ = client.Socket.Conn.(*websocket.Conn)
-	c.out.init(client.Limits().MaxUnconfirmed)
+	c.out.init(client.Limits().MaxUnconfirmed, client.Held)
 	return c
 }
 

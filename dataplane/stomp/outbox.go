@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 const (
@@ -24,6 +25,7 @@ type outbox struct {
 	wake           chan struct{} // to the writer
 	changed        chan struct{} // to the reader
 	maxUnconfirmed int
+	account        *outgoing.Account
 
 	mu            sync.Mutex
 	items         []item
@@ -63,7 +65,8 @@ type unconfirmed struct {
 // outcome counts the messages of a COMMIT, under the outbox's lock.
 type outcome struct{ open, refused int }
 
-func (o *outbox) init(maxUnconfirmed int) {
+func (o *outbox) init(maxUnconfirmed int, account *outgoing.Account) {
+	o.account = account
 	o.wake, o.changed, o.maxUnconfirmed = make(chan struct{}, 1), make(chan struct{}, 1), maxUnconfirmed
 	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string][]*holding{}, map[uint64]unconfirmed{}
 }
@@ -209,6 +212,12 @@ func (o *outbox) remove(s *subscription) {
 	defer o.mu.Unlock()
 	delete(o.subscriptions, s.tag)
 	o.forgetSettled(s.tag)
+	var unsent outgoing.Tally
+	for i := range s.held {
+		unsent.Add(&s.held[i].Message)
+	}
+	s.held = nil
+	o.account.Release(&unsent)
 }
 
 // forgetSettled needs the lock.
@@ -245,15 +254,19 @@ func (o *outbox) holder(tag string, delivery uint64) *holding {
 func (o *outbox) Deliver(ds []door.Delivery) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	var arrived outgoing.Tally
 	for i := range ds {
 		switch s := o.subscriptions[ds[i].ConsumerTag]; {
 		case s == nil:
+			continue
 		case s.starting:
 			s.held = append(s.held, ds[i])
 		default:
 			o.deliver(s, &ds[i])
 		}
+		arrived.Add(&ds[i].Message)
 	}
+	o.account.Hold(&arrived)
 }
 
 // deliver needs the lock.

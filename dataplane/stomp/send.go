@@ -97,21 +97,21 @@ func (c *conn) send(f *frame) error {
 	if err != nil {
 		return err
 	}
-	m := outgoing{accepted, unconfirmed{receipt: receiptOf(f), destination: c.last.text}}
+	m := sending{accepted, unconfirmed{receipt: receiptOf(f), destination: c.last.text}}
 	if tx != nil {
 		return c.postponeSend(tx, m)
 	}
 	return c.publish(&m)
 }
 
-// outgoing is a message on its way to the broker.
-type outgoing struct {
+// sending is a message on its way to the broker.
+type sending struct {
 	door.Accepted
 	unconfirmed
 }
 
 // publish asks for a confirm also without a receipt, so that the client learns of a refusal.
-func (c *conn) publish(m *outgoing) error {
+func (c *conn) publish(m *sending) error {
 	if err := c.await((*outbox).mayPublish, nil); err != nil {
 		return err
 	}

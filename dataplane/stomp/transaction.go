@@ -10,7 +10,7 @@ import (
 // transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
 // message, not for all together.
 type transaction struct {
-	messages    []outgoing
+	messages    []sending
 	settlements []settlement
 	size        door.Uncommitted
 	refused     int // frames that got an ERROR
@@ -62,7 +62,7 @@ func (c *conn) count(tx *transaction, bytes int) error {
 	return c.uncommitted.Add(bytes)
 }
 
-func (c *conn) postponeSend(tx *transaction, m outgoing) error {
+func (c *conn) postponeSend(tx *transaction, m sending) error {
 	if err := c.channel.Check(&m.Accepted); err != nil {
 		return err
 	}

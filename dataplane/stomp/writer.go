@@ -6,7 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/large"
+	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 const (
@@ -52,8 +53,7 @@ func (c *conn) write() {
 			idle.Reset(beat)
 		}
 	}
-	half, ok := c.client.Socket.Conn.(interface{ CloseWrite() error })
-	if w.err != nil || !ok || half.CloseWrite() != nil {
+	if w.err != nil || c.client.Socket.CloseWrite() != nil {
 		c.client.Cut()
 		c.client.Cancel()
 	}
@@ -68,6 +68,7 @@ func (w *writer) writeAll(items []item) {
 	w.buf = (*pooled)[:0]
 	var run int // messages for one subscription whose window is not given back yet
 	var bytes int64
+	var written outgoing.Tally
 	for i := range items {
 		it := &items[i]
 		if it.frame != nil {
@@ -77,7 +78,10 @@ func (w *writer) writeAll(items []item) {
 		w.frame(w.messageFrame(it))
 		run++
 		bytes += int64(len(it.message.Body))
+		written.Add(&it.message)
+		it.message, w.message.body = message.Message{}, nil
 		if w.err == nil && (run == drainEvery || i+1 == len(items) || items[i+1].to != it.to) {
+			w.client.Held.Release(&written)
 			w.channel.Drained(it.to.tag, run, bytes)
 			run, bytes = 0, 0
 		}
@@ -106,13 +110,15 @@ func (w *writer) messageFrame(it *item) *frame {
 // frame writes a frame, or gathers it. Browsers take each message of a WebSocket for one whole frame.
 func (w *writer) frame(f *frame) {
 	w.buf = f.appendHead(w.buf)
-	if len(f.body) < directSize || w.web != nil {
-		w.buf = large.Append(w.buf, f.body)
-	} else {
-		if w.err == nil {
-			w.err = w.client.Socket.WriteParts(net.Buffers{w.buf, f.body})
-		}
+	switch {
+	case len(f.body) < directSize:
+		w.buf = append(w.buf, f.body...)
+	case w.err != nil:
 		w.buf = w.buf[:0]
+	default:
+		w.err = w.client.Socket.WriteParts(net.Buffers{w.buf, f.body, []byte(frameEnd)})
+		w.buf = w.buf[:0]
+		return
 	}
 	if w.buf = append(w.buf, frameEnd...); len(w.buf) >= writeSize || w.web != nil {
 		w.flush()

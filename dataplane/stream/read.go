@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
 )
 
@@ -14,10 +15,19 @@ const (
 	FilterHeader = "x-stream-filter-value"
 )
 
-// Limits of one batch. It has at least one message, however large that is.
+// Limit bounds a batch.
+type Limit struct {
+	Messages int `msgpack:"n"`
+	// Bytes ends the batch, which may exceed it by its last message.
+	Bytes int64 `msgpack:"b"`
+	// Body is the length of the largest body that may be read.
+	Body int64 `msgpack:"l"`
+}
+
+// Limits of every batch.
 const (
-	batchMessages = 256
-	batchBytes    = 256 << 10
+	BatchMessages = 256
+	BatchBytes    = 256 << 10
 	// scanMessages and scanBytes end a batch whose filter lets little through.
 	scanMessages = 4096
 	scanBytes    = 4 << 20
@@ -60,30 +70,50 @@ func (r *Record) Message() message.Message {
 type Batch struct {
 	Records []Record `msgpack:"r"`
 	Next    uint64   `msgpack:"n"`
+	// Needs is the length of the body at Next, if that was beyond Limit.Body, or is large and follows a large one.
+	Needs int64 `msgpack:"l,omitempty"`
 }
 
 // Read collects the messages from one position on that lie before safe. It stops at a position that the copy does not hold.
-func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter) (Batch, error) {
+func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limit) (Batch, error) {
 	b := Batch{Next: from}
-	var taken, scanned int
+	var taken, scanned, last int64
 	for range scanMessages {
-		if b.Next >= safe || len(b.Records) == batchMessages || taken >= batchBytes || scanned >= scanBytes {
+		if b.Next >= safe {
 			break
 		}
-		e, held, err := log.Get(b.Next)
+		most := limit.Body
+		if len(b.Records) >= min(limit.Messages, BatchMessages) || taken >= min(limit.Bytes, BatchBytes) || scanned >= scanBytes {
+			if !memory.IsLarge(last) {
+				break
+			}
+			most = -1 // the reader will want to know how much room the next one needs
+		}
+		e, beyond, held, err := log.GetWithin(b.Next, most)
 		if err != nil {
 			return Batch{Next: from}, err
 		}
-		if !held {
+		if !held || beyond > 0 || most < 0 {
+			if most >= 0 || memory.IsLarge(beyond) {
+				b.Needs = beyond
+			}
 			break
 		}
 		b.Next++
 		m := &e.Message
-		size := len(m.Properties) + len(m.Body)
-		if scanned += size; filter.takes(m) {
+		size := int64(len(m.Properties) + len(m.Body))
+		if last, scanned = int64(len(m.Body)), scanned+size; filter.takes(m) {
 			taken += size
 			b.Records = append(b.Records, Record{e.Seq, m.Exchange, m.RoutingKey, m.Properties, m.Body})
 		}
 	}
 	return b, nil
+}
+
+// Bytes is the length of the properties and bodies of the batch.
+func (b *Batch) Bytes() (bytes int64) {
+	for i := range b.Records {
+		bytes += int64(len(b.Records[i].Properties) + len(b.Records[i].Body))
+	}
+	return bytes
 }

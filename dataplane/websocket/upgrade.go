@@ -25,7 +25,7 @@ const MaxRequest = 64 << 10
 // Upgrade reads the client's HTTP request and answers it. The caller has set a deadline.
 func (c *Conn) Upgrade() error {
 	limited := &io.LimitedReader{R: c.Conn, N: MaxRequest}
-	w := &response{conn: c.Conn, reader: bufio.NewReader(limited), header: http.Header{}}
+	w := &response{conn: c.Conn, frames: c.frames, reader: bufio.NewReader(limited), header: http.Header{}}
 	request, err := http.ReadRequest(w.reader)
 	switch {
 	case limited.N == MaxRequest && !errors.Is(err, os.ErrDeadlineExceeded): // a health check may also end with a reset
@@ -112,6 +112,7 @@ func (o *Options) allows(origin string) bool {
 // response is the one answer of a connection, for a library that expects an HTTP server.
 type response struct {
 	conn   net.Conn
+	frames io.Writer
 	reader *bufio.Reader
 	header http.Header
 	key    string // the client's
@@ -132,7 +133,7 @@ func (r *response) Write(b []byte) (int, error) { return r.body.Write(b) }
 func (r *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	proof := sha1.Sum([]byte(r.key + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) // RFC 6455, section 4.2.2
 	r.header.Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(proof[:]))
-	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.conn)), r.send()
+	return r.conn, bufio.NewReadWriter(r.reader, bufio.NewWriter(r.frames)), r.send()
 }
 
 func (r *response) send() error {

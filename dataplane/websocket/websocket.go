@@ -52,7 +52,7 @@ func (l listener) Accept() (net.Conn, error) {
 }
 
 func newConn(nc net.Conn, o *Options) *Conn {
-	return &Conn{Conn: nc, options: o, writing: make(chan struct{}, 1)}
+	return &Conn{Conn: nc, options: o, writing: make(chan struct{}, 1), frames: frameWriter{nc, make(chan struct{}, 1)}}
 }
 
 // Conn is the server's end of a WebSocket. Upgrade comes before Read and Write. A deadline that passes ends it.
@@ -63,6 +63,7 @@ type Conn struct {
 	socket        *library.Conn
 	message       io.Reader     // that is being read
 	writing       chan struct{} // full while a message or a pong is being written
+	frames        frameWriter
 	pongs         pongs
 }
 

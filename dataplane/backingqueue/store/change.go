@@ -288,6 +288,7 @@ func (h *handle) Close() error {
 	if closed {
 		return nil
 	}
+	h.read.reset(&s.ahead)
 	err := s.j.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -315,6 +316,7 @@ func (h *handle) Delete() error {
 	if err != nil {
 		return err
 	}
+	h.read.reset(&s.ahead)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.q.shut()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"weak"
 
 	"warren/dataplane/backingqueue"
@@ -16,37 +17,43 @@ const (
 	// windowMin and windowMax bound what is read ahead while a backlog is read in order, in bytes.
 	windowMin = 16 << 10
 	windowMax = 256 << 10
-	// mostRead bounds the records above windowMax that all queues together are reading, in bytes. A larger one is read alone.
-	mostRead = 32 << 20
 )
 
-// window is a piece of a file read ahead. Messages alias its buffer, which is never written again.
+// window is a piece of a file read ahead. Messages alias its bytes.
 type window struct {
 	file, off uint32
 	frames    record.Frames
-	b         []byte
+	buffer    *buffer
 	ahead     int
 	end       uint32 // where the last record read ended
-	// large stands in for b between reads, if b is one record above windowMax. Nothing counts a window's memory, and a
-	// queue that is read no further would keep it for ever. Its head may well be read again soon, for its expiry.
+	// large stands in for buffer if the window is one record above windowMax, and is left to the garbage collector. The
+	// head of a queue may well be read again soon, for its expiry.
 	large weak.Pointer[[]byte]
 }
 
-// recall takes a large record back, unless the garbage collector has taken it.
-func (w *window) recall() {
-	if b := w.large.Value(); b != nil && w.b == nil {
-		w.b = *b
+// bytes is nil if the window has lost them.
+func (w *window) bytes() []byte {
+	if w.buffer != nil {
+		return w.buffer.get()
 	}
+	if b := w.large.Value(); b != nil {
+		return *b
+	}
+	return nil
 }
 
-// release leaves a large record to the garbage collector.
-func (w *window) release() {
-	if len(w.b) <= windowMax {
+func (w *window) keep(in *readAhead, b []byte) {
+	if len(b) <= windowMax {
+		w.buffer = in.replace(w.buffer, b)
 		return
 	}
-	b := w.b
-	w.large = weak.Make(&b)
-	w.b = nil
+	in.drop(w.buffer)
+	w.buffer, w.large = nil, weak.Make(new(b))
+}
+
+func (w *window) reset(in *readAhead) {
+	in.drop(w.buffer)
+	*w = window{}
 }
 
 // reading is what one reader of a queue remembers.
@@ -63,44 +70,59 @@ type cursor struct {
 // Cursor implements backingqueue.Queue.
 func (h *handle) Cursor() backingqueue.Cursor { return &cursor{h: h} }
 
-func (c *cursor) Get(seq uint64) (backingqueue.Entry, bool, error) { return c.h.get(&c.reading, seq) }
-func (c *cursor) Next(from uint64) (uint64, bool)                  { return c.h.Next(from) }
+func (c *cursor) Next(from uint64) (uint64, bool) { return c.h.Next(from) }
+func (c *cursor) Release()                        { c.read.reset(&c.h.q.st.ahead) }
+
+func (c *cursor) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
+	e, _, ok, err = c.h.get(&c.reading, seq, math.MaxInt64)
+	return e, ok, err
+}
+
+func (c *cursor) GetWithin(seq uint64, most int64) (backingqueue.Entry, int64, bool, error) {
+	return c.h.get(&c.reading, seq, most)
+}
 
 // Get implements backingqueue.Queue.
-func (h *handle) Get(seq uint64) (backingqueue.Entry, bool, error) { return h.get(&h.reading, seq) }
+func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
+	e, _, ok, err = h.get(&h.reading, seq, math.MaxInt64)
+	return e, ok, err
+}
 
-func (h *handle) get(by *reading, seq uint64) (backingqueue.Entry, bool, error) {
+func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	var before slot
 	for {
 		h.q.mu.Lock()
 		if err := h.check("get from"); err != nil {
 			h.q.mu.Unlock()
-			return backingqueue.Entry{}, false, err
+			return backingqueue.Entry{}, 0, false, err
 		}
 		it, ok := h.q.idx.get(seq)
 		h.q.mu.Unlock()
 		if !ok {
-			return backingqueue.Entry{}, false, nil
+			return backingqueue.Entry{}, 0, false, nil
+		}
+		if int64(it.body) > most {
+			return backingqueue.Entry{}, int64(it.body), true, nil
 		}
 		if it.ram != nil {
 			e := *it.ram
 			e.Delivered = it.delivered
-			by.read = window{}
-			return e, true, nil
+			by.read.reset(&h.q.st.ahead)
+			return e, 0, true, nil
 		}
 		e, err := h.load(by, seq, it.slot)
 		if err == nil {
 			e.Delivered = it.delivered
-			return e, true, nil
+			return e, 0, true, nil
 		}
 		// The record may have been moved between the look-up and the read: only the same place twice is a failure.
 		if it.slot == before {
 			if err := h.unreadable(seq, it.slot, err); err != nil {
-				return backingqueue.Entry{}, false, err
+				return backingqueue.Entry{}, 0, false, err
 			}
 		}
 		before = it.slot
-		by.read = window{}
+		by.read.reset(&h.q.st.ahead)
 	}
 }
 
@@ -120,25 +142,26 @@ func (h *handle) unreadable(seq uint64, at slot, why error) error {
 // load reads an entry from its place on disk.
 func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, error) {
 	w := &by.read
-	w.recall()
-	defer w.release()
-	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(w.b) {
-		n := int(s.size)
-		if w.file == s.file && w.end == s.off {
-			w.ahead = min(max(2*w.ahead, windowMin), windowMax)
-			n = max(n, w.ahead)
-		} else {
+	b := w.bytes()
+	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(b) {
+		switch {
+		case w.file != s.file || w.end != s.off:
 			w.ahead = 0
+		case b == nil: // too many read ahead
+			w.ahead /= 4
+		default:
+			w.ahead = min(max(2*w.ahead, windowMin), windowMax)
 		}
-		b, frames, err := h.q.readWindow(s, n)
-		if len(b) < int(s.size) {
+		read, frames, err := h.q.readWindow(s, max(int(s.size), w.ahead))
+		if b = read; len(b) < int(s.size) {
 			return backingqueue.Entry{}, errors.Join(io.ErrUnexpectedEOF, err)
 		}
-		w.file, w.off, w.frames, w.b = s.file, s.off, frames, b
+		w.file, w.off, w.frames = s.file, s.off, frames
+		w.keep(&h.q.st.ahead, b)
 	}
 	i := s.off - w.off
 	w.end = s.off + s.size
-	p, err := w.frames.Payload(w.b[i:i+s.size:i+s.size], int64(s.off))
+	p, err := w.frames.Payload(b[i:i+s.size:i+s.size], int64(s.off))
 	if err != nil {
 		return backingqueue.Entry{}, fmt.Errorf("%s at %d: %w", h.q.path(s.file), s.off, err)
 	}
@@ -157,9 +180,9 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 // records wait for each other before they take memory.
 func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 	if n > windowMax {
-		weight := min(int64(n), mostRead)
-		_ = q.st.largeReads.Acquire(context.Background(), weight) // it fails only when its context ends
-		defer q.st.largeReads.Release(weight)
+		pool := q.st.o.Pools.DiskReads
+		_ = pool.Take(context.Background(), int64(n), "queues") // it fails only when its context ends
+		defer pool.Give(int64(n))
 	}
 	b := make([]byte, n)
 	got, frames, err := q.readAt(s.file, b, int64(s.off))

@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
 )
 
@@ -71,7 +72,9 @@ func (f heldFile) ReadAt(b []byte, off int64) (int, error) {
 func TestQueuesReadFewLargeMessagesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := heldReads{vfs.NewMem(), new(atomic.Int64), make(chan struct{})}
-		s, err := Open(Options{Dir: "/store", FS: disk, Cache: 1, Log: slog.New(slog.DiscardHandler)})
+		const size = 10 << 20
+		pools := memory.Pools{DiskReads: memory.NewPool(2 * size)}
+		s, err := Open(Options{Dir: "/store", FS: disk, Cache: 1, Pools: pools, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,14 +83,14 @@ func TestQueuesReadFewLargeMessagesAtOnce(t *testing.T) {
 		for id := range backingqueue.ID(5) {
 			q, _, err := s.Open(id+1, backingqueue.Options{Durable: true})
 			if err == nil {
-				_, err = q.Append(testEntry(1, mostRead/3))
+				_, err = q.Append(testEntry(1, size))
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait() // it is written, and has left the cache
 			readers.Go(func() {
-				if e, _, err := q.Get(1); len(e.Message.Body) != mostRead/3 {
+				if e, _, err := q.Get(1); len(e.Message.Body) != size {
 					t.Errorf("%d bytes, %v", len(e.Message.Body), err)
 				}
 			})

@@ -14,11 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
 )
 
@@ -30,6 +29,8 @@ type Options struct {
 	FS vfs.FS
 	// Budget is how many bytes of memory message bodies may take; 0: DefaultBudget().
 	Budget int64
+	// Pools has those for reading: DiskReads and ReadAhead.
+	Pools memory.Pools
 	// Cache is how many bytes of memory messages may take that are on disk as well; 0: DefaultCache.
 	Cache int64
 	// JournalFileSize bounds a journal file and a segment file, in bytes; 0: journal.DefaultFileSize, less on a small disk.
@@ -76,8 +77,7 @@ type Store struct {
 	cached atomic.Int64 // of these, the disk has so many as well, or will have them with the next commit
 	// published says that a master has taken a publish since the last commit.
 	published atomic.Bool
-	// largeReads has the bytes of the large records that are being read; see queue.readWindow.
-	largeReads *semaphore.Weighted
+	ahead     readAhead
 
 	owner    journal.Ownership // tells this store's files from those of others
 	format   atomic.Int32      // version of the format of new files
@@ -130,7 +130,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{
 		o: o, fs: o.FS, log: o.Log, queues: map[backingqueue.ID]*queue{},
 		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
-		largeReads: semaphore.NewWeighted(mostRead),
+		ahead: readAhead{pool: o.Pools.ReadAhead},
 	}
 	s.budget.Store(o.Budget)
 	s.format.Store(int32(o.Format))
@@ -256,6 +256,7 @@ func (s *Store) Close() error {
 	for _, q := range qs {
 		q.shut()
 	}
+	s.ahead.dropAll()
 	err := s.j.Flush()
 	s.stop()
 	err = errors.Join(err, s.j.Close())

@@ -16,6 +16,8 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/link"
+	"warren/dataplane/memory"
+	"warren/dataplane/outgoing"
 )
 
 // FrameAlarm is the kind of the frame by which a node tells its Set, one byte.
@@ -55,8 +57,9 @@ type Config struct {
 	// Flood has something when bodies come faster than they are paged out, or the disk fills fast: a look in a second would be too
 	// late.
 	Flood <-chan struct{}
-	// Limited is called when an operator sets another memory limit, in bytes.
-	Limited func(memoryLimit uint64)
+	// Pools come from NewPools, and follow the memory limit. Spool, which may be nil, takes what clients do not read.
+	Pools memory.Pools
+	Spool outgoing.Disk
 	// Changed is called when another Set is in effect than before. It must not wait.
 	Changed func()
 	// Event tells operators who watch; fields are names and values in turn.
@@ -65,7 +68,14 @@ type Config struct {
 
 // Alarms knows which nodes are short of something. Its methods may be called from any goroutine.
 type Alarms struct {
-	cfg Config
+	// Pools and Pager are the node's plan for its memory (docs/design/memory.md).
+	Pools memory.Pools
+	Pager *outgoing.Pager
+
+	cfg      Config
+	total    uint64        // bytes of memory that the node may use
+	headroom atomic.Int64  // see Afford
+	refused  atomic.Uint64 // by Afford
 
 	mu               sync.Mutex
 	byNode           map[string]Set
@@ -80,6 +90,10 @@ type Alarms struct {
 // New makes the alarms of a node and takes those of other nodes from the links.
 func New(cfg Config) *Alarms {
 	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
+	a.Pools, a.total = cfg.Pools, Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total})
+	a.Pager = outgoing.NewPager(outgoing.Config{
+		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, Short: func() bool { return a.Own()&Memory != 0 },
+	})
 	cfg.Links.HandleFrame(FrameAlarm, a.told)
 	return a
 }
@@ -87,6 +101,9 @@ func New(cfg Config) *Alarms {
 // Run looks at this node's resources until ctx ends.
 func (a *Alarms) Run(ctx context.Context) {
 	a.cfg.Machine.CollectFrom(collectorLimit(a.MemoryLimit()))
+	var paging sync.WaitGroup
+	defer paging.Wait()
+	paging.Go(func() { a.Pager.Run(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -117,13 +134,12 @@ func (a *Alarms) MemoryLimit() uint64 {
 	return Bytes(memory)
 }
 
-// SetMemoryLimit sets the memory above which this node blocks publishers, until it restarts; the share that bodies may take
-// follows. A limit of nothing blocks them at once.
+// SetMemoryLimit sets the memory above which this node blocks publishers, until it restarts; the pools
+// follow. A limit of nothing blocks them at once.
 func (a *Alarms) SetMemoryLimit(l config.Limit) {
 	l.Total = a.cfg.Memory.Total
 	a.set(&a.memory, l)
-	a.cfg.Store.SetBudget(BodiesBytes(Bytes(l)))
-	a.cfg.Limited(Bytes(l))
+	a.resize(Bytes(l))
 	a.cfg.Log.Info("memory limit set by an operator", "bytes", Bytes(l))
 }
 
@@ -160,6 +176,10 @@ func (a *Alarms) measure() (hurry bool) {
 	a.cfg.Store.SetLow(Bytes(diskFree))
 	now, hurry := a.usage(Bytes(memory)).judge(Bytes(memory), Bytes(diskFree))
 	a.take(a.cfg.Self, now)
+	if now&Memory != 0 {
+		a.headroom.Store(0)
+		a.Pager.Wake()
+	}
 	return hurry
 }
 
@@ -272,6 +292,20 @@ type Resources struct {
 	DiskFree, DiskFreeLimit uint64
 	Bodies, Index           int64 // of the store
 	DiskUnmeasured          error // why DiskFree is unknown
+}
+
+// Plan is how the node's plan for its memory stands.
+type Plan struct {
+	Pools []PoolUsage
+	// Spooled is how many bytes wait on disk for clients that do not read.
+	Spooled int64
+	// AdmissionLimit is the memory beyond which newcomers are turned away, and Refused how many were.
+	AdmissionLimit, Refused uint64
+}
+
+// Plan looks at the pools; bodies is Resources.Bodies.
+func (a *Alarms) Plan(bodies int64) Plan {
+	return Plan{a.poolUsage(bodies), a.Pager.Spooled(), admissionLimit(a.MemoryLimit(), a.total), a.refused.Load()}
 }
 
 // Resources measures now.

@@ -78,7 +78,6 @@ type node struct {
 	usage   store.Usage
 	failure error
 	budget  int64
-	limited uint64
 	low     uint64
 	changed int
 	events  []string
@@ -120,7 +119,7 @@ func newNode(name string) *node {
 	n := &node{name: name, usage: store.Usage{Free: 1 << 40, Bodies: 3, Index: 4}}
 	n.Alarms = New(Config{
 		Self: name, Machine: machine.Real{}, Log: slog.New(slog.DiscardHandler), Store: n, Links: n, Memory: config.Limit{Absolute: 1 << 50}, DiskFree: config.Limit{Absolute: 1 << 20},
-		Limited: func(bytes uint64) { n.limited = bytes }, Changed: func() { n.changed++ },
+		Pools: NewPools(1 << 50), Changed: func() { n.changed++ },
 		Event: func(name string, fields ...any) { n.events = append(n.events, fmt.Sprint(name, fields)) },
 	})
 	return n
@@ -139,8 +138,8 @@ func TestAlarmReachesAllNodes(t *testing.T) {
 	if a.All() != Memory || b.All() != Memory || a.changed != 1 || b.changed != 1 {
 		t.Errorf("a knows of %v, b of %v; told %d and %d times", a.All(), b.All(), a.changed, b.changed)
 	}
-	if a.limited != 0 || a.budget != 0 {
-		t.Errorf("bodies may take %d bytes of a memory limit of %d", a.budget, a.limited)
+	if a.budget != 0 {
+		t.Errorf("bodies may take %d bytes of a memory limit of %d", a.budget, a.MemoryLimit())
 	}
 	if got, want := b.List(), []Alarm{{"a", "Memory"}}; !slices.Equal(got, want) {
 		t.Errorf("b lists %v", got)
@@ -223,8 +222,8 @@ func TestLimits(t *testing.T) {
 	c.used.Store(600)
 	c.free.Store(500)
 	a.SetMemoryLimit(config.Limit{Absolute: 1000})
-	if a.All() != 0 || a.budget != 400 || a.limited != 1000 {
-		t.Errorf("memory that is free counts: %v; bodies may take %d of %d bytes", a.All(), a.budget, a.limited)
+	if a.All() != 0 || a.budget != 300 {
+		t.Errorf("memory that is free counts: %v; bodies may take %d of %d bytes", a.All(), a.budget, a.MemoryLimit())
 	}
 	a.SetMemoryLimit(config.Limit{Absolute: 100 << 20})
 	if c.collectFrom.Load() != 80<<20 {

@@ -95,7 +95,7 @@ func TestHugeLimits(t *testing.T) {
 	if got := collectorLimit(math.MaxUint64); got < 1<<62 {
 		t.Errorf("the collector's limit is %d", got)
 	}
-	if min(BodiesBytes(math.MaxUint64), UnfinishedBytes(math.MaxUint64)) < 1<<61 {
+	if min(BodiesBytes(math.MaxUint64), NewPools(math.MaxUint64).Incoming.Limit()) < 1<<59 {
 		t.Error("no room for bodies")
 	}
 }

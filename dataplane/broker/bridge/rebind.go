@@ -101,7 +101,7 @@ func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	if r.aside != nil && r.aside.Err() != nil {
 		r.closeAside()
 	}
-	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Held() == 0) {
+	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Used() == 0) {
 		return r.Source, nil
 	}
 	if r.aside == nil {

@@ -11,13 +11,14 @@ import (
 
 	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/memory"
 	"warren/metadata/parameter"
 )
 
 // withLargeMessages gives a move a window of 1 MiB, and a source with 20 messages of 400 KiB. The destination confirms nothing yet.
 func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *amqp.Budget)) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		budget := &amqp.Budget{Limit: func() int64 { return 4 << 20 }}
+		budget := &amqp.Budget{Pool: memory.NewPool(4 << 20)}
 		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
 		bt.Check(t, err)
 		t.Cleanup(c.Close)
@@ -82,12 +83,12 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 		m.Pause = pause
 		m.start("")
 		bt.Settle()
-		if held := budget.Held(); held > 1<<20 {
+		if held := budget.Used(); held > 1<<20 {
 			t.Errorf("%d bytes are held", held)
 		}
 		close(pause)
 		bt.Settle()
-		if held := budget.Held(); held > 2<<20 {
+		if held := budget.Used(); held > 2<<20 {
 			t.Errorf("%d bytes are held after the cancel", held)
 		}
 		m.to.Queues.Release(m.to.ID("q"))
@@ -95,8 +96,8 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 			t.Errorf("the run ended with %v", err)
 		}
 		bt.Settle()
-		if got := initials(m.to) + "|" + initials(m.from); got != "abcde|fghijklmnopqrst" || budget.Held() != 0 {
-			t.Errorf("moved|left: %s; %d bytes are held", got, budget.Held())
+		if got := initials(m.to) + "|" + initials(m.from); got != "abcde|fghijklmnopqrst" || budget.Used() != 0 {
+			t.Errorf("moved|left: %s; %d bytes are held", got, budget.Used())
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/info"
+	"warren/dataplane/outgoing"
 )
 
 // Listeners are the addresses where a node serves clients.
@@ -107,7 +108,7 @@ func (l *Listeners) open() (open []net.Listener, err error) {
 			return nil, fmt.Errorf("AMQP listener: %w", err)
 		}
 		if i >= len(l.plain) {
-			ln = tls.NewListener(ln, l.files.ServerConfig())
+			ln = tls.NewListener(outgoing.NewListener(ln), l.files.ServerConfig())
 		}
 		open = append(open, ln)
 	}

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/mqtt"
+	"warren/dataplane/outgoing"
 	"warren/dataplane/stomp"
 	"warren/dataplane/websocket"
 	"warren/metadata/state"
@@ -52,6 +53,9 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	ln, err := l.listen(p.Listener, network(p.Listener, slices.Concat(s.Listeners, s.SSLListeners)), tcp, proxied)
 	if err != nil {
 		return nil, fmt.Errorf("open the port for %s: %w; free it, or set another with %s", p.Purpose(), err, p.Key())
+	}
+	if p.Secure || p.Web {
+		ln = outgoing.NewListener(ln)
 	}
 	if p.Secure {
 		ln = tls.NewListener(ln, files.ServerConfig())

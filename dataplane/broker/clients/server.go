@@ -287,16 +287,6 @@ func (s *Server) Resume() error {
 	return s.setPorts(s.serving, s.cfg.Listeners.Ports())
 }
 
-// SetUnfinished limits the memory of messages that clients have not sent whole yet, in bytes.
-func (s *Server) SetUnfinished(bytes int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.cfg.AMQP.UnfinishedBytes = bytes
-	if s.serving != nil {
-		s.serving.amqp.SetUnfinished(bytes)
-	}
-}
-
 // Connections are the clients' connections, those that have not opened a virtual host yet included.
 func (s *Server) Connections() []amqp.ConnectionInfo {
 	if v := s.current(); v != nil {

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 	"warren/metadata/state"
 )
 
@@ -252,12 +253,16 @@ func (h *hub) fanOut(scratch *exchange.Scratch) {
 		return
 	}
 	for i := range arrived {
-		h.offer(new(arrived[i].Message), scratch)
+		s := h.service.cfg.Pager.Share(arrived[i].Message)
+		arrived[i] = door.Delivery{}
+		h.offer(s, scratch)
+		s.Release()
 	}
 	h.channel.Drained(hubConsumer, len(arrived), 0)
 }
 
-func (h *hub) offer(m *message.Message, scratch *exchange.Scratch) {
+func (h *hub) offer(s *outgoing.Shared, scratch *exchange.Scratch) {
+	m := &s.Message
 	cc, bcc, _ := amqp.ExtraKeys(m.Properties) // it was routed by them
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -265,7 +270,7 @@ func (h *hub) offer(m *message.Message, scratch *exchange.Scratch) {
 	for i, key := range keys {
 		for d := range h.filters[key].listeners {
 			if !h.listensToAny(d, keys[:i]) {
-				d.sink.Offer(m)
+				d.sink.Offer(s)
 			}
 		}
 	}

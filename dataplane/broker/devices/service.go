@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/link"
+	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -46,6 +47,7 @@ type Config struct {
 	Links    Links
 	Routes   *routing.Table
 	Queues   *queueproxy.Table
+	Pager    *outgoing.Pager
 	Sessions *session.Service
 	// WillGrace is how long a client whose node has gone has to come back before its will is sent.
 	WillGrace time.Duration

@@ -123,20 +123,6 @@ func (d *Device) ProvideRetained(ctx context.Context) error {
 	return d.followWill(ctx)
 }
 
-// Retained implements door.Device.
-func (d *Device) Retained(ctx context.Context, pattern, from string) (page []message.Message, next string, err error) {
-	r := retainedRequest(pattern)
-	r.From = from
-	a, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, r)
-	for i := range a.Rows {
-		page = append(page, a.Rows[i].Message())
-	}
-	if !strings.ContainsAny(pattern, "*#") { // its one key is the first with the prefix
-		return page, "", err
-	}
-	return page, a.Next, err
-}
-
 // ListRetained calls each for the retained messages of a virtual host that match a binding key, without their bodies.
 func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each func(*queuehost.Row) error) error {
 	r := retainedRequest(pattern)

@@ -11,12 +11,11 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/info"
 	"warren/dataplane/link"
+	"warren/dataplane/memory"
 	"warren/metadata/state"
 )
 
@@ -63,16 +62,12 @@ type Masters struct {
 	peers    Peers
 
 	rebalancing sync.Mutex
-	largeRead   chan struct{} // has room for one; see ReadHistory
-	smallReads  *semaphore.Weighted
+	histories   *memory.Pool // see ReadHistory
 }
 
 // New makes the Masters of node self.
-func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers) *Masters {
-	return &Masters{
-		self: self, log: log, metadata: m, copies: c, peers: p,
-		largeRead: make(chan struct{}, 1), smallReads: semaphore.NewWeighted(sharedHistoryBytes),
-	}
+func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers, histories *memory.Pool) *Masters {
+	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p, histories: histories}
 }
 
 func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {

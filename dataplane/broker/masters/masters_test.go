@@ -123,7 +123,7 @@ func (c *cluster) Figures(_ context.Context, node string, queues []uint64) (out 
 func newMasters(t *testing.T) (*Masters, *cluster) {
 	c := &cluster{Metadata: brokertest.NewMetadata(t, "b", "c"), t: t, holds: map[string]int{brokertest.Self: 1, "b": 1, "c": 1}}
 	c.SetPolicy("^m", `{"ha-mode":"all"}`)
-	return New(brokertest.Self, slog.New(slog.DiscardHandler), c, c, c), c
+	return New(brokertest.Self, slog.New(slog.DiscardHandler), c, c, c, nil), c
 }
 
 func TestTransfer(t *testing.T) {

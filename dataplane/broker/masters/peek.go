@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/queue"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -18,12 +19,8 @@ const mostPeekedBytes = 32 << 20
 // mostHistoryBytes leaves as much room for the properties of a full history as its bodies have.
 const mostHistoryBytes = 256 << 20
 
-// Histories within mostPeekedBytes share sharedHistoryBytes. One whose size is not known yet counts as unreadHistoryBytes: a reader
-// finds out only after one more step that it has passed the limit.
-const (
-	sharedHistoryBytes = 128 << 20
-	unreadHistoryBytes = mostPeekedBytes + 16<<20
-)
+// historyTerm is for how long a history that is being read keeps others waiting. Its master may be silent.
+const historyTerm = 10 * time.Second
 
 // successorTimeout is how long a peek waits for the successor of a master that has met damage.
 const successorTimeout = 20 * time.Second
@@ -37,34 +34,30 @@ func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncat
 	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
 }
 
-// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. To bound the node's memory, callers wait for
-// room, and only one at a time gets more than Peek would give.
+// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. It waits for room in memory:
+// first for as much as Peek would give, and for more only if the history turns out to be larger.
 func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
-	all, err := m.readSmallHistory(ctx, q, count)
-	if !errors.Is(err, ErrPeekTooLarge) {
-		return all, err
+	all, err := m.readHistory(ctx, q, count, mostPeekedBytes)
+	if errors.Is(err, ErrPeekTooLarge) {
+		all, err = m.readHistory(ctx, q, count, mostHistoryBytes)
 	}
-	select {
-	case m.largeRead <- struct{}{}:
-		context.AfterFunc(ctx, func() { <-m.largeRead })
-	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for the replay of another large history: %w", ctx.Err())
-	}
-	all, err = m.peekWithin(ctx, m.latest(q), 0, count, math.MaxInt, mostHistoryBytes)
 	if errors.Is(err, ErrPeekTooLarge) {
 		err = fmt.Errorf("its messages have more than %d MiB with their properties; purge %s first", mostHistoryBytes>>20, nameOf(q))
 	}
 	return all, err
 }
 
-func (m *Masters) readSmallHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
-	if err := m.smallReads.Acquire(ctx, unreadHistoryBytes); err != nil {
+func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
+	// A reader finds out only after one more step that it has passed its limit.
+	release, err := m.histories.Lease(ctx, int64(mostBytes+queue.PeekBytes), nameOf(q), historyTerm)
+	if err != nil {
 		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
 	}
-	all, err := m.Peek(ctx, m.latest(q), 0, count, math.MaxInt)
+	defer release()
+	all, err := m.peekWithin(ctx, m.latest(q), 0, count, math.MaxInt, mostBytes)
 	held := int64(sizeOf(all))
-	m.smallReads.Release(unreadHistoryBytes - held)
-	context.AfterFunc(ctx, func() { m.smallReads.Release(held) })
+	m.histories.Add(held)
+	context.AfterFunc(ctx, func() { m.histories.Give(held) })
 	return all, err
 }
 

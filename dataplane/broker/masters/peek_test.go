@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/link"
+	"warren/dataplane/memory"
 	"warren/metadata/state"
 )
 
@@ -82,6 +83,7 @@ func TestSimultaneousReplaysShareTheirMemory(t *testing.T) {
 		m, c := newMasters(t)
 		q := c.Declare("q", "b")
 		m.copies = heavy{c, make([]byte, 30<<20)}
+		m.histories = memory.NewPool(90 << 20)
 		const binds = 20
 		replaying := make(chan context.CancelFunc, binds)
 		for range binds {

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
+	"warren/dataplane/memory"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
@@ -93,6 +94,10 @@ type Config struct {
 	ReplaceLeader func(node string)
 	// Fail is called when a copy has failed. What it vouched for is in doubt, so the incarnation must end.
 	Fail func(error)
+
+	Pools memory.Pools
+	// Held reports whether another node has no room for deliveries, large or small. Host.Resume follows then. It may be nil.
+	Held func(node string, queue backingqueue.ID, large bool) bool
 
 	ConsumerWindow protocol.Credit // what may be under way to one consumer whose client does not read it
 	Deaths         *traffic.Deaths // counts the messages that queues give up

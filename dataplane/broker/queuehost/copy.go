@@ -96,11 +96,13 @@ type queueCopy struct {
 	stall   stall
 	syncing syncing
 	letters letters
+	permits permits
 }
 
 // newCopy is called while the metadata wait, so it leaves the work to prepare.
 func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
+	c.permits.c = c
 	c.record.Store(q)
 	c.actor = h.cfg.Rings.NewActor(c)
 	return c
@@ -114,7 +116,7 @@ func (c *queueCopy) prepare() {
 	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
 	options := declare.OptionsOf(q, c.args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
-	options.Copies = c
+	options.Copies, options.Permits = c, &c.permits
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c
@@ -161,6 +163,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 	c.tellTime()
 	var err error
 	if down, ok := ev.(evLinkDown); ok {
+		c.permits.forgetLink(down.node)
 		err = c.syncing.linkDown(down.node)
 	}
 	if err != nil || c.syncing.hold(ev) {
@@ -192,6 +195,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 		err = c.nodesChanged(ev)
 	case evLinkUp:
 		c.limit(ev.node)
+		c.permits.forgetLink(ev.node)
 		c.process.LinkUp(ev.node)
 	case evLinkDown:
 		c.process.LinkDown(ev.node)
@@ -225,6 +229,7 @@ func (c *queueCopy) tellTime() {
 // EndBatch implements driver.Handler: what was done is made durable, and what may leave leaves.
 func (c *queueCopy) EndBatch() {
 	c.timed = false
+	defer c.permits.endBatch()
 	if c.replica == nil || c.failed {
 		return
 	}
@@ -306,7 +311,8 @@ func (c *queueCopy) setWake() {
 func (c *queueCopy) carryOut(o *queue.Output) {
 	switch o.Kind {
 	case queue.ToNode:
-		if c.process.Room(o.Node, c.host.cfg.Clients.Send(c.id, o.Node, o.Message)) {
+		room := c.host.cfg.Clients.Send(c.id, o.Node, o.Message)
+		if c.permits.noteLink(o.Node, room); c.process.Room(o.Node, room) {
 			c.flushAgain = true
 		}
 	case queue.FirstConsumer:

@@ -41,6 +41,7 @@ type Host struct {
 	chores    tasks.Line // proposals that go through the clients' side
 	made      time.Time
 	batches   atomic.Bool // state.FeatureBatches was seen enabled
+	release4  atomic.Bool // the same of state.FeatureRelease4
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -254,6 +255,7 @@ func (h *Host) LinkDown(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkDown{
 func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
+			c.permits.noteLink(node, room)
 			c.process.Room(node, room)
 			return nil
 		})

@@ -28,6 +28,8 @@ type LookupRequest struct {
 	Held bool `msgpack:"h"`
 	// NoBodies leaves the bodies out.
 	NoBodies bool `msgpack:"n"`
+	// Most (FeatureRelease4) is queue.Query.Most.
+	Most int64 `msgpack:"z,omitempty"`
 }
 
 // LookupAnswer is a queue.Page on the wire.
@@ -36,6 +38,7 @@ type LookupAnswer struct {
 	Next    string `msgpack:"n"`
 	More    bool   `msgpack:"m"`
 	Leaving bool   `msgpack:"l"`
+	Needs   int64  `msgpack:"z,omitempty"`
 	// Leased: the master held its leases, so the page has every change that was confirmed. Older versions do not say.
 	Leased bool `msgpack:"s"`
 }
@@ -80,10 +83,10 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 
 // lookup is called by the actor. What it returns has no bytes of the store's.
 func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
-	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Match: func(key string, held bool) (bool, bool) {
+	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Most: r.Most, Match: func(key string, held bool) (bool, bool) {
 		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held
 	}})
-	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.Leaving}
+	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.Leaving, Needs: page.Needs}
 	for _, found := range page.Rows {
 		m := &found.Message
 		row := Row{

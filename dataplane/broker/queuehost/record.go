@@ -162,6 +162,7 @@ func (c *queueCopy) end(err error) error {
 	c.master.Store(false)
 	c.replica = nil
 	c.syncing.count()
+	c.permits.close()
 	c.host.forget(c)
 	c.actor.Close()
 	return nil
@@ -250,6 +251,7 @@ func (c *queueCopy) shut(ctx context.Context) error {
 		c.stall.watchAs(notWatched)
 		c.failed = true
 		c.host.wakes.Set(c, 0)
+		c.permits.close()
 		closing = c.closeStore()
 	})
 	c.actor.Close()

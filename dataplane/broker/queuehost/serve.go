@@ -12,6 +12,8 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/link"
+	"warren/dataplane/outgoing"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -213,6 +215,12 @@ func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+	// Whole bodies are read, however little of them is wanted.
+	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, queue.PeekBytes, "peeks", outgoing.ReadTerm)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	a, err := ask(ctx, c, func() (PeekAnswer, error) { return c.peek(r) })
 	if err != nil {
 		return nil, err

@@ -35,11 +35,13 @@ type StreamReader struct {
 	position uint64
 	start    *startRequest // not nil until position is known
 	view     logView
+	room     streamRoom
 }
 
 // ReadStream returns a reader that stands where the consumer starts.
 func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
 	r := &StreamReader{host: h, queue: queue, filter: filter, patient: start.Patient}
+	r.room.pools, r.room.who = &h.cfg.Pools, "consumers of streams"
 	if start.Kind == stream.AtOffset {
 		r.position = stream.Position(start.Value)
 		return r, nil
@@ -72,10 +74,16 @@ func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
 	return nil
 }
 
-// Read waits for the next messages, through failovers. It fails only when ctx ends or the stream has been deleted.
-func (r *StreamReader) Read(ctx context.Context) ([]stream.Record, error) {
+// Read waits for the next messages, through failovers. It returns more than the consumer wants only if the node has
+// memory to spare. It fails only when ctx ends or the stream has been deleted.
+func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, error) {
 	for pause := pollFirst; ctx.Err() == nil; {
-		b, changed, err := r.fetch(ctx)
+		limit, err := r.room.take(ctx, wanted)
+		if err != nil {
+			return nil, err
+		}
+		b, changed, err := r.fetch(ctx, limit)
+		r.room.keep(&b)
 		switch {
 		case errors.Is(err, errStreamGone):
 			return nil, err
@@ -83,6 +91,7 @@ func (r *StreamReader) Read(ctx context.Context) ([]stream.Record, error) {
 			if r.position, pause = b.Next, pollFirst; len(b.Records) > 0 {
 				return b.Records, nil
 			}
+		case err == nil && b.Needs > 0:
 		case changed != nil:
 			sleep(ctx, time.Minute, changed)
 		default:
@@ -93,30 +102,50 @@ func (r *StreamReader) Read(ctx context.Context) ([]stream.Record, error) {
 	return nil, ctx.Err()
 }
 
+// Delivered says that the caller holds none of the messages any more.
+func (r *StreamReader) Delivered() { r.room.give() }
+
+// Close gives back the reader's memory.
+func (r *StreamReader) Close() {
+	r.room.give()
+	r.see(logView{})
+}
+
+func (r *StreamReader) see(v logView) {
+	if r.view.cursor != nil {
+		r.view.cursor.Release()
+	}
+	r.view = v
+}
+
 // fetch reads a batch, which may be empty. If changed is not nil, there is nothing to read before it is closed.
-func (r *StreamReader) fetch(ctx context.Context) (b stream.Batch, changed <-chan struct{}, err error) {
+func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.Batch, changed <-chan struct{}, err error) {
 	if r.start != nil {
 		return b, nil, r.findStart(ctx, true)
 	}
 	if r.position < r.view.safe {
-		if b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter); err == nil && b.Next > r.position {
+		b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter, limit)
+		if err == nil && (b.Next > r.position || b.Needs > 0) {
 			return b, nil, nil
 		}
 	}
-	r.view = logView{}
+	r.see(logView{})
 	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
 		if v, err := c.viewLog(ctx, r.position, r.patient); err == nil {
 			if v.from >= v.safe {
 				return stream.Batch{}, v.changed, nil
 			}
-			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter); err == nil {
-				r.view = v
+			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter, limit); err == nil {
+				r.see(v)
 				return b, nil, nil
 			}
 		}
 	}
 	b = stream.Batch{}
-	request := readRequest{r.queue, r.position, r.filter, r.patient && r.host.enabled(state.FeatureRelease3)}
+	request := readRequest{r.queue, r.position, r.filter, r.patient && r.host.enabled(state.FeatureRelease3), nil}
+	if r.host.KnowsRelease4() {
+		request.Limit = new(limit)
+	}
 	err = r.askMaster(ctx, readTimeout, callStreamRead, &request, &b)
 	return b, nil, err
 }

@@ -3,6 +3,7 @@ package queuehost
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -38,6 +39,8 @@ type readRequest struct {
 	Filter *stream.Filter `msgpack:"x"`
 	// Patient (FeatureRelease3) is stream.AwaitCopies.
 	Patient bool `msgpack:"p,omitempty"`
+	// Limit (FeatureRelease4) is nil where the reader takes a whole batch, and a message of any size.
+	Limit *stream.Limit `msgpack:"l,omitempty"`
 }
 
 // StreamCopy is how one copy of a stream stands. It holds the positions from First to before End, and may be read before Safe.
@@ -120,6 +123,7 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 	if err != nil || a.Safe == 0 {
 		return a, err
 	}
+	defer m.cursor.Release()
 	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), c.host.cfg.Clock.Time())
 	return a, err
 }
@@ -134,7 +138,12 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 	if err != nil {
 		return stream.Batch{}, err
 	}
-	return stream.Read(v.cursor, v.from, v.safe, r.Filter)
+	defer v.cursor.Release()
+	limit := stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: math.MaxInt64}
+	if r.Limit != nil {
+		limit = *r.Limit
+	}
+	return stream.Read(v.cursor, v.from, v.safe, r.Filter, limit)
 }
 
 // streamCopy is nil unless this is an open copy of a stream. It is called by the actor.

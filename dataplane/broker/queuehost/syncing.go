@@ -144,11 +144,14 @@ func (s *syncing) step() error {
 		return nil
 	}
 	if ok && p.BytesAhead > syncPart {
-		if !c.host.budget.BeginRead() {
+		// The budget learns of a piece only once it is read, so all queues could find room there at once. Two read at a time.
+		pool := c.host.cfg.Pools.Sync
+		half := pool.Limit() - pool.Limit()/2
+		if !pool.TryTake(half) {
 			s.lookAgain()
 			return nil
 		}
-		defer c.host.budget.EndRead()
+		defer pool.Give(half)
 	}
 	more, err := c.replica.SyncStep()
 	s.count()

@@ -3,11 +3,13 @@ package queueproxy
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
@@ -36,6 +38,7 @@ type Config struct {
 	Go func(func())
 	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
 	Limits origin.Limits
+	Pools  memory.Pools
 	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
 	Calm func() <-chan struct{}
 }
@@ -51,7 +54,7 @@ type Table struct {
 	cfg      Config
 	sessions atomic.Uint64 // later proxies of a queue get higher numbers
 	internal atomic.Uint64 // channels that no client has
-	turns    *turns
+	short    func() bool   // origin.Config.Short
 
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
@@ -72,7 +75,10 @@ func New(ctx context.Context, cfg Config) *Table {
 		ctx: ctx, cfg: cfg,
 		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, largest: map[protocol.NodeID]int64{}, pending: map[backingqueue.ID]pendingReady{},
 	}
-	t.turns = newTurns(t)
+	t.short = cfg.Pools.Small.Full
+	if cfg.Pools.FanOut == nil {
+		t.cfg.Pools.FanOut = memory.NewPool(math.MaxInt64) // a flood still makes them wait in its line
+	}
 	return t
 }
 

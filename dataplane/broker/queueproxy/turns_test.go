@@ -10,8 +10,11 @@ import (
 	"warren/dataplane/message"
 )
 
+const turnBytes = 64 << 20
+
 // fanOut publishes a message of a quarter of turnBytes to queues that do not answer, and returns how many have it.
 func (r *rig) fanOut(to *client, prefix string, queues int) (ids []uint64, reached func() int) {
+	r.table.cfg.Pools.FanOut.SetLimit(turnBytes)
 	var targets []*Proxy
 	for i := range queues {
 		id, p := r.queue(fmt.Sprint(prefix, i))

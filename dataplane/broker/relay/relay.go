@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/link"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 )
@@ -61,6 +62,12 @@ type Local struct {
 	Proxies Proxies
 	Replies Replies
 	Relay   *Relay
+
+	// Pools are the node's. If it has any, MayHold reports whether all nodes know FrameHold.
+	Pools   memory.Pools
+	MayHold func() bool
+	// Resume is queuehost.Host.Resume.
+	Resume func(backingqueue.ID)
 }
 
 // ToMaster sends a message of a proxy here to a queue's master. room is how many bytes may follow before LinkRoom says so.
@@ -87,20 +94,30 @@ type Relay struct {
 	links   *link.Transport
 	present func() *Local
 	replies replies
+	holds   holds
 }
 
 // New makes a relay, and takes what other nodes send; the links must not have been started yet. present returns the present incarnation,
 // nil while the node takes no part in its cluster: what arrives then is dropped, as both ends begin anew with the next one.
 func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay {
 	r := &Relay{log: log, links: links, present: present, replies: replies{links: links}}
+	r.holds = holds{links: links, present: present, told: map[link.PeerID]hold{}, by: map[string]*holder{}}
+	links.HandleFrame(FrameHold, func(from link.PeerID, body []byte) {
+		if len(body) > 0 {
+			r.holds.take(from.Node, hold(body[0]))
+		}
+	})
 	links.HandleFrame(FrameToMaster, func(from link.PeerID, body []byte) {
 		r.take(from, body, func(l *Local, from protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
 			l.Masters.Deliver(from, queue, m)
 		})
 	})
 	links.HandleFrame(FrameToProxy, func(from link.PeerID, body []byte) {
-		r.take(from, body, func(l *Local, from protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
-			l.Proxies.Receive(from, queue, m)
+		r.take(from, body, func(l *Local, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
+			l.Proxies.Receive(node, queue, m)
+			if reply, ok := m.(*protocol.Reply); ok && reply.Get != nil || m.Kind() == protocol.KindDeliver {
+				r.holds.delivered(from, l)
+			}
 		})
 	})
 	links.HandleFrame(FrameReply, r.takeReply)
@@ -164,8 +181,11 @@ func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
 	}
 }
 
-// LinkDown lets those continue who wait to reply over a link that has ended; see link.Watcher.
-func (r *Relay) LinkDown(p link.PeerID) { r.replies.down(p) }
+// LinkDown lets those continue who wait for a link that has ended; see link.Watcher.
+func (r *Relay) LinkDown(p link.PeerID) {
+	r.replies.down(p)
+	r.holds.linkDown(p)
+}
 
 // SendReply sends a reply to a client of another node. If wait is not nil, its publisher should publish nothing before wait is closed.
 func (r *Relay) SendReply(node string, m *message.Message) (ok bool, wait <-chan struct{}) {

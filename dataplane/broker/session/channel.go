@@ -34,6 +34,7 @@ type channel struct {
 
 	meters  meters
 	streams sync.WaitGroup // the goroutines of the consumers of streams
+	loading sync.WaitGroup // see loadWaiting
 
 	mu sync.Mutex
 	// untaken are the deliveries given to the sink and not yet written, by consumer tag, in order.
@@ -68,6 +69,7 @@ func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
 		c.bytes = &byteLimit{Sink: sink}
 		c.sink = c.bytes
 	}
+	c.global.pager = s.service.cfg.Pager
 	c.replies.init(c)
 	c.meters.open(s.service.cfg.Traffic, c.vhost, s.info.Protocol)
 	return c
@@ -229,11 +231,9 @@ func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
 		c.ids, start = ids[:0], end
 	}
 	c.mu.Lock()
-	released := c.global.settled(tokens)
-	c.mu.Unlock()
-	if len(released) > 0 {
-		c.sink.Deliver(released)
-	}
+	defer c.mu.Unlock()
+	c.global.settled(tokens)
+	c.deliverWaiting()
 }
 
 // Flush implements amqp.ChannelBackend.

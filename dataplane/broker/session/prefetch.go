@@ -1,9 +1,12 @@
 package session
 
 import (
+	"context"
 	"slices"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 // globalPrefetch is basic.qos with global set: a bound on what all consumers of a channel together have not settled
@@ -16,11 +19,16 @@ type globalPrefetch struct {
 	limit     int // 0: none
 	unsettled map[amqp.Token]bool
 	waiting   []heldDelivery
+	pager     *outgoing.Pager
+	// stopLoading is not nil while the first message that waits is read from the spool.
+	stopLoading context.CancelFunc
 }
 
+// heldDelivery has its message in parked.
 type heldDelivery struct {
 	amqp.Delivery
-	noAck bool
+	noAck  bool
+	parked *outgoing.Parked
 }
 
 // share is what a consumer asks of its queue: its own prefetch, or the channel's if that is less.
@@ -33,36 +41,35 @@ func (g *globalPrefetch) share(own uint32) uint32 {
 
 // admit says whether a delivery may go to the client now; otherwise it keeps it.
 func (g *globalPrefetch) admit(d amqp.Delivery, noAck bool) bool {
-	if g.limit == 0 {
-		return true
-	}
-	if len(g.unsettled) >= g.limit {
-		g.waiting = append(g.waiting, heldDelivery{d, noAck})
+	if len(g.waiting) > 0 || !g.hasRoom() {
+		parked := g.pager.Park(d.Message)
+		d.Message = message.Message{}
+		g.waiting = append(g.waiting, heldDelivery{d, noAck, parked})
 		return false
 	}
-	g.count(heldDelivery{d, noAck})
+	g.count(d.Token, noAck)
 	return true
 }
 
-func (g *globalPrefetch) count(d heldDelivery) {
-	if d.noAck {
+func (g *globalPrefetch) hasRoom() bool { return g.limit == 0 || len(g.unsettled) < g.limit }
+
+func (g *globalPrefetch) count(t amqp.Token, noAck bool) {
+	if noAck || g.limit == 0 {
 		return
 	}
 	if g.unsettled == nil {
 		g.unsettled = map[amqp.Token]bool{}
 	}
-	g.unsettled[d.Token] = true
+	g.unsettled[t] = true
 }
 
-// settled forgets deliveries and returns those that may go to the client now.
-func (g *globalPrefetch) settled(tokens []amqp.Token) []amqp.Delivery {
-	if g.limit == 0 {
-		return nil
+// settled forgets deliveries.
+func (g *globalPrefetch) settled(tokens []amqp.Token) {
+	if g.limit > 0 {
+		for _, t := range tokens {
+			delete(g.unsettled, t)
+		}
 	}
-	for _, t := range tokens {
-		delete(g.unsettled, t)
-	}
-	return g.release()
 }
 
 // drop takes back what waits from a queue for one consumer, or for all if tag is empty: the client will not see it.
@@ -72,29 +79,90 @@ func (g *globalPrefetch) drop(from any, tag string) (dropped []amqp.Delivery) {
 			return false
 		}
 		dropped = append(dropped, d.Delivery)
+		d.parked.Release()
 		return true
 	})
 	return dropped
 }
 
 // set changes the limit; deliveries that went out before are not counted, as in RabbitMQ's limiter when it is switched on.
-func (g *globalPrefetch) set(limit int) []amqp.Delivery {
+func (g *globalPrefetch) set(limit int) {
 	g.limit = limit
 	if limit == 0 {
 		g.unsettled = nil
 	}
-	return g.release()
 }
 
-func (g *globalPrefetch) release() []amqp.Delivery {
-	var out []amqp.Delivery
-	for len(g.waiting) > 0 && (g.limit == 0 || len(g.unsettled) < g.limit) {
-		d := g.waiting[0]
-		g.waiting = g.waiting[1:]
-		if g.limit > 0 {
-			g.count(d)
-		}
-		out = append(out, d.Delivery)
+// close forgets what waits. The queues have taken it back, or are gone.
+func (g *globalPrefetch) close() {
+	if g.stopLoading != nil {
+		g.stopLoading()
 	}
-	return out
+	for _, d := range g.waiting {
+		d.parked.Release()
+	}
+	g.waiting = nil
+}
+
+// deliverWaiting hands on what the channel's prefetch has room for now. It is called under mu.
+func (c *channel) deliverWaiting() {
+	g := &c.global
+	for len(g.waiting) > 0 && g.hasRoom() {
+		s := g.waiting[0].parked.Get()
+		if s == nil {
+			c.loadWaiting()
+			return
+		}
+		c.deliverFirst(s)
+	}
+}
+
+func (c *channel) deliverFirst(s *outgoing.Shared) {
+	g := &c.global
+	d := g.waiting[0]
+	g.waiting[0], g.waiting = heldDelivery{}, g.waiting[1:]
+	g.count(d.Token, d.noAck)
+	d.Message = s.Message
+	c.sink.Deliver([]amqp.Delivery{d.Delivery})
+	d.parked.Release()
+	s.Release()
+}
+
+// loadWaiting begins to read the first message that waits from the spool. It is called under mu.
+func (c *channel) loadWaiting() {
+	g := &c.global
+	if g.stopLoading != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	g.stopLoading = cancel
+	first := g.waiting[0].parked
+	first.Retain()
+	c.loading.Go(func() {
+		defer cancel()
+		defer first.Release()
+		s, err := first.Load(ctx, "connection "+c.sess.info.Name())
+		if err != nil {
+			if ctx.Err() == nil {
+				c.sink.Fail(err) // the queue delivers it again
+			}
+			return
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if g.stopLoading = nil; len(g.waiting) > 0 && g.waiting[0].parked == first && g.hasRoom() {
+			c.deliverFirst(s)
+		} else {
+			s.Release()
+		}
+		c.deliverWaiting()
+	})
+}
+
+// endWaiting is called after the queues have forgotten the channel.
+func (c *channel) endWaiting() {
+	c.mu.Lock()
+	c.global.close()
+	c.mu.Unlock()
+	c.loading.Wait()
 }

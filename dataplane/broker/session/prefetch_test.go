@@ -9,7 +9,9 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 )
 
 // A consumer asks its queue for no more than its channel may have.
@@ -24,11 +26,22 @@ func TestGlobalPrefetchShare(t *testing.T) {
 	}
 }
 
+// deliverTo is a sink that takes only deliveries.
+type deliverTo struct {
+	amqp.Sink
+	see func([]amqp.Delivery)
+}
+
+func (d deliverTo) Deliver(ds []amqp.Delivery) { d.see(ds) }
+
 // Whatever a client does: it never has more than the limit unsettled, gets everything once and in order, and what waits does so for a reason.
 func TestGlobalPrefetchAtRandom(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		g := globalPrefetch{limit: 1 + r.IntN(4)}
+		pool := memory.NewPool(1 << 20)
+		pager := outgoing.NewPager(outgoing.Config{Pools: memory.Pools{Small: pool}})
+		c := &channel{global: globalPrefetch{limit: 1 + r.IntN(4), pager: pager}}
+		g := &c.global
 		var arrived, seen, open, dropped []amqp.Token
 		acks := map[amqp.Token]bool{}
 		see := func(ds []amqp.Delivery) {
@@ -37,10 +50,11 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 					open = append(open, d.Token)
 				}
 			}
-			if len(open) > g.limit {
+			if g.limit > 0 && len(open) > g.limit {
 				t.Fatalf("seed %d: %d messages unsettled of %d", seed, len(open), g.limit)
 			}
 		}
+		c.sink = deliverTo{see: see}
 		for i := range 200 {
 			switch r.IntN(7) {
 			case 0, 1, 2:
@@ -54,7 +68,8 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 					n := 1 + r.IntN(len(open))
 					settled := slices.Clone(open[:n])
 					open = open[n:]
-					see(g.settled(settled))
+					g.settled(settled)
+					c.deliverWaiting()
 				}
 			case 6:
 				for _, d := range g.drop(nil, fmt.Sprint(r.IntN(3))) {
@@ -65,8 +80,9 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 				t.Fatalf("seed %d: %d messages wait though %d of %d are unsettled", seed, len(g.waiting), len(open), g.limit)
 			}
 		}
-		for _, d := range g.set(0) {
-			seen = append(seen, d.Token)
+		g.set(0)
+		if c.deliverWaiting(); pool.Used() != 0 {
+			t.Fatalf("seed %d: %d bytes are still counted", seed, pool.Used())
 		}
 		want := slices.DeleteFunc(arrived, func(t amqp.Token) bool { return slices.Contains(dropped, t) })
 		if !slices.Equal(seen, want) {

@@ -165,7 +165,8 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 		c.mu.Unlock()
 		return nil
 	}
-	released := c.global.set(int(globalPrefetch))
+	c.global.set(int(globalPrefetch))
+	c.deliverWaiting()
 	for _, k := range c.consumers {
 		own := uint32(k.Prefetch)
 		if !k.Ack {
@@ -177,9 +178,6 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	for _, k := range shares {
 		c.queues.SetPrefetch(k.queue, k.Tag, k.prefetch)
 	}
-	if len(released) > 0 {
-		c.sink.Deliver(released)
-	}
 	return nil
 }
 
@@ -189,6 +187,7 @@ func (c *channel) Close(ctx context.Context) {
 	c.replies.end("")
 	c.endStreams()
 	c.queues.Close(ctx)
+	c.endWaiting()
 	c.meters.close()
 	c.closedEvents()
 }

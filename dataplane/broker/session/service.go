@@ -14,7 +14,9 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/tap"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
 	"warren/dataplane/traffic"
@@ -63,6 +65,9 @@ type Config struct {
 	Declare declare.Node
 	// ReplyWindow is how many replies to a channel may be under way that its client has not read.
 	ReplyWindow int64
+	// Pools and Pager are the node's. They may be left out: then nothing is limited.
+	Pools memory.Pools
+	Pager *outgoing.Pager
 	// Traffic counts what clients do with messages.
 	Traffic *traffic.Register
 	// Tap takes the messages of virtual hosts that are traced.
@@ -84,6 +89,9 @@ type Service struct {
 
 // New makes a service.
 func New(cfg Config) *Service {
+	if cfg.Pager == nil {
+		cfg.Pager = outgoing.NewPager(outgoing.Config{})
+	}
 	return &Service{cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}}}
 }
 

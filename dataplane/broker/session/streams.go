@@ -18,8 +18,12 @@ import (
 
 // StreamReader reads a stream for one consumer.
 type StreamReader interface {
-	// Read waits for the next messages. It fails only when ctx ends or the stream has been deleted.
-	Read(ctx context.Context) ([]stream.Record, error)
+	// Read waits for the next messages, of which the consumer takes so many at once. It fails only when ctx ends or the
+	// stream has been deleted.
+	Read(ctx context.Context, wanted int) ([]stream.Record, error)
+	// Delivered says that all those messages were handed on, and Close that no more are wanted.
+	Delivered()
+	Close()
 }
 
 // How much may be on its way to a consumer of a stream whose client does not read. The AMQP front closes a connection that is given more
@@ -115,10 +119,12 @@ func (s *streamConsumer) stop() {
 }
 
 func (s *streamConsumer) run(reader StreamReader) {
+	defer reader.Close()
 	var read []stream.Record
 	for s.ctx.Err() == nil {
 		room := min(s.prefetch-s.unsettled.Load(), streamWindowMessages-s.underWay.Load())
-		if room <= 0 || s.unwritten.Load() >= streamWindow {
+		unwritten := s.unwritten.Load()
+		if room <= 0 || unwritten >= streamWindow || unwritten > 0 && len(read) == 0 && s.channel.service.cfg.Pools.Small.Full() {
 			select {
 			case <-s.room:
 			case <-s.ctx.Done():
@@ -127,15 +133,16 @@ func (s *streamConsumer) run(reader StreamReader) {
 		}
 		if len(read) == 0 {
 			var err error
-			if read, err = reader.Read(s.ctx); err != nil {
+			if read, err = reader.Read(s.ctx, int(room)); err != nil {
 				return // the stream's master cancels the consumers of a deleted stream
 			}
-			continue
 		}
 		n := min(len(read), int(room))
 		s.deliver(read[:n])
 		clear(read[:n])
-		read = read[n:]
+		if read = read[n:]; len(read) == 0 {
+			reader.Delivered()
+		}
 	}
 }
 

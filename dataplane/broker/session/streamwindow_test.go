@@ -17,7 +17,10 @@ type endlessStream struct {
 	last uint64
 }
 
-func (s *endlessStream) Read(context.Context) ([]stream.Record, error) {
+func (*endlessStream) Delivered() {}
+func (*endlessStream) Close()     {}
+
+func (s *endlessStream) Read(context.Context, int) ([]stream.Record, error) {
 	s.last++
 	return []stream.Record{{Position: s.last, Properties: []byte{0, 0}, Body: s.body}}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/store"
+	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
 )
 
@@ -30,6 +31,7 @@ type Config struct {
 	Dir   string // of the messages
 	Files *vfs.Watched
 	Log   *slog.Logger
+	Pools memory.Pools
 	// OtherDirs are the other directories in which the node has to be able to write.
 	OtherDirs []string
 	// InPlace fails while the directories are not those that the node opened; see vfs.Anchored.Check. It may be nil.
@@ -82,7 +84,7 @@ func (s *Storage) Open(budget int64) error {
 	opened, err := store.Open(store.Options{
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err },
-		OnFlood: s.cfg.Low, OnLow: s.cfg.Low,
+		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools,
 		Format: record.Version1, // until the cluster has enabled state.FeatureStorage
 	})
 	if err != nil {

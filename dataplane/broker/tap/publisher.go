@@ -11,16 +11,14 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/exchange"
+	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/metadata/state"
 )
 
-// Limits of what waits to be published. One message of any size is taken if nothing else waits.
-const (
-	bufferMessages = 16384
-	bufferBytes    = 32 << 20
-)
+// bufferMessages is how many may wait to be published.
+const bufferMessages = 16384
 
 // tidyInterval is how often drops are logged, and the channel of an idle Publisher is closed.
 const tidyInterval = time.Minute
@@ -31,6 +29,8 @@ type Config struct {
 	Log     *slog.Logger
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
+	// Pool has what waits to be published; nil: there is no limit on its bytes.
+	Pool *memory.Pool
 	// Leads says whether this node leads the metadata group. The leader publishes the events that all nodes see.
 	Leads func() bool
 	// Calm is closed when the node's store can take more messages; nil: it can.
@@ -42,7 +42,7 @@ type Config struct {
 type Publisher struct {
 	cfg     Config
 	buffer  chan pending
-	bytes   atomic.Int64
+	ended   atomic.Bool
 	dropped atomic.Uint64
 
 	// Of Run's goroutine.
@@ -63,16 +63,31 @@ func New(cfg Config) *Publisher {
 }
 
 func (p *Publisher) enqueue(m pending) {
-	if total := p.bytes.Add(m.size); total <= bufferBytes || total == m.size {
+	if p.cfg.Pool.TryTake(m.size) {
 		select {
 		case p.buffer <- m:
+			if p.ended.Load() {
+				p.discard()
+			}
 			return
 		default:
+			p.cfg.Pool.Give(m.size)
 		}
 	}
-	p.bytes.Add(-m.size)
 	if p.dropped.Add(1) == 1 {
 		p.cfg.Log.Warn("traced messages and events are being dropped: their queues do not keep up", "vhost", m.vhost)
+	}
+}
+
+// discard empties the buffer for good. The pool outlasts the incarnation.
+func (p *Publisher) discard() {
+	for p.ended.Store(true); ; {
+		select {
+		case m := <-p.buffer:
+			p.cfg.Pool.Give(m.size)
+		default:
+			return
+		}
 	}
 }
 
@@ -80,12 +95,13 @@ func (p *Publisher) enqueue(m pending) {
 func (p *Publisher) Run(ctx context.Context) {
 	tick := time.NewTicker(tidyInterval)
 	defer tick.Stop()
+	defer p.discard()
 	defer p.closeChannel(ctx)
 	for idle := true; ; {
 		select {
 		case m := <-p.buffer:
 			p.publish(ctx, m)
-			p.bytes.Add(-m.size)
+			p.cfg.Pool.Give(m.size)
 			idle = false
 		case <-tick.C:
 			if n := p.dropped.Swap(0); n > 0 {

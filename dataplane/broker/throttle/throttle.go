@@ -16,8 +16,6 @@ const (
 	// syncRetry is after how long a synchronisation that found no room looks again, where up to syncLookers wait.
 	syncRetry   = 5 * time.Millisecond
 	syncLookers = 16
-	// maxReaders is how many synchronisations with much to send may read their next piece at once.
-	maxReaders = 2
 )
 
 // syncRetryOf grows with the number of those that wait, so that ten thousand queues do not look more often than a few do together.
@@ -36,7 +34,6 @@ type Budget struct {
 	mu      sync.Mutex
 	nodes   map[string]Underway
 	waiting atomic.Int64 // synchronisations that found no room and are to look again
-	readers int
 	debt    debt
 }
 
@@ -112,25 +109,6 @@ func (s *Budget) Room(to []Underway, throughput uint64) bool {
 		}
 	}
 	return true
-}
-
-// BeginRead says whether a synchronisation may read its next piece; if so, EndRead follows when that has been counted.
-// Room is taken only then, so without this all queues could find it at once, and each read a large message.
-func (s *Budget) BeginRead() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.readers == maxReaders {
-		return false
-	}
-	s.readers++
-	return true
-}
-
-// EndRead ends what BeginRead has allowed.
-func (s *Budget) EndRead() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.readers--
 }
 
 // Later calls retry when a synchronisation that found no room should look again.

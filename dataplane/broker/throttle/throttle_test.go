@@ -144,15 +144,3 @@ func TestPaceOverARestart(t *testing.T) {
 		t.Error("it does not wait for as long as it said")
 	}
 }
-
-func TestFewSynchronisationsReadAtOnce(t *testing.T) {
-	var s Budget
-	for i, want := range []bool{true, true, false} {
-		if s.BeginRead() != want {
-			t.Fatalf("reader %d may read: %t", i+1, !want)
-		}
-	}
-	if s.EndRead(); !s.BeginRead() || s.BeginRead() {
-		t.Error("it is not one that may follow another")
-	}
-}

@@ -9,6 +9,7 @@ import { bytes, count, duration } from '../lib/format.js';
 import { badge, button, facts, head, inside, link, meter, panel, shell, status, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { absence } from './absence.js';
+import { pools } from './pools.js';
 import { service } from './stopping.js';
 
 function nodeStatus(n) {
@@ -76,6 +77,7 @@ class Node extends View {
       h('div', { class: 'columns' },
         chart('Memory', [{ name: 'Used', points: levels(n.mem_used_details), shape: 'area' }], { about: n.running && `Publishers are held up at ${bytes(n.mem_limit)}`, format: bytes }),
         chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && `Publishers are held up below ${bytes(n.disk_free_limit)}`, format: bytes })),
+      pools(n.warren_memory),
       panel('About this node', {}, inside(facts([
         ['Version', n.warren_version], ['Role in Raft', n.warren_metadata_leader ? 'leader' : n.warren_metadata_voter ? 'follower with a vote' : 'follower without a vote'],
         ['Files', n.running && `${count(n.fd_used)} of ${count(n.fd_total)} open`], ['Sockets', n.running && count(n.sockets_used)],

@@ -1,0 +1,251 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/broker/alarms"
+	"warren/dataplane/broker/crowdtest"
+	"warren/dataplane/memory"
+	"warren/dataplane/mqtt/packet"
+)
+
+// beyondBuffers is more than the network of these tests holds for a client that does not read.
+const beyondBuffers = 1200 << 10
+
+// crowdAt makes a crowd at one node, whose queues have their masters on another.
+func crowdAt(at, home *member, each, size int) *crowdtest.Crowd {
+	ports := map[crowdtest.Port]string{
+		crowdtest.AMQP: ":5672", crowdtest.STOMP: ":61613", crowdtest.WebSTOMP: ":15674",
+		crowdtest.MQTT: ":1883", crowdtest.WebMQTT: ":15675",
+	}
+	return &crowdtest.Crowd{
+		Each: each, Body: crowdtest.Body(size), Home: home.client().Channel,
+		Dial: func(p crowdtest.Port, below func(net.Conn) net.Conn) (net.Conn, error) {
+			nc, err := at.Dial(at.t.Context(), "tcp", at.name+ports[p])
+			if err != nil {
+				return nil, err
+			}
+			return below(socket{nc}), nil
+		},
+	}
+}
+
+func patient(t *testing.T) context.Context {
+	ctx, cancel := patiently()
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// holdsNothing waits until the node's pools and its spool are empty.
+func (m *member) holdsNothing() {
+	m.t.Helper()
+	var held []string
+	defer func() {
+		if len(held) > 0 {
+			m.t.Log(m.name, "holds", held)
+		}
+	}()
+	until(m.t, m.name+" has given all room back", func() bool {
+		plan := m.Alarms.Plan(0)
+		held = nil
+		for _, p := range plan.Pools {
+			if p.Name != "read_ahead" && (p.Used != 0 || p.Waiting != 0) {
+				held = append(held, fmt.Sprint(p))
+			}
+		}
+		return len(held) == 0 && plan.Spooled == 0
+	})
+}
+
+func TestCrowdsThatDoNotRead(t *testing.T) {
+	for _, kind := range crowdtest.Kinds {
+		for _, nodes := range []int{1, 2} {
+			t.Run(fmt.Sprint(kind.Name, " on ", nodes), func(t *testing.T) {
+				t.Parallel()
+				inCluster(t, nodes, allPorts, func(t *testing.T, n []*member) {
+					at, reads := n[nodes-1], nodes == 1 || kind.Name != "classic" && kind.Name != "retained"
+					large := at.Alarms.Pools.Large
+					large.SetLimit(beyondBuffers / 2)
+					crowd := crowdAt(at, n[0], 2, beyondBuffers)
+					defer crowd.Leave()
+					check(t, crowd.Gather(patient(t), []crowdtest.Kind{kind}))
+					time.Sleep(3 * time.Second)
+					if large.Full() || at.Alarms.Pager.Spooled() == 0 {
+						t.Errorf("the pool stands at %+v, and %d bytes are spooled", large.Usage(), at.Alarms.Pager.Spooled())
+					}
+					if reads { // the others leave without their messages
+						check(t, crowd.Read(patient(t), false))
+					}
+					crowd.Leave()
+					for _, m := range n {
+						m.holdsNothing()
+					}
+				})
+			})
+		}
+	}
+}
+
+// withoutSpool has a node's disk too full for the spool, but not for messages.
+func (m *member) withoutSpool() { m.disk.Limit(spoolMargin) }
+
+// Without a spool the crowd keeps its room. Then the queues keep their messages, and small ones pass.
+func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		inCluster(t, nodes, allPorts, func(t *testing.T, n []*member) {
+			at := n[nodes-1]
+			at.withoutSpool()
+			pools := at.Alarms.Pools
+			pools.Large.SetLimit(beyondBuffers / 2)
+			crowd := crowdAt(at, n[0], 6, beyondBuffers)
+			defer crowd.Leave()
+			quick := n[0].client().declare("small", nil)
+			check(t, crowd.Gather(patient(t), crowdtest.Kinds[:1]))
+			time.Sleep(3 * time.Second)
+			q, err := quick.QueueDeclarePassive("classic", true, false, false, false, nil)
+			check(t, err)
+			u := pools.Large.Usage()
+			if q.Messages < 4 || u.Used > 2*beyondBuffers+4096 || len(u.Waiters) != 1 {
+				t.Errorf("%d messages are ready, and the pool stands at %+v", q.Messages, u)
+			}
+
+			pools.Small.Add(pools.Small.Limit()) // as by a crowd of another kind
+			deliveries := at.client().consume("small")
+			for i := range 5 {
+				quick.publish("small", fmt.Sprint(i))
+				next(t, deliveries)
+			}
+			quick.publish("small", strings.Repeat("x", 2*memory.Allowance))
+			if time.Sleep(time.Second); nodes == 1 && pools.Small.Usage().Waiting == 0 {
+				t.Error("a message beyond the allowance does not wait")
+			}
+			pools.Small.Give(pools.Small.Limit())
+			next(t, deliveries)
+
+			check(t, crowd.Read(patient(t), true))
+			at.holdsNothing()
+		})
+	}
+}
+
+// A consumer's window returns when the client has read, and not when the spool has taken the messages.
+func TestQueuesDoNotEmptyThemselvesIntoTheSpool(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		const messages, size = 100, 100 << 10
+		n[0].Alarms.Pools.Small.SetLimit(1 << 20)
+		home := n[0].client().declare("q", nil)
+		for i := range messages {
+			home.publish("q", fmt.Sprintf("%0*d", size, i))
+		}
+		nc, err := n[0].Dial(t.Context(), "tcp", "a:5672")
+		check(t, err)
+		stalling := &stallingConn{Conn: socket{nc}, resumed: make(chan struct{})}
+		conn, err := rabbit.Open(stalling, rabbit.Config{
+			Vhost: "/", SASL: []rabbit.Authentication{&rabbit.PlainAuth{Username: "guest", Password: "guest"}},
+		})
+		check(t, err)
+		ch, err := conn.Channel()
+		check(t, err)
+		deliveries, err := ch.Consume("q", "", true, false, false, false, nil)
+		check(t, err)
+		time.Sleep(10 * time.Second)
+		if spooled := n[0].Alarms.Pager.Spooled(); spooled == 0 || spooled > consumerWindow.Bytes+2*size {
+			t.Errorf("%d bytes are spooled", spooled)
+		}
+		close(stalling.resumed)
+		for i := range messages {
+			if d := next(t, deliveries); string(d.Body) != fmt.Sprintf("%0*d", size, i) {
+				t.Fatalf("message %d is another one", i)
+			}
+		}
+		n[0].holdsNothing()
+	})
+}
+
+// stallingConn stops reading at the first large message.
+type stallingConn struct {
+	net.Conn
+	read    int
+	resumed chan struct{}
+}
+
+func (c *stallingConn) Read(b []byte) (int, error) {
+	if c.read > 8<<10 {
+		<-c.resumed
+	}
+	n, err := c.Conn.Read(b)
+	c.read += n
+	return n, err
+}
+
+func TestRetainedMessagesAreHeldOnce(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		const topics, size = 50, 4000
+		publisher := n[0].device(hello{id: "publisher"})
+		for i := range topics {
+			publisher.put(retained(fmt.Sprint("settings/", i), strings.Repeat("x", size), 1))
+		}
+		var devices []*device
+		for i := range 10 {
+			one := packet.Properties{{ID: packet.ReceiveMaximum, Number: 1}}
+			devices = append(devices, n[0].device(hello{id: fmt.Sprint(i), more: one}).on("settings/#", 1))
+		}
+		time.Sleep(time.Second)
+		if used := n[0].Alarms.Pools.Small.Used(); used < (topics-1)*size || used > 2*topics*size {
+			t.Errorf("%d bytes are held", used)
+		}
+		n[0].Alarms.Pools.Small.SetLimit(1) // what waits goes to the spool, and comes back from there
+		n[0].Alarms.Pager.Wake()
+		until(t, "the messages are spooled", func() bool { return n[0].Alarms.Pools.Small.Used() == 0 })
+		for _, d := range devices {
+			if got := len(d.rest()); got != topics {
+				t.Errorf("a device has got %d messages", got)
+			}
+		}
+		n[0].holdsNothing()
+	})
+}
+
+func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
+	inCluster(t, 1, allPorts+"total_memory_available_override_value = 2GiB", func(t *testing.T, n []*member) {
+		const reason = "near its limit of memory"
+		old := n[0].client().declare("q", nil).declare("other", nil)
+		old.publish("q", "first", "second")
+		check(t, old.Qos(1, 0, false))
+		deliveries := old.consume("q")
+		spare, err := old.conn.Channel()
+		check(t, err)
+
+		n[0].memory.Store(1200 << 20) // above the watermark, where consumers are needed
+		until(t, "the alarm is raised", func() bool { return n[0].Alarms.Own() == alarms.Memory })
+		n[0].client().consume("other")
+
+		n[0].memory.Store(1700 << 20)
+		time.Sleep(2 * time.Second)
+		for protocol, speak := range speakers {
+			_, err := speak(n[0], login{"guest", "guest", "/"})
+			if err == nil || !strings.HasPrefix(protocol, "mqtt3") && protocol != "amqp091" && !strings.Contains(err.Error(), reason) {
+				t.Errorf("%s: %v", protocol, err)
+			}
+		}
+		_, err = old.conn.Channel()
+		fails(t, err, reason)
+		_, err = spare.Consume("other", "", false, false, false, false, nil)
+		fails(t, err, reason)
+		check(t, next(t, deliveries).Ack(false))
+		next(t, deliveries)
+		if refused := n[0].Alarms.Plan(0).Refused; refused != uint64(len(speakers)+2) {
+			t.Errorf("%d refusals are counted", refused)
+		}
+
+		n[0].memory.Store(0)
+		n[0].client().consume("other")
+	})
+}

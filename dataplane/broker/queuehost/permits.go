@@ -1,0 +1,185 @@
+package queuehost
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/memory"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// smallStep is how much room a queue takes at a time for small messages, in bytes.
+const smallStep = 64 << 10
+
+// The pools from which a master takes room.
+const (
+	forSmall = iota
+	forLarge
+	forForwarded
+	purposes
+)
+
+// permits implements queue.Permits for a copy. It keeps room only until the end of the actor's batch, by when this
+// node's connections count what they were given; and for another node until the link has taken the message. The actor
+// owns it, but for the atomic fields.
+type permits struct {
+	c      *queueCopy
+	room   [purposes]reservation
+	links  map[protocol.NodeID]forwarded
+	closed atomic.Bool
+}
+
+// reservation is what a copy has of one pool, in bytes.
+type reservation struct {
+	taken, spent int64
+	ticket       *memory.Ticket // not nil while it waits
+	granted      atomic.Int64   // for the ticket
+}
+
+// forwarded is the large deliveries that a link has not taken yet.
+type forwarded struct {
+	bytes int64
+	full  bool // Host.LinkRoom follows, or the link's end
+}
+
+func (p *permits) pool(purpose int) *memory.Pool {
+	pools := &p.c.host.cfg.Pools
+	return [...]*memory.Pool{forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded}[purpose]
+}
+
+// purposeOf reports false for a small message to another node, which the link's own room bounds.
+func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counted bool) {
+	switch local, large := to.Name == p.c.host.cfg.Self.Name, memory.IsLarge(body); {
+	case !local:
+		return forForwarded, large
+	case large:
+		return forLarge, true
+	}
+	return forSmall, true
+}
+
+// Room implements queue.Permits.
+func (p *permits) Room(to protocol.NodeID, body int64) bool {
+	purpose, counted := p.purposeOf(to, body)
+	if held := p.c.host.cfg.Held; purpose == forForwarded && held != nil && held(to.Name, p.c.id, memory.IsLarge(body)) {
+		return false
+	}
+	r := &p.room[purpose]
+	if !counted || r.taken > r.spent || r.ticket != nil && r.collect() {
+		return true
+	}
+	if r.ticket != nil {
+		return false
+	}
+	pool, bytes := p.pool(purpose), max(body, smallStep)
+	if pool.TryTake(bytes) {
+		r.taken += bytes
+		return true
+	}
+	r.ticket = pool.Enqueue(bytes, queueName(p.c.q.Vhost, p.c.q.Name), func() {
+		if r.granted.Store(bytes); p.closed.Load() {
+			pool.Give(r.granted.Swap(0))
+			return
+		}
+		p.c.do(func() error {
+			r.collect()
+			return nil
+		})
+	})
+	return false
+}
+
+func queueName(vhost, name string) string {
+	return fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost)
+}
+
+// collect takes the room that was granted, if any.
+func (r *reservation) collect() bool {
+	bytes := r.granted.Swap(0)
+	if bytes > 0 {
+		r.taken, r.ticket = r.taken+bytes, nil
+	}
+	return bytes > 0
+}
+
+// Spend implements queue.Permits.
+func (p *permits) Spend(to protocol.NodeID, body, size int64) {
+	purpose, counted := p.purposeOf(to, body)
+	if !counted {
+		return
+	}
+	r := &p.room[purpose]
+	if r.spent += size; r.spent > r.taken {
+		p.pool(purpose).Add(r.spent - r.taken)
+		r.taken = r.spent
+	}
+	if purpose == forForwarded {
+		if p.links == nil {
+			p.links = map[protocol.NodeID]forwarded{}
+		}
+		r.taken, r.spent = r.taken-size, r.spent-size
+		p.links[to] = forwarded{p.links[to].bytes + size, p.links[to].full}
+	}
+}
+
+// BodySize implements queue.Permits.
+func (p *permits) BodySize(seq uint64) int64 { return p.c.store.BodySize(seq) }
+
+// noteLink takes how much room the link to a node has left for the queue.
+func (p *permits) noteLink(to protocol.NodeID, room int64) {
+	if f, ok := p.links[to]; ok {
+		p.links[to] = forwarded{f.bytes, room <= 0}
+	}
+}
+
+// forgetLink says that a link has ended or begun, so that nothing waits in it.
+func (p *permits) forgetLink(to protocol.NodeID) { p.noteLink(to, 1) }
+
+// endBatch gives back all room but that of messages that wait for a link.
+func (p *permits) endBatch() {
+	for purpose := range p.room {
+		if r := &p.room[purpose]; r.taken != 0 {
+			taken := r.taken
+			r.taken, r.spent = 0, 0
+			p.pool(purpose).Give(taken)
+		}
+	}
+	if len(p.links) == 0 {
+		return
+	}
+	for to, f := range p.links {
+		if !f.full || p.closed.Load() {
+			delete(p.links, to)
+			p.pool(forForwarded).Give(f.bytes)
+		}
+	}
+}
+
+// close gives back everything when the copy ends.
+func (p *permits) close() {
+	p.closed.Store(true)
+	for purpose := range p.room {
+		if r := &p.room[purpose]; r.ticket != nil && !r.ticket.Cancel() {
+			r.collect()
+		}
+		p.room[purpose].ticket = nil
+	}
+	p.endBatch()
+}
+
+// Resume says that Config.Held may have another answer for a queue now.
+func (h *Host) Resume(queue backingqueue.ID) {
+	if c := h.copy(queue); c != nil {
+		c.post(evFlush{})
+	}
+}
+
+// KnowsRelease4 reports whether state.FeatureRelease4 is enabled. It may be called by the reader of a link.
+func (h *Host) KnowsRelease4() bool {
+	if !h.release4.Load() {
+		h.release4.Store(h.enabled(state.FeatureRelease4))
+	}
+	return h.release4.Load()
+}

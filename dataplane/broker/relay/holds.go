@@ -1,0 +1,113 @@
+package relay
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/link"
+	"warren/dataplane/memory"
+)
+
+// FrameHold (state.FeatureRelease4) tells the masters on another node which deliveries this one has no room for: one
+// byte of holdSmall and holdLarge. A link begins without a hold.
+const FrameHold link.FrameKind = 44
+
+type hold byte
+
+const (
+	holdSmall hold = 1 << iota
+	holdLarge
+)
+
+// holds stops deliveries from other nodes while this node's pools for them are full, and the other way round.
+type holds struct {
+	links   *link.Transport
+	present func() *Local
+	holders atomic.Int64 // the length of by
+
+	mu   sync.Mutex
+	told map[link.PeerID]hold
+	by   map[string]*holder // by node
+}
+
+// holder is a node that holds deliveries, and the queues that wait for it in the order in which they came.
+type holder struct {
+	hold   hold
+	queues []backingqueue.ID
+	listed map[backingqueue.ID]bool
+}
+
+// delivered is called after a node has sent deliveries. While it is held, it waits in line like this node's own queues.
+func (h *holds) delivered(from link.PeerID, l *Local) {
+	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large} {
+		if which := holdSmall << i; pool.Full() && l.MayHold() && h.tell(from, which, true) {
+			pool.Enqueue(0, "queues on "+from.Node, func() { h.tell(from, which, false) })
+		}
+	}
+}
+
+// tell reports whether that was news.
+func (h *holds) tell(to link.PeerID, which hold, held bool) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.told[to]&which != 0 == held {
+		return false
+	}
+	now := h.told[to] ^ which
+	if h.told[to] = now; now == 0 {
+		delete(h.told, to)
+	}
+	_ = h.links.SendTo(to, FrameHold, []byte{byte(now)}) // a link that cannot take it is about to end
+	return true
+}
+
+// take notes what a node holds, and has its queues look again.
+func (h *holds) take(node string, now hold) {
+	h.mu.Lock()
+	before := h.by[node]
+	if before != nil && before.hold&^now == 0 {
+		before.hold = now
+		h.mu.Unlock()
+		return
+	}
+	if delete(h.by, node); now != 0 {
+		h.by[node] = &holder{hold: now, listed: map[backingqueue.ID]bool{}}
+	}
+	h.holders.Store(int64(len(h.by)))
+	h.mu.Unlock()
+	if l := h.present(); l != nil && before != nil {
+		for _, queue := range before.queues {
+			l.Resume(queue)
+		}
+	}
+}
+
+func (h *holds) linkDown(p link.PeerID) {
+	h.mu.Lock()
+	delete(h.told, p)
+	h.mu.Unlock()
+	h.take(p.Node, 0)
+}
+
+// Held is queuehost.Config.Held.
+func (r *Relay) Held(node string, queue backingqueue.ID, large bool) bool {
+	h := &r.holds
+	if h.holders.Load() == 0 {
+		return false
+	}
+	which := holdSmall
+	if large {
+		which = holdLarge
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	by := h.by[node]
+	if by == nil || by.hold&which == 0 {
+		return false
+	}
+	if !by.listed[queue] {
+		by.listed[queue], by.queues = true, append(by.queues, queue)
+	}
+	return true
+}

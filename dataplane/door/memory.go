@@ -1,0 +1,97 @@
+package door
+
+import (
+	"context"
+	"sync"
+
+	"warren/dataplane/memory"
+	"warren/dataplane/outgoing"
+)
+
+// MemoryPlan is a door's part in the memory of its node (docs/design/memory.md).
+type MemoryPlan struct {
+	// Incoming has the bodies that have not come completely; nil: a pool of 128 MiB.
+	Incoming *memory.Pool
+	// Pager has the messages on their way to clients; nil: they have no limit.
+	Pager *outgoing.Pager
+	// Afford, if not nil, says why the node cannot spare so many bytes for a new connection, channel or consumer.
+	Afford func(bytes int64) error
+}
+
+// What a node expects a newcomer to cost, in bytes.
+const (
+	connectionCost = 64 << 10
+	channelCost    = 16 << 10
+	consumerCost   = 4 << 10
+)
+
+func (m MemoryPlan) withDefaults() MemoryPlan {
+	if m.Incoming == nil {
+		m.Incoming = memory.NewPool(128 << 20)
+	}
+	if m.Pager == nil {
+		m.Pager = outgoing.NewPager(outgoing.Config{})
+	}
+	return m
+}
+
+// afford refuses what the client wants to begin, with a code. The node's own connections are bounded otherwise.
+func (c *Client) afford(what string, bytes int64, code uint16) *Error {
+	afford := c.door.cfg.Memory.Afford
+	if afford == nil || c.Local != nil {
+		return nil
+	}
+	if err := afford(bytes); err != nil {
+		return Errorf(code, "no new %s: %v; use another node, or try again later", what, err).OfKind(LimitReached)
+	}
+	return nil
+}
+
+// AwaitSent waits until the client has read what is spooled for it, or ctx ends. A protocol calls it, on any goroutine,
+// before it brings messages into memory that no consumer's window bounds.
+func (c *Client) AwaitSent(ctx context.Context) { c.Socket.awaitSent(ctx.Done()) }
+
+// finish gives the client time to read what is spooled, and frees all that the connection has held.
+func (c *Client) finish() {
+	c.Held.Close()
+	if c.Socket.Spooled() {
+		ctx, cancel := context.WithTimeout(context.Background(), c.door.cfg.CloseTimeout)
+		defer cancel()
+		c.AwaitSent(ctx)
+	}
+	c.Cut()
+	c.Socket.backlog.Wait()
+}
+
+// unread are the deliveries that were written to the spool. Their consumers get their windows back only when the
+// client has read them, or the queues would empty themselves into the spool.
+type unread struct {
+	mu   sync.Mutex
+	runs []unreadRun
+}
+
+type unreadRun struct {
+	channel  *Channel
+	tag      string
+	messages int
+	bytes    int64
+}
+
+func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
+	u.mu.Lock()
+	u.runs = append(u.runs, run)
+	u.mu.Unlock()
+	if !behind.WhenSent(u.report) {
+		u.report()
+	}
+}
+
+func (u *unread) report() {
+	u.mu.Lock()
+	runs := u.runs
+	u.runs = nil
+	u.mu.Unlock()
+	for _, r := range runs {
+		r.channel.backend.Drained(r.tag, r.messages, r.bytes)
+	}
+}

@@ -1,0 +1,55 @@
+package alarms
+
+import (
+	"fmt"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"warren/dataplane/broker/config"
+)
+
+func TestPoolsAddUpToTheWatermark(t *testing.T) {
+	percent := int64(100 * bodiesShare)
+	for _, p := range plan {
+		percent += p.percent
+	}
+	if percent != 100 {
+		t.Errorf("the plan gives away %d %% of the watermark", percent)
+	}
+	a := newNode("a")
+	for _, watermark := range []uint64{leastPlanned, 410 << 20, 1 << 40} {
+		a.SetMemoryLimit(config.Limit{Absolute: watermark})
+		sum, pools := a.budget, reflect.ValueOf(a.Pools)
+		for i := range pools.NumField() {
+			sum += pools.Field(i).Interface().(interface{ Limit() int64 }).Limit() // one that the plan lacks has none
+			if sum > int64(watermark) || sum < 0 {
+				t.Fatalf("with %s, the pools have more than a watermark of %d", pools.Type().Field(i).Name, watermark)
+			}
+		}
+	}
+}
+
+func TestConsumersKeepTheirPoolsWithoutAWatermark(t *testing.T) {
+	if limit := NewPools(0).Large.Limit(); limit < 10<<20 {
+		t.Errorf("large deliveries have %d bytes", limit)
+	}
+}
+
+func TestManualShowsThePlan(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range append([]planned{{name: QueuesPool, percent: 100 * bodiesShare}}, plan...) {
+		share := fmt.Sprint(p.percent, " %")
+		if p.most > 0 {
+			share += fmt.Sprintf(", at most %d MiB", p.most>>20)
+		}
+		row := fmt.Sprintf("| `%s` | %s | %d MiB |", p.name, share, (p.bytes(1<<30*4/10)+1<<19)>>20)
+		if !strings.Contains(string(page), row) {
+			t.Errorf("docs/limits.md lacks the row %s", row)
+		}
+	}
+}

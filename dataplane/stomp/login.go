@@ -132,7 +132,9 @@ func (c *conn) open(vhost string) error {
 	if !validName(vhost) {
 		return invalidHeader("host", vhost, "the name of a virtual host")
 	}
-	if e := c.client.Open(vhost, nil); e != nil {
+	if e := c.client.Open(vhost, nil); e != nil && e.Code == door.ResourceError {
+		return complain("Bad CONNECT", "%v", e)
+	} else if e != nil {
 		return &complaint{"Bad CONNECT", fmt.Sprintf("Virtual host '%s' access denied", vhost), e.Error()}
 	}
 	channel, err := c.client.OpenChannel(c.ctx, door.ChannelInfo{Connection: c.client.Info.ID, Number: 1, ID: 1}, front{&c.out, c})

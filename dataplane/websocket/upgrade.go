@@ -14,6 +14,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	library "github.com/coder/websocket"
@@ -60,6 +61,7 @@ func (c *Conn) Upgrade() error {
 // serves reads Path as RabbitMQ's web server does: a slash at the end means nothing, a segment that begins with a colon
 // stands for any one, and [...] for the rest.
 func (o *Options) serves(asked string) bool {
+	asked, _, _ = strings.Cut(asked, "#")
 	have := strings.Split(path.Clean("/"+asked), "/")
 	wanted := strings.Split(path.Clean(o.Path), "/")
 	for i, segment := range wanted {
@@ -86,7 +88,7 @@ func conform(r *http.Request) (key string) {
 	if len(r.Header.Values(keyHeader)) > 0 {
 		r.Header.Set(keyHeader, base64.StdEncoding.EncodeToString(make([]byte, 16)))
 	}
-	if version := r.Header.Get(versionHeader); version == "7" || version == "8" {
+	if version, _ := strconv.Atoi(r.Header.Get(versionHeader)); version == 7 || version == 8 || version == 13 {
 		r.Header.Set(versionHeader, "13")
 	}
 	return key

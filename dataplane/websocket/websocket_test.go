@@ -3,8 +3,10 @@ package websocket
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
+	"syscall"
 	"testing"
 
 	library "github.com/coder/websocket"
@@ -42,6 +44,31 @@ func TestSubprotocolIsNeeded(t *testing.T) {
 		if err := <-ended; status != http.StatusBadRequest || err == nil {
 			t.Errorf("%v: %d, %v", offers, status, err)
 		}
+	}
+}
+
+func TestPaths(t *testing.T) {
+	for _, c := range []struct {
+		path, asked string
+		served      bool
+	}{
+		{"/ws", "/ws/", true}, {"/ws/", "/ws", true}, {"/ws", "/a/../ws#top", true}, {"/", "", true}, {"/ws/:id/[...]", "/ws/7/a/b", true},
+		{"/ws", "/ws/a", false}, {"/ws", "/wss", false}, {"/ws", "/", false}, {"/ws/:id", "/ws", false},
+	} {
+		if (&Options{Path: c.path}).serves(c.asked) != c.served {
+			t.Errorf("%+v is not so", c)
+		}
+	}
+}
+
+type resetConn struct{ net.Conn }
+
+func (resetConn) Read([]byte) (int, error) { return 0, syscall.ECONNRESET }
+
+// The protocols log no warning for io.EOF.
+func TestHealthCheckThatEndsWithAReset(t *testing.T) {
+	if err := newConn(resetConn{}, &Options{}).Upgrade(); !errors.Is(err, io.EOF) {
+		t.Error(err)
 	}
 }
 

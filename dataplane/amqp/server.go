@@ -53,6 +53,8 @@ type Config struct {
 	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
+	// Stamp is door.Config.Stamp.
+	Stamp func(properties []byte, now int64) []byte
 	// AwaitAwake is door.Config.AwaitAwake.
 	AwaitAwake func(context.Context)
 	// CheckCertificate is door.Config.CheckCertificate.
@@ -100,7 +102,7 @@ func (c Config) Door() door.Config {
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
 		MaxHandshakes: c.MaxHandshakes, Patience: c.Patience, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
 		Logger: c.Logger, Now: c.Now, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
-		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake,
+		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Stamp: c.Stamp,
 	}
 }
 

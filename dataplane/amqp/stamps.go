@@ -2,6 +2,9 @@ package amqp
 
 import "time"
 
+// HeaderTimestamp has the time of a stamp in Unix milliseconds.
+const HeaderTimestamp = "timestamp_in_ms"
+
 // Stamps are what RabbitMQ's message interceptors write into a message that is published.
 type Stamps struct {
 	Time, OverwriteTime bool
@@ -18,7 +21,7 @@ func (s Stamps) Apply(properties []byte, now int64) []byte {
 		}
 	}
 	if s.Time {
-		set("timestamp_in_ms", now, s.OverwriteTime)
+		set(HeaderTimestamp, now, s.OverwriteTime)
 		if s.OverwriteTime || *e.field(PropTimestamp) == nil {
 			e.Replace(Properties{Present: PropTimestamp, Timestamp: Timestamp(time.UnixMilli(now).Unix())})
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/mqtt/mqtttest"
 	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
@@ -197,6 +199,36 @@ func TestSTOMPCarelessHeaders(t *testing.T) {
 		check(t, s.Tell("SEND", []byte("dropped"), "destination", "/topic/t", "transaction", "t"))
 		s.must("BEGIN", "", "transaction", "t").must("COMMIT", "", "transaction", "t").put("/topic/t", "while away")
 		m.client().empties("backlog", "while away")
+	})
+}
+
+func TestStampsInEveryProtocol(t *testing.T) {
+	const conf = `message_interceptors.incoming.set_header_timestamp.overwrite = false
+message_interceptors.incoming.set_header_routing_node.overwrite = true`
+	withSTOMP(t, conf, func(t *testing.T, m *member) {
+		c := m.client().declare("q", nil)
+		check(t, c.QueueBind("q", "#", "amq.topic", false, nil))
+		d := m.device(hello{id: "d", resume: true, expiry: 60, will: note("a", "will", 1)})
+		own := rabbit.Table{"timestamp_in_ms": int64(7), "x-routed-by": "forged"}
+		check(t, c.Publish("amq.topic", "a", false, false, rabbit.Publishing{Timestamp: time.Unix(5, 0), Headers: own}))
+		if got := c.take("q"); got.Timestamp.Unix() != 5 || got.Headers["timestamp_in_ms"] != int64(7) || got.Headers["x-routed-by"] != m.cfg.Node {
+			t.Errorf("a message with stamps of its own arrives as %+v", got)
+		}
+		for _, publish := range []func(){
+			func() { c.publish("q", "AMQP") }, func() { m.stomp().put("/topic/a", "STOMP") },
+			func() { d.put(note("a", "MQTT", 0)) }, func() { d.put(note("a", "held", 2)) }, d.Close,
+		} {
+			time.Sleep(time.Minute)
+			sent := time.Now()
+			publish()
+			got := c.take("q")
+			ms, _ := got.Headers["timestamp_in_ms"].(int64)
+			if time.UnixMilli(ms).Sub(sent).Abs() > time.Second || got.Timestamp.Unix() != ms/1000 || got.Headers["x-routed-by"] != m.cfg.Node {
+				t.Errorf("%s, sent at %v, has %v and %v", got.Body, sent, got.Timestamp, got.Headers)
+			}
+		}
+		time.Sleep(time.Minute)
+		c.empties("q")
 	})
 }
 

@@ -38,6 +38,8 @@ type Config struct {
 	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for; nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
+	// Stamp, if not nil, returns the properties that a message has when it is published at a time of Now.
+	Stamp func(properties []byte, now int64) []byte
 	// AwaitAwake, if not nil, is called after each read from a client, and holds it while the node may not act on it.
 	AwaitAwake func(context.Context)
 	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is

@@ -37,6 +37,7 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 	}
 	ttl, err := ch.checkClaims(claims)
 	if err == nil {
+		p.Message.Properties = ch.Stamped(p.Message.Properties)
 		return Accepted{p, ttl, claims.UserID != nil && string(claims.UserID) != ch.client.Info.User.Name}, nil
 	}
 	// RabbitMQ tells of a missing exchange or permission first.
@@ -44,6 +45,14 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 		return Accepted{}, first
 	}
 	return Accepted{}, err
+}
+
+// Stamped applies Config.Stamp, as Accept does. A message that is only being moved keeps the stamps that it has.
+func (ch *Channel) Stamped(properties []byte) []byte {
+	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.Mover() {
+		return cfg.Stamp(properties, cfg.Now())
+	}
+	return properties
 }
 
 func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/mqtt/packet"
 )
@@ -12,6 +13,7 @@ import (
 type will struct {
 	message door.Accepted
 	delay   time.Duration
+	retain  bool
 }
 
 // keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is let in.
@@ -35,8 +37,29 @@ func (c *conn) keepWill(p *packet.Packet) error {
 	if err != nil {
 		return err
 	}
-	c.will = w
-	return c.device.KeepWill(c.ctx, w.message.Message(), c.retains(p, key), c.willDelay())
+	c.will, w.retain = w, c.retains(p, key)
+	return c.device.KeepWill(c.ctx, w.message.Message(), w.retain, c.willDelay())
+}
+
+// restampWill stores the will again if the node stamps messages: its time is to say when the client went, not when it came.
+func (c *conn) restampWill() {
+	if c.client.Limits().Stamp == nil {
+		return
+	}
+	m := c.will.message.Message()
+	e := amqp.EditProperties(m.Properties)
+	e.Delete(amqp.PropTimestamp)
+	e.DeleteHeader(amqp.HeaderTimestamp)
+	unstamped, err := e.Bytes()
+	if err == nil {
+		ctx, cancel := c.lastSteps()
+		defer cancel()
+		m.Properties = c.channel.Stamped(unstamped)
+		err = c.device.KeepWill(ctx, m, c.will.retain, c.willDelay())
+	}
+	if err != nil {
+		c.client.Log.Info("will keeps the time of its CONNECT", "client_id", c.id, "reason", err)
+	}
 }
 
 // willDelay ends with the session at the latest.
@@ -64,5 +87,6 @@ func (c *conn) sendWill() {
 		c.dropWill()
 		return
 	}
+	c.restampWill()
 	c.device.SendWill(c.willDelay(), c.client.Leaving())
 }

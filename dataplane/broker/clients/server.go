@@ -89,6 +89,13 @@ type serving struct {
 
 // New makes a server that serves nobody before Start, and nobody new once ctx has ended.
 func New(ctx context.Context, cfg Config) *Server {
+	if s := cfg.Listeners.cfg.Stamps; s.Time.On || s.Node.On {
+		stamps := amqp.Stamps{Time: s.Time.On, OverwriteTime: s.Time.Overwrite, OverwriteNode: s.Node.Overwrite}
+		if s.Node.On {
+			stamps.Node = cfg.Self.Name
+		}
+		cfg.AMQP.Stamp = stamps.Apply
+	}
 	return &Server{ctx: ctx, cfg: cfg, changing: make(chan struct{}, 1)}
 }
 

@@ -189,7 +189,8 @@ func (s *suite) call(line string) (measurement string, args []string, ok bool) {
 	return words[0], append(flags, rest...), true
 }
 
-// write creates the page from the results in the file. It replaces the old page only when it is complete.
+// write creates the page from the results in the file. It replaces the old page only when it is complete, and ends
+// with the figures that are much worse than the old page's.
 func (s *suite) write(failures []string) error {
 	f, err := os.Open(s.json)
 	if err != nil {
@@ -203,7 +204,9 @@ func (s *suite) write(failures []string) error {
 	if err != nil {
 		return fmt.Errorf("begin the page: %w", err)
 	}
-	err = report.Summary(page, filepath.Join(filepath.Dir(s.page), "benchmarks"), results, failures)
+	documented, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
+	var measured strings.Builder
+	err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "benchmarks"), results, failures)
 	if err = errors.Join(err, page.Chmod(0o644), page.Close()); err == nil {
 		err = os.Rename(page.Name(), s.page)
 	}
@@ -211,5 +214,6 @@ func (s *suite) write(failures []string) error {
 		return errors.Join(fmt.Errorf("write %s: %w", s.page, err), os.Remove(page.Name()))
 	}
 	fmt.Fprintf(s.stderr, "wrote %s after %.0f s\n", s.page, time.Since(s.started).Seconds())
+	fmt.Fprint(s.stderr, report.Slower(string(documented), measured.String()))
 	return nil
 }

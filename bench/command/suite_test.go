@@ -34,6 +34,8 @@ func TestSuite(t *testing.T) {
 	}
 	if code, out := run(good); code != exitOK || !strings.Contains(out, "named plain") || strings.Contains(out, "What failed") {
 		t.Errorf("none fails: status %d\n%s", code, out)
+	} else if !strings.Contains(out, "ratios are worse than the documented ones") {
+		t.Errorf("the run does not end with its comparison:\n%s", out)
 	}
 	before, _ := os.ReadFile(page)
 	if code, out := run("failover -z 0.1"); code != exitFailed || !strings.Contains(out, "is unchanged") {

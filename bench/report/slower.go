@@ -1,0 +1,93 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// muchWorse is the factor from which a ratio is listed. Smaller changes are within what runs of one build differ by.
+const muchWorse = 1.5
+
+// pageRow is a row of a page: the medians of Warren and of the others, by their titles in headlineColumns.
+type pageRow struct {
+	name    string
+	rate    bool // more is better
+	medians map[string]float64
+}
+
+// pageRows reads the tables of a page that have a column for Warren.
+func pageRows(page string) (all []pageRow) {
+	var titles []string
+	parent := ""
+	for line := range strings.Lines(page) {
+		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
+		for i := range cells {
+			cells[i] = strings.TrimSpace(cells[i])
+		}
+		if slices.Contains(cells, headlineColumns[0].title) {
+			titles = cells
+			continue
+		}
+		if len(cells) != len(titles) || cells[0] == "---" {
+			continue
+		}
+		f := pageRow{name: cells[0], medians: map[string]float64{}}
+		f.rate = titles[0] == "load" || strings.HasSuffix(f.name, "per second")
+		if strings.HasPrefix(f.name, "…") {
+			f.name = parent + " " + f.name
+		} else {
+			parent = f.name
+		}
+		for i, cell := range cells {
+			first, _, _ := strings.Cut(cell, " ")
+			if n, err := strconv.ParseFloat(strings.ReplaceAll(first, ",", ""), 64); err == nil && n > 0 {
+				f.medians[titles[i]] = n
+			}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// ratios are Warren's figure divided by that of the first other cluster that both rows have. Machines differ too much
+// for the figures themselves to be compared.
+func ratios(was, now pageRow) (before, after float64, other string) {
+	warren := headlineColumns[0].title
+	for _, c := range headlineColumns[1:] {
+		if min(was.medians[warren], now.medians[warren], was.medians[c.title], now.medians[c.title]) > 0 {
+			return was.medians[warren] / was.medians[c.title], now.medians[warren] / now.medians[c.title], c.title
+		}
+	}
+	return 0, 0, ""
+}
+
+// Slower lists the figures of a new page whose ratios are much worse than those of the documented page, and says how
+// many could not be compared.
+func Slower(documented, measured string) string {
+	old, list := pageRows(documented), ""
+	compared, worse, unknown := 0, 0, 0
+	for _, now := range pageRows(measured) {
+		var was pageRow
+		if i := slices.IndexFunc(old, func(f pageRow) bool { return f.name == now.name }); i >= 0 {
+			was = old[i]
+		}
+		before, after, other := ratios(was, now)
+		if other == "" {
+			unknown++
+			continue
+		}
+		if compared++; now.rate && after*muchWorse <= before || !now.rate && after >= before*muchWorse {
+			worse++
+			list += fmt.Sprintf("  %s: %.3g times the figure of %q; documented is %.3g\n", now.name, after, other, before)
+		}
+	}
+	text := fmt.Sprintf("%d of %d ratios are worse than the documented ones by a factor of %.1f or more.\n%s",
+		worse, compared, muchWorse, list)
+	if unknown > 0 {
+		text += fmt.Sprintf("%d figures were not compared, because this run or the documented one has no other broker "+
+			"beside them.\n", unknown)
+	}
+	return text
+}

@@ -18,12 +18,17 @@ import (
 // adopt begins the adoption of the far cluster's virtual host.
 func (c *Cluster) adopt() { c.adoptVHost("/") }
 
-func (c *Cluster) adoptVHost(name string) {
-	c.t.Helper()
-	start := admin.AdoptionStart{VHost: name}
+func (c *Cluster) adoptionOf(vhost string) admin.AdoptionStart {
+	start := admin.AdoptionStart{VHost: vhost}
 	for _, n := range c.far.Nodes {
 		start.URIs = append(start.URIs, "amqp://guest:guest@"+n.Machine.Name)
 	}
+	return start
+}
+
+func (c *Cluster) adoptVHost(name string) {
+	c.t.Helper()
+	start := c.adoptionOf(name)
 	c.await(10*time.Second, "the adoption begins", func() error {
 		return c.Nodes[0].Ask(func(ctx context.Context, a admin.Node) error {
 			report, err := admin.StartAdoption.Ask(ctx, a, start)

@@ -26,7 +26,7 @@ var ofOneCluster = strings.Fields(`
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
 	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.Doubt Parameter.Crashes Parameter.OnTrial
-	Parameter.Site Position.Source`)
+	Parameter.Site Position.Source snapshot.Expired`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
 var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.Former`)
@@ -149,7 +149,13 @@ func (n *Node) peekAll(vhost, queue string) (all []admin.PeekedMessage) {
 	n.c.t.Helper()
 	n.c.await(mending, fmt.Sprintf("queue %q can be read", queue), func() error {
 		return n.Ask(func(ctx context.Context, a admin.Node) (err error) {
-			all, err = admin.Peek.All(ctx, a, admin.PeekQuery{VHost: vhost, Name: queue, Count: 1000, Truncate: 1 << 20})
+			const most = 1000
+			all = nil
+			for from := 0; err == nil && len(all) == from; from += most {
+				var page []admin.PeekedMessage
+				page, err = admin.Peek.All(ctx, a, admin.PeekQuery{VHost: vhost, Name: queue, Offset: from, Count: most, Truncate: 1 << 20})
+				all = append(all, page...)
+			}
 			return err
 		})
 	})

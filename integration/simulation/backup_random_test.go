@@ -17,7 +17,8 @@ import (
 )
 
 // TestRestoreOfRandomClusters backs up a cluster with everything that Warren can hold, and restores it under another name
-// into one, two and five nodes while the tool and nodes crash. SEED= is the first cluster, SEEDS= how many.
+// into one, two and five nodes while the tool and nodes crash. Then it restores random parts of a backup into the
+// cluster that has gone on since. SEED= is the first cluster, SEEDS= how many.
 func TestRestoreOfRandomClusters(t *testing.T) {
 	t.Parallel()
 	playSeeds(t, plot{kind: restoreKind}, 1)
@@ -73,6 +74,7 @@ func restoreRandomCluster(t *testing.T, sc *Scenario) {
 		}
 		c.close()
 	}
+	restoreIntoUse(t, rng)
 }
 
 // compareContents compares all but positions, which only streams keep. After a crash any message may count as redelivered.

@@ -57,6 +57,9 @@ var (
 	suspectedBridge = except("suspectedBridge",
 		"the messages of a shovel or link come up to longestHold late",
 		"shovels.md", "It is then `terminated` for a minute, and four times as long after each further death.")
+	earlierSource = except("earlierSource",
+		"messages stay in the queue that a shovel or link had at its earlier source",
+		"shovels.md", "they stay in the old queue, and the log has named it")
 	reserveLetter = except("reserveLetter",
 		"a quorum queue gets a dead letter twice after it has continued from a copy that was being synchronised",
 		"design/mirroring.md", "Only if the target has continued from a copy whose synchronisation was cut short, and the "+

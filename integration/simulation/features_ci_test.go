@@ -18,6 +18,11 @@ func TestFeatureHistories(t *testing.T) {
 	}
 }
 
+// TestErrandHistories plays an operator who sets up shovels and links, changes them, and removes them.
+func TestErrandHistories(t *testing.T) {
+	playSeeds(t, plot{kind: queuesKind, nodes: 3, faults: 12, only: "single", errands: true}, 3)
+}
+
 // TestDeviceHistories plays devices with all three QoS, wills and retained messages under all faults.
 func TestDeviceHistories(t *testing.T) {
 	playSeeds(t, plot{kind: devicesKind, nodes: 3, faults: 8, only: importsRoute}, 3)

@@ -19,9 +19,6 @@ import (
 // pauses of TCP after a cut.
 const recovery = time.Minute
 
-// longestHold is the longest pause that ends by itself, of a shovel or link whose nodes have died several times in a row.
-const longestHold = 16 * time.Minute
-
 // stage is a history while it is played.
 type stage struct {
 	*clients
@@ -31,6 +28,7 @@ type stage struct {
 	older     []*Node // those that are still to be upgraded
 	upgraded  bool    // the cluster began with the older version
 	operators sync.WaitGroup
+	errands   sync.WaitGroup
 	imports   []*imported
 	weather   weather
 	operated  int // how often an operator has begun to change policies or masters
@@ -90,6 +88,7 @@ func (s *stage) open() (stop, end, closeAll func()) {
 		end()
 		s.c.client.kill(true)
 		s.operators.Wait()
+		s.errands.Wait()
 		s.senders.Wait()
 		s.all.Wait()
 	}
@@ -102,6 +101,9 @@ func play(t *testing.T, sc *Scenario) {
 	defer closeAll()
 	s.start(s.rng)
 	s.startBystanders(s.rng, sc.Bystanders)
+	if rng := fork(s.rng); sc.Errands {
+		s.errands.Go(func() { s.runErrands(rng) })
+	}
 	s.weatherStorms(sc.Storms)
 	s.upgrade(len(s.older))
 	s.operators.Wait()
@@ -109,6 +111,9 @@ func play(t *testing.T, sc *Scenario) {
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
 	s.finish(&s.senders)
+	if s.errands.Wait(); sc.Errands {
+		s.tidyErrands(s.rng)
+	}
 	s.drainAndJudge(end)
 	if !t.Failed() {
 		s.inspect()

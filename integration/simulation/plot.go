@@ -12,6 +12,7 @@ type plot struct {
 	seed          uint64
 	nodes, faults int
 	span          time.Duration // the history lasts at least as long, with calm times between its faults
+	errands       bool          // for certain; otherwise every eighth seed has them
 	only          string        // the label of its only route; "": the seed chooses several
 }
 
@@ -71,7 +72,7 @@ func (a *author) chooseClients(p plot) {
 		a.imports = mostImports
 	}
 	if p.kind == queuesKind {
-		a.Bystanders = allBystanders()
+		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
 	}
 	if a.needsFar() {
 		a.FarNodes, a.faults = 1, append(a.faults, farFault)

@@ -35,6 +35,7 @@ type Scenario struct {
 
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
+	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
 	Storms     []Storm  `json:",omitempty"`
 }
 
@@ -161,7 +162,7 @@ func (sc *Scenario) check() error {
 
 func (sc *Scenario) needsFar() bool {
 	far := func(s Strike) bool { return s.Fault == farFault.Name }
-	return sc.Kind == adoptionKind || everyRoute().labelled(sc.Routes).needsFar() || slices.ContainsFunc(sc.strikes(), far)
+	return sc.Kind == adoptionKind || sc.Errands || everyRoute().labelled(sc.Routes).needsFar() || slices.ContainsFunc(sc.strikes(), far)
 }
 
 // cast says in words who takes part.
@@ -180,6 +181,9 @@ func (sc *Scenario) cast() string {
 	fmt.Fprintf(&b, "\nThe scenario is of the kind %q. Clients use the routes %q.", sc.Kind, sc.Routes)
 	if len(sc.Bystanders) > 0 {
 		fmt.Fprintf(&b, " Beside them work %q.", sc.Bystanders)
+	}
+	if sc.Errands {
+		b.WriteString(" An operator runs errands with shovels and links.")
 	}
 	fmt.Fprintf(&b, "\nFaults: %d.", len(sc.strikes()))
 	return b.String()

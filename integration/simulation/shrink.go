@@ -115,6 +115,7 @@ func (v *variants) withFewerFaults() {
 
 func (v *variants) withFewerClients() {
 	v.add(func(c *Scenario) { c.Bystanders = nil })
+	v.add(func(c *Scenario) { c.Errands = false })
 	for i := range v.of.Routes {
 		v.add(func(c *Scenario) { c.Routes = c.Routes[i : i+1] })
 	}

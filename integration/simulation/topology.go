@@ -16,6 +16,9 @@ import (
 	"warren/metadata/state"
 )
 
+// backlogPrefix begins the names of the queues whose messages nobody consumes during an adoption.
+const backlogPrefix = "backlog "
+
 // Route says where a publisher's messages go.
 type Route struct {
 	Name          string // of a route that can be played alone
@@ -207,9 +210,11 @@ func (t *Topology) needsFar() bool {
 	return slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Far }) || slices.ContainsFunc(t.Queues, func(q Queue) bool { return q.Far })
 }
 
-// expects says whether a queue is part of the topology, belongs to one of its exchanges, or was imported.
+// expects says whether a queue is part of the topology, belongs to one of its exchanges, was imported, or
+// is one of an errand or a backlog.
 func (t *Topology) expects(name string) bool {
-	return t.queue(name).Name != "" || state.IsHoldingQueue(name) || strings.HasPrefix(name, importPrefix)
+	return t.queue(name).Name != "" || state.IsHoldingQueue(name) || strings.HasPrefix(name, importPrefix) ||
+		strings.Contains(name, errandPrefix) || strings.HasPrefix(name, backlogPrefix)
 }
 
 // publishers are the names of those who use the routes.

@@ -102,3 +102,6 @@ type NodeAdoption struct {
 	// Connections are the local addresses of the node's connections to old clusters, with their value of amqp.ViaProperty.
 	Connections map[string]string `msgpack:"connections"`
 }
+
+// CheckAdoptionMove fails with what MoveAdoption would be refused for, and changes nothing.
+const CheckAdoptionMove Action[AdoptionChange] = "check_adoption_move"

@@ -36,6 +36,14 @@ func (c client) speaks(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(c.Protocol, name) })
 }
 
+// label names a client for people: a device by its client identifier, and others by their addresses.
+func (c client) label() string {
+	if id := textOf(c.Properties, "client_id"); id != "" && c.speaks("MQTT") {
+		return fmt.Sprintf("device %q", id)
+	}
+	return c.Name
+}
+
 // overview is what the old cluster says of itself.
 type overview struct {
 	NoStatistics bool                    `json:"disable_stats"`
@@ -152,14 +160,20 @@ func (o old) consumers(ctx context.Context) (all []consumer, known bool, err err
 // finds that out.
 func (o old) noConsumers(ctx context.Context, theirs stock) error {
 	all, _, err := o.consumers(ctx)
-	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]bool{}
+	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]string{}
 	for _, c := range theirs.clients {
-		direct[c.Name] = c.via == ""
-	}
-	for _, c := range all {
-		if _, moves := slices.BinarySearch(moving, c.Queue.Name); moves && direct[c.Channel.Connection] {
-			return fmt.Errorf("client %s consumes from queue '%s' in the old cluster: point it to Warren", c.Channel.Connection, c.Queue.Name)
+		if c.via == "" {
+			direct[c.Name] = c.label()
 		}
+	}
+	var consuming []string
+	for _, c := range all {
+		if _, moves := slices.BinarySearch(moving, c.Queue.Name); moves && direct[c.Channel.Connection] != "" {
+			consuming = append(consuming, fmt.Sprintf("client %s consumes from queue '%s'", direct[c.Channel.Connection], c.Queue.Name))
+		}
+	}
+	if len(consuming) > 0 {
+		return fmt.Errorf("%s in the old cluster: point these clients to Warren", some(consuming))
 	}
 	return err
 }

@@ -50,15 +50,20 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if err := s.currentMover(r.vhost); err != nil {
 		return err
 	}
+	var refusals []error
 	if waiting := s.waitingLinks(r); len(waiting) > 0 {
-		return fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting))
+		refusals = append(refusals,
+			fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting)))
 	}
-	if err := s.noVisitorsApart(r); err != nil {
-		return err
+	clients, messages := s.noClientsLeft(ctx, r, ignoreClients), s.noMessagesLeft(ctx, r, ignoreClients)
+	if clients != nil && messages != nil && clients.Error() == messages.Error() { // the cluster does not answer
+		messages = nil
 	}
-	if err := s.noClientsLeft(ctx, r, ignoreClients); err != nil {
-		return err
-	}
+	return errors.Join(append(refusals, s.noVisitorsApart(r), clients, messages)...)
+}
+
+// noMessagesLeft makes sure that the cluster that is not the home has no messages.
+func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bool) error {
 	_, other := s.sides(r)
 	if warren, isHere := other.(here); isHere {
 		if left, err := warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {

@@ -191,7 +191,7 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 
 // speaking names the clients of some protocols.
 func (e estate) speaking(protocols ...string) []string {
-	return pick(e.clients, func(c client) (string, bool) { return c.Name + " (" + c.Protocol + ")", c.speaks(protocols...) })
+	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
 }
 
 func (e estate) fateOfSTOMPClients() string {

@@ -280,39 +280,8 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 			return s.withdrawVHost(ctx, r, settings)
 		}
 	}
-	if err := s.old(r).oneCluster(ctx); err != nil {
-		return report, err
-	}
-	has, err := s.noClients(ctx, r, c.IgnoreClients)
-	home, other := s.sides(r)
-	if err == nil && c.Back {
-		has, err = takeStock(ctx, home)
-	}
+	e, err := s.obstacles(ctx, r, c, settings, true)
 	if err != nil {
-		return report, err
-	}
-	e, err := survey(ctx, home, has)
-	e.forgetful = !s.enabled(state.FeatureRelease3)
-	if c.Back {
-		e.stranded = s.strandedLinks(r.vhost)
-	} else if err == nil {
-		e.tied = r.tiedLinks(e.links)
-		e.visitors, err = s.old(r).visitors(ctx)
-	}
-	if e.back = c.Back; err == nil {
-		e.types, err = other.exchangeTypes(ctx)
-	}
-	if err == nil {
-		e.there, err = foresee(ctx, home, other, e.queues, r)
-	}
-	if err == nil {
-		e.topology, err = e.topology.towards(ctx, other)
-	}
-	if err == nil && !slices.Contains(c.Accept, "limits") {
-		err = e.compareAlternates(ctx, home, other, r)
-		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
-	}
-	if err = cmp.Or(err, e.streamsFit(), e.namesFit(), e.accepted(c.Accept)); err != nil {
 		return report, err
 	}
 	if r.Phase = parameter.Preparing; !c.Back {
@@ -345,7 +314,7 @@ func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, 
 	}
 	if err == nil && theirs.Clients > 0 {
 		err = fmt.Errorf("clients left on the old cluster: %d (%s). Point them to Warren, or leave them behind with --ignore-clients",
-			theirs.Clients, strings.Join(theirs.Named, ", "))
+			theirs.Clients, strings.Join(theirs.Labels, ", "))
 	}
 	return theirs, err
 }

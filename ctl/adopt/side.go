@@ -76,6 +76,7 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 		case "":
 			if s.Clients++; s.Clients <= mostNamed {
 				s.Named = append(s.Named, fmt.Sprintf("%s (%s)", c.User, c.Name))
+				s.Labels = append(s.Labels, fmt.Sprintf("%s (%s)", c.User, c.label()))
 			}
 		default:
 			s.Passed++

@@ -222,6 +222,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		return report, err
 	}
 	var all, imported []*record
+	var refusals []error
 	for _, e := range settings {
 		if e.definition.Section != admin.SectionVHosts || q.VHost != "" && e.VHost != q.VHost {
 			continue
@@ -233,12 +234,18 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 			}
 		}
 		if err != nil {
-			return report, fmt.Errorf("vhost '%s': %w", e.VHost, err)
+			if refusals = append(refusals, fmt.Errorf("vhost '%s': %w", e.VHost, err)); len(refusals) == mostNamed {
+				break
+			}
+			continue
 		}
 		r.settingsOnly = r.Phase != parameter.Settled
 		if all = append(all, &r); !r.Here {
 			imported = append(imported, &r)
 		}
+	}
+	if len(refusals) > 0 {
+		return report, errors.Join(refusals...)
 	}
 	if len(all) == 0 {
 		return report, fmt.Errorf("the old cluster has no vhost '%s'", q.VHost)
@@ -335,6 +342,19 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}
 	return report, err
+}
+
+// unsupported says which definitions refresh would refuse, and changes nothing.
+func (s *Service) unsupported(ctx context.Context, r record, settings []entry) error {
+	p, err := s.plan(ctx, settings, []*record{&r}, false)
+	if err != nil || r.Skip {
+		return err
+	}
+	trial, err := s.Import(ctx, p.definitions, true, check.Options{MapNodes: r.MapNodes, Adopted: true})
+	if err == nil && trial.Report.Refused > 0 {
+		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", trial.Report.Refusals())
+	}
+	return err
 }
 
 // withReasons adds to the names of definitions why they have stayed, where the report says so.

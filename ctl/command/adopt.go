@@ -133,7 +133,10 @@ func (c *call) sayAdoption(a info.Adoption) {
 	if o := a.Old; o.Known {
 		c.say("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
 	}
-	for _, name := range a.Old.Named {
+	if a.Old.Labels == nil { // the node runs an earlier release
+		a.Old.Labels = a.Old.Named
+	}
+	for _, name := range a.Old.Labels {
 		c.say("    left: %s", name)
 	}
 	if w := a.Warren; w.Known {
@@ -189,7 +192,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	}
 	var incomplete []string
 	var arrived []admin.AdoptionChange
-	for _, a := range all {
+	for i, a := range all {
 		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
 		change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
 		if c.args[0] != "finish" {
@@ -210,7 +213,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
 		} else if err != nil {
-			return err
+			return withLaterRefusals(ctx, c, node, err, change, all[i:])
 		}
 	}
 	for _, change := range arrived {
@@ -230,6 +233,23 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			strings.Join(incomplete, "\n"))
 	}
 	return c.done()
+}
+
+// withLaterRefusals adds to the refusal of the first of some moves what the others would be refused for.
+func withLaterRefusals(ctx context.Context, c *call, node Client, err error, change admin.AdoptionChange, rest []info.Adoption) error {
+	first, refused := errors.AsType[*admin.Error](err)
+	if !refused || c.args[0] == "finish" || change.Force || len(rest) == 1 {
+		return err
+	}
+	all := *first
+	for _, a := range rest[1:] {
+		change.VHost = a.VHost
+		later, ok := errors.AsType[*admin.Error](admin.CheckAdoptionMove.Do(ctx, node, change))
+		if ok && later.Code == first.Code {
+			all.Text += "\n" + later.Text
+		}
+	}
+	return &all
 }
 
 // linkOwnersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old

@@ -94,8 +94,13 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
 	const row = "  %9v %9v %9v  %s"
 	var found, moved, left uint64
+	empty := 0
 	c.say(row, "found", "moved", "left", "queue")
 	for _, q := range account.Queues {
+		if q.Found+q.Moved+q.Left == 0 && q.Problem == "" {
+			empty++
+			continue
+		}
 		name := fmt.Sprintf("%q", q.Queue)
 		switch {
 		case q.Stays:
@@ -107,6 +112,9 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 		found, moved, left = found+q.Found, moved+q.Moved, left+q.Left
 	}
 	c.say(row, found, moved, left, "in all")
+	if empty > 0 {
+		c.say("  queues without messages, which are not listed: %d", empty)
+	}
 	for _, note := range account.Notes {
 		c.say("note: %s", note)
 	}

@@ -24,6 +24,9 @@ func (a *adapter) adoptionHandlers() []admin.Handler {
 			report, err := a.adoptions().Move(ctx, c)
 			return report, refusedIn(c.VHost, err)
 		}),
+		admin.CheckAdoptionMove.By(func(ctx context.Context, c admin.AdoptionChange) error {
+			return refusedIn(c.VHost, a.adoptions().CheckMove(ctx, c))
+		}),
 		admin.FinishAdoption.By(func(ctx context.Context, c admin.AdoptionChange) error {
 			return refusedIn(c.VHost, a.adoptions().Finish(ctx, c))
 		}),

@@ -36,6 +36,8 @@ type Census struct {
 	Clients int      `json:"clients"`
 	Passed  int      `json:"clients_passed_through"`
 	Named   []string `json:"clients_named"`
+	// Labels are Named for people, with devices by their client identifiers. Older versions send none.
+	Labels []string `json:"-" msgpack:"client_labels,omitempty"`
 }
 
 // QueueAccount is what has become of a queue's messages in a move. What is neither moved nor left has expired, or was dead-lettered.

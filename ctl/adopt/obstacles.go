@@ -1,0 +1,76 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// CheckMove answers admin.CheckAdoptionMove.
+func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
+	r, err := s.record(c.VHost)
+	if err != nil || r.Phase != parameter.Settled || r.Here != c.Back {
+		return err
+	}
+	var settings []entry
+	if !c.Back {
+		if settings, err = s.old(r).settings(ctx); err != nil || !hasVHost(settings, r.vhost) {
+			return err
+		}
+	}
+	_, err = s.obstacles(ctx, r, c, settings, false)
+	return err
+}
+
+// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. Unless it is the
+// next to move, the links of other virtual hosts do not count, since those move first.
+func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e estate, err error) {
+	if err := s.old(r).oneCluster(ctx); err != nil {
+		return e, err
+	}
+	has, clientsLeft := s.noClients(ctx, r, c.IgnoreClients)
+	if !has.Known { // the old cluster has not answered
+		return e, clientsLeft
+	}
+	home, other := s.sides(r)
+	if c.Back {
+		has, err = takeStock(ctx, home)
+	}
+	if err != nil {
+		return e, err
+	}
+	e, err = survey(ctx, home, has)
+	e.forgetful = !s.enabled(state.FeatureRelease3)
+	if c.Back {
+		e.stranded = s.strandedLinks(r.vhost)
+	} else if err == nil {
+		if e.tied = r.tiedLinks(e.links); next {
+			e.visitors, err = s.old(r).visitors(ctx)
+		}
+	}
+	if e.back = c.Back; err == nil {
+		e.types, err = other.exchangeTypes(ctx)
+	}
+	if err == nil {
+		e.there, err = foresee(ctx, home, other, e.queues, r)
+	}
+	if err == nil {
+		e.topology, err = e.topology.towards(ctx, other)
+	}
+	if err == nil && !slices.Contains(c.Accept, "limits") {
+		err = e.compareAlternates(ctx, home, other, r)
+		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
+	}
+	if err != nil {
+		return e, errors.Join(clientsLeft, err)
+	}
+	err = errors.Join(clientsLeft, e.streamsFit(), e.namesFit(), e.accepted(c.Accept))
+	if !c.Back && (err != nil || !next) { // otherwise the import finds them at once
+		err = errors.Join(err, s.unsupported(ctx, r, settings))
+	}
+	return e, err
+}

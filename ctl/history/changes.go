@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"warren/metadata/state"
 )
@@ -84,6 +85,11 @@ func (w *writer) policies(vhost string, changes []state.Change) {
 	w.add(PolicyChange, vhost, "", "", "the policies of virtual host '%s' changed; %s", vhost, count(concerned, "queue is", "queues are")+" concerned")
 }
 
+// concernsQueuesOf says whether a change of policies has reached a queue. Events of all versions have that in their text.
+func (e Event) concernsQueuesOf(vhost string) bool {
+	return e.VHost == vhost && !strings.HasSuffix(e.Text, "; 0 queues are concerned")
+}
+
 func count(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -106,6 +112,9 @@ func (w *writer) queue(old, now *state.Queue) {
 		add(QueueUp, now.Master, "queue '%s' runs again; its master is on %s", now.Name, now.Master)
 	case old.Master != now.Master:
 		add(Promotion, now.Master, "the master of queue '%s' moved from %s to %s", now.Name, old.Master, now.Master)
+		if excludesMaster(old) {
+			w.events[len(w.events)-1].Reason = ByPolicy
+		}
 	}
 	if lost {
 		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be lost", now.Name, now.Master)
@@ -141,7 +150,7 @@ func (w *writer) summed() []Event {
 		kind        Kind
 		vhost, node string
 	}
-	sums, from := map[group]int{}, map[group]string{}
+	sums, last := map[group]int{}, map[group]Event{}
 	kept := w.events[:0]
 	for _, e := range w.events {
 		if e.Queue == "" || number[e.Kind] <= single {
@@ -149,7 +158,7 @@ func (w *writer) summed() []Event {
 			continue
 		}
 		sums[group{e.Kind, e.VHost, e.Node}]++
-		from[group{e.Kind, e.VHost, e.Node}] = e.From
+		last[group{e.Kind, e.VHost, e.Node}] = e
 	}
 	texts := map[Kind]string{
 		Promotion: "the masters of %d queues moved to %s", Loss: "%d queues continue from copies on %s that were not synchronised: messages may be lost",
@@ -162,11 +171,17 @@ func (w *writer) summed() []Event {
 	for g, n := range sums {
 		many = append(many, Event{
 			Index: w.index, Time: w.at, Kind: g.kind, VHost: g.vhost, Node: g.node, Text: fmt.Sprintf(texts[g.kind], n, g.node),
-			From: from[g], Queues: n,
+			From: last[g].From, Reason: last[g].Reason, Queues: n,
 		})
 	}
 	slices.SortFunc(many, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Node, b.Node))
 	})
 	return append(kept, many...)
+}
+
+// excludesMaster says whether a queue's policy names nodes, and not that of its master. No other policy moves a master.
+func excludesMaster(q *state.Queue) bool {
+	mode, _, nodes := q.Effective.Placement()
+	return mode == "nodes" && !slices.Contains(nodes, q.Master)
 }

@@ -40,6 +40,8 @@ const (
 	Removed   Reason = "removed"
 	Joined    Reason = "joined"
 	Restarted Reason = "restarted" // the cluster had not recorded its end
+	// ByPolicy: a master has moved because its policy names other nodes.
+	ByPolicy Reason = "policy"
 	// Begins and Ends are of a condition: maintenance, an alarm, a pause, a failing shovel or link.
 	Begins Reason = "begins"
 	Ends   Reason = "ends"
@@ -74,13 +76,14 @@ const (
 	Pause              Kind = "pause"         // a node has lost its majority, or has one again
 	Bridge             Kind = "bridge"        // a shovel or a federation link fails, or runs again
 	VHostDeleted       Kind = "vhost_deleted"
+	Certificate        Kind = "certificate" // one has expired, or was replaced then
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate,
 	}
 }
 

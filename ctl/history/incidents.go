@@ -195,7 +195,7 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		ends, patience = true, nearby
 	case Pause:
 		patience = recordLag
-	case Alarm:
+	case Alarm, Certificate:
 	default:
 		return false
 	}
@@ -282,7 +282,10 @@ func (g *grouping) causeOf(e Event) (found *draft) {
 		if d.ofNode() && !unrelated && d.lasts(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
 			return d
 		}
-		follows := e.routine() || e.Kind == Promotion && d.Kind == PolicyChange
+		follows := e.routine() || e.Reason == ByPolicy && d.Kind == PolicyChange
+		if d.Kind == PolicyChange {
+			follows = follows && slices.ContainsFunc(d.causes, func(c Event) bool { return c.concernsQueuesOf(e.VHost) })
+		}
 		if found == nil && follows && e.Time >= d.Time && e.Time <= d.causes[len(d.causes)-1].Time+nearby {
 			found = d
 		}

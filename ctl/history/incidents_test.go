@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -167,4 +168,25 @@ func TestLaterTroubleLeavesEarlierIncidentsAsTheyWere(t *testing.T) {
 	n.at(300, becomes("a", state.NodeRunning, state.NodeDown), each("q", 1, func(_, now *state.Queue) { now.Master, now.LastLossEpoch = "b", 2 }))
 	n.tells(t, "10 critical: c paused. It ended after 10 seconds.", "100 critical: b died. Nothing was lost. It was back after 10 seconds.",
 		"300 critical: a died. 1 queue moved, 1 lost messages or may have. It is not back in service.", "400 critical: c paused. It ended after 10 seconds.")
+}
+
+func TestPolicyIsCreditedOnlyWithItsOwnMoves(t *testing.T) {
+	onB, err := policy.Parse(`{"ha-mode":"nodes","ha-params":["b"]}`, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	vhost := queueOf("q", "a").Vhost
+	changed := []state.Change{{Kind: state.PoliciesChanged, Vhost: vhost}}
+	stays := func(_, _ *state.Queue) {}
+	said := "note: The policies of virtual host '" + vhost + "' changed; "
+	var n night
+	n.at(1000, changed)
+	n.at(1010, each("q", 20, moves))
+	n.at(2000, changed, each("q", 20, stays))
+	n.at(2010, each("q", 20, moves))
+	n.at(3000, changed, each("q", 30, stays))
+	n.at(3010, each("q", 30, func(old, now *state.Queue) { old.Effective, now.Master = onB, "b" }))
+	n.tells(t, "1000 "+said+"0 queues are concerned.", "1010 note: 20 queues moved.",
+		"2000 "+said+"20 queues are concerned.", "2010 note: 20 queues moved.",
+		"3000 "+said+"30 queues are concerned. 30 queues moved.")
 }

@@ -3,9 +3,12 @@ package node
 import (
 	"errors"
 	"io/fs"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
+	"warren/ctl/history"
 	"warren/ctl/past"
 	"warren/dataplane/broker/alarms"
 	"warren/metadata/state"
@@ -17,6 +20,9 @@ const (
 	// The past is stored every saveInterval, and so much less often that no more than saveRate bytes a second are written.
 	saveInterval = 30 * time.Second
 	saveRate     = 256 << 10
+	// The same for a node without new events or messages, whose disk should rest.
+	idleSaveInterval = 5 * time.Minute
+	idleSaveRate     = 400
 
 	// lossInterval lies between two writes of the losses, so that a series of them leaves the disk to the messages.
 	lossInterval = 200 * time.Millisecond
@@ -76,6 +82,7 @@ func (a *adapter) saveAtIntervals() {
 	var losses sync.WaitGroup
 	defer losses.Wait()
 	losses.Go(a.saveLosses)
+	var saved pastMark
 	for failed := false; a.web.ctx.Err() == nil; {
 		select {
 		case <-time.After(saveInterval + time.Duration(a.web.past.Series.Bytes()/saveRate)*time.Second):
@@ -84,12 +91,30 @@ func (a *adapter) saveAtIntervals() {
 		if a.n.Alarms.Own()&alarms.Disk != 0 && a.web.past.Series.Bytes() > saveRate { // messages need what is left
 			continue
 		}
+		now := pastMark{time.Now(), a.web.past.Events.News(saved.events, math.MaxInt).Next, a.n.Traffic.Messages(a.n.Traffic.Node).Counts}
+		if a.web.ctx.Err() == nil && !failed && now.idleSince(saved, a.web.past.Series.Bytes()) {
+			continue
+		}
+		saved = now
 		err := a.web.past.Save(a.cfg.Machine.Files(), a.cfg.DataDir)
 		if err != nil && !failed && !errors.Is(err, fs.ErrNotExist) {
 			a.cfg.Log.Warn("could not store charts and events; after a restart they come from the other nodes", "error", err)
 		}
 		failed = err != nil
 	}
+}
+
+// pastMark is how much had happened at some time.
+type pastMark struct {
+	at       time.Time
+	events   history.Cursor
+	messages []uint64
+}
+
+// idleSince says whether a past of some bytes need not be stored again yet.
+func (m pastMark) idleSince(saved pastMark, bytes int) bool {
+	return m.events == saved.events && slices.Equal(m.messages, saved.messages) &&
+		m.at.Sub(saved.at) < idleSaveInterval+time.Duration(bytes/idleSaveRate)*time.Second
 }
 
 // saveLosses stores each loss at once. A node that has just lost messages is likely to end, and no other may know yet.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 )
 
 // A node that has nothing to write would not learn that its disk has failed until the others need it. So it proves that
-// it can write: it makes a small file in each of its directories, syncs it and removes it.
+// it can write: it makes a small file, syncs it and removes it. Each such write costs the disk several blocks, so a
+// node that nobody asks, and that has seen no failure, tries its directories in turn.
 
 const (
 	// ProofFile ends like the remains of a dropped journal file, which a start of any version removes without a warning.
@@ -21,7 +23,7 @@ const (
 	// proofSize is too large for a file system to keep it in the inode.
 	proofSize = 4 << 10
 
-	proofInterval = 5 * time.Second
+	proofInterval = 15 * time.Second
 	proofRetry    = time.Second // after a proof that failed
 	// proofPatience is how long Prove waits.
 	proofPatience = 3 * time.Second
@@ -32,8 +34,9 @@ var ErrSlow = errors.New("a small write has not finished after " + proofPatience
 
 // RunProofs tries the disk at intervals and for Prove, until ctx ends. A disk that hangs shows in Stalled.
 func (s *Storage) RunProofs(ctx context.Context) {
-	for {
-		pause := proofInterval
+	dirs := s.proofDirs()
+	for turn := 0; ; {
+		pause, tried := proofInterval, dirs
 		if s.Unwritable() != nil {
 			pause = proofRetry
 		}
@@ -42,14 +45,23 @@ func (s *Storage) RunProofs(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
+			if s.Unwritable() == nil {
+				tried, turn = dirs[turn:turn+1], (turn+1)%len(dirs)
+			}
 		case s.proofs <- done:
 		}
-		s.shareProof(done)
+		if len(tried) == len(dirs) {
+			s.shareProof(done)
+		}
 		if s.failure.Load() == nil { // otherwise Recover tries the disk
-			s.noteProof(s.tryDisk())
+			s.noteProof(s.tryDirs(tried))
 		}
 		close(done)
 	}
+}
+
+func (s *Storage) proofDirs() []string {
+	return append([]string{s.cfg.Dir + "/journal", s.cfg.Dir}, s.cfg.OtherDirs...)
 }
 
 // shareProof lets all who wait for a proof have the one that begins.
@@ -129,9 +141,10 @@ func (s *Storage) noteProof(err error) {
 	s.cfg.Low()
 }
 
-// tryDisk writes in all directories at once. The result is the worst error.
-func (s *Storage) tryDisk() (worst error) {
-	dirs := append([]string{s.cfg.Dir, s.cfg.Dir + "/journal"}, s.cfg.OtherDirs...)
+func (s *Storage) tryDisk() error { return s.tryDirs(s.proofDirs()) }
+
+// tryDirs writes in some directories at once. The result is the worst error.
+func (s *Storage) tryDirs(dirs []string) (worst error) {
 	errs := make([]error, len(dirs))
 	var trying sync.WaitGroup
 	for i, dir := range dirs {
@@ -147,7 +160,7 @@ func (s *Storage) tryDisk() (worst error) {
 	}
 	for i, err := range errs {
 		// Not every machine keeps its metadata in these files. On one that does, inPlace reports their absence.
-		absent := errors.Is(err, fs.ErrNotExist) && i >= len(dirs)-len(s.cfg.OtherDirs)
+		absent := errors.Is(err, fs.ErrNotExist) && slices.Contains(s.cfg.OtherDirs, dirs[i])
 		if err != nil && !absent && (worst == nil || noRoom(worst)) {
 			worst = err
 		}

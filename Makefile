@@ -55,7 +55,7 @@ test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -timeout 20m ./...
 
 ci-test: ## run the slower tests with real processes (build tag ci)
-	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus
+	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	.ci/tagged ci -vet=off -timeout 30m
 
@@ -190,8 +190,9 @@ manifests: $(KUBERNETES)/bin/helm ## give the Helm chart the version, and write 
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: ## drive the web console in a headless browser, against a live cluster
-	.ci/need chromium=chromium,fonts-inter node=nodejs npm
-	PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
+	.ci/need chromium=chromium,fonts-inter node=nodejs npm /usr/sbin/nginx=nginx-light
+	GOBIN="$(abspath bin/proxies)" $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
+	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
 
 clean: ## remove what was built, and the data of local clusters
 	rm -rf bin dist .warren

@@ -124,10 +124,13 @@ type NodeStatus struct {
 	DiskFree           uint64 `msgpack:"disk_free"`
 	DiskUnmeasured     string `msgpack:"disk_unmeasured"` // why DiskFree is unknown; "" if it is known
 	DiskFreeLimit      uint64 `msgpack:"disk_free_limit"`
-	Goroutines         uint64 `msgpack:"goroutines"`
-	Connections        uint64 `msgpack:"connections"`
-	Queues             uint64 `msgpack:"queues"`
-	VHosts             uint64 `msgpack:"vhosts"`
+
+	DiskFilling *DiskFilling `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
+
+	Goroutines  uint64 `msgpack:"goroutines"`
+	Connections uint64 `msgpack:"connections"`
+	Queues      uint64 `msgpack:"queues"`
+	VHosts      uint64 `msgpack:"vhosts"`
 
 	Listeners []info.Listener `msgpack:"listeners"`
 

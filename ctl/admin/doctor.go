@@ -51,6 +51,9 @@ type Finding struct {
 	// Count is how many queues, shovels or links it is about. Subjects are the first of them.
 	Count    int       `msgpack:"count" json:"count,omitempty"`
 	Subjects []Subject `msgpack:"subjects" json:"subjects,omitempty"`
+	// Follows is the kind of the finding whose cure is all that this one needs. It is shown under the first of that kind
+	// that follows none.
+	Follows string `msgpack:"follows,omitempty" json:"follows,omitempty"`
 }
 
 // Subject is something in a virtual host that a finding is about.

@@ -120,6 +120,14 @@ type Certificate struct {
 	Part bool `msgpack:"part,omitempty"`
 	// Replaced: File no longer holds the certificate, but the listener still uses it.
 	Replaced bool `msgpack:"replaced,omitempty"`
+	// Unused: the authority's end would concern nobody, as far as the node can tell.
+	Unused bool `msgpack:"unused,omitempty"`
+}
+
+// RenewalDue is when a fifth of the certificate's life is left, but at most 30 days. Tools that renew certificates
+// mostly do so when a third is left.
+func (c Certificate) RenewalDue() time.Time {
+	return c.NotAfter.Add(-min(c.NotAfter.Sub(c.NotBefore)/5, 30*24*time.Hour))
 }
 
 // CPUTime is a thread's processor time in seconds.

@@ -15,6 +15,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/doctor"
 	"warren/ctl/format"
+	"warren/ctl/locate"
 )
 
 // shownSubjects is how many queues, shovels or links of a finding are printed. The JSON has more.
@@ -80,9 +81,14 @@ func runDoctor(ctx context.Context, c *call) error {
 // examine asks the node. That it cannot be reached is a finding like any other; node is nil then.
 func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Client, err error) {
 	node, err = c.client(ctx)
+	if local := localNode(c); err != nil && local != "" {
+		print(c.env.Stderr, fmt.Sprintf("%s does not run, so %s is asked. Choose another node with --node.\n", c.node, local))
+		c.node = local
+		node, err = c.client(ctx)
+	}
 	if unreachable, ok := errors.AsType[*unreachableError](err); ok {
 		cause := "It cannot be reached: " + strings.Join(unreachable.Reasons, "; ") + "."
-		return doctor.Unavailable(c.node, cause, "Start it, or ask another node with --node.", "systemctl start warren"), nil, nil
+		return doctor.Unavailable(c.node, cause, "Start it, or ask another node with --node.", startCommand(c)), nil, nil
 	}
 	if err != nil {
 		return diagnosis, nil, err
@@ -100,13 +106,30 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 	return diagnosis, node, err
 }
 
+// localNode is a node on this machine that may stand in for the default one; "" if the user has named a node.
+func localNode(c *call) string {
+	if _, named := c.text["node"]; named || c.text["address"] != "" || c.env.Getenv("RABBITMQ_NODENAME") != "" || c.env.LocalNodes == nil {
+		return ""
+	}
+	all := c.env.LocalNodes()
+	if len(all) == 0 || slices.ContainsFunc(all, func(e locate.Entry) bool { return e.Node == c.node }) {
+		return ""
+	}
+	return all[0].Node
+}
+
+// startCommand starts the node that the tool has failed to reach.
+func startCommand(c *call) string {
+	if own, err := c.env.Hostname(); err == nil && strings.HasSuffix(c.node, "@"+own) {
+		return doctor.StartCommand("")
+	}
+	return doctor.StartCommand(c.node)
+}
+
 func diagnosisText(d admin.Diagnosis) string {
 	var b strings.Builder
 	line := func(form string, args ...any) { b.WriteString(printable(fmt.Sprintf(form, args...)) + "\n") }
-	counts := map[string]int{}
-	for _, f := range d.Findings {
-		counts[f.Severity]++
-		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
+	subjects := func(f admin.Finding) {
 		shown := f.Subjects[:min(len(f.Subjects), shownSubjects)]
 		for _, s := range shown {
 			line("    - '%s' in vhost '%s': %s", s.Name, s.VHost, s.Detail)
@@ -114,9 +137,22 @@ func diagnosisText(d admin.Diagnosis) string {
 		if f.Count > len(shown) {
 			line("    - and %d more", f.Count-len(shown))
 		}
+	}
+	counts := map[string]int{}
+	for i, f := range d.Findings {
+		if f.Follows != "" {
+			continue
+		}
+		counts[f.Severity]++
+		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
+		subjects(f)
 		line("  Cause: %s", f.Cause)
 		line("  Cure:  %s", f.Cure)
 		line("  Run:   %s", f.Command)
+		for _, follower := range doctor.Followers(d.Findings, i) {
+			line("  Also:  %s (%s)", follower.Summary, follower.Kind)
+			subjects(follower)
+		}
 		line("")
 	}
 	if d.Healthy {

@@ -28,7 +28,7 @@ func SystemEnv() Env {
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
-		Dial: d.Dial, CookieFile: d.CookieFile, Etc: "/etc", StartupGrace: 10 * time.Second,
+		Dial: d.Dial, CookieFile: d.CookieFile, LocalNodes: d.Registry.List, Etc: "/etc", StartupGrace: 10 * time.Second,
 	}
 }
 

@@ -27,6 +27,8 @@ type Env struct {
 	Dial func(ctx context.Context, t Target) (Client, error)
 	// CookieFile is where Dial takes the cookie from; nil if that is not known.
 	CookieFile func(t Target) (string, error)
+	// LocalNodes lists the nodes of this user that run on this machine; nil if they are not known.
+	LocalNodes func() []locate.Entry
 	// Etc is the directory that has rabbitmq/ and warren/ with the configuration of nodes; empty: there is none.
 	Etc string
 	// StartupGrace is how long await_startup waits for a node that cannot be reached yet.

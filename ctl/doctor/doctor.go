@@ -82,7 +82,7 @@ type Report struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
-	"two_clusters", "alarm",
+	"two_clusters", "alarm", "disk_filling",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
@@ -104,6 +104,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.disks()
 	e.newLinks()
 	e.alarms()
+	e.fillingDisks()
 	e.refusals()
 	e.ports()
 	e.loginServices()
@@ -112,8 +113,10 @@ func Examine(f Facts) admin.Diagnosis {
 	e.queueLimit()
 	e.vhostQueueLimits()
 	e.queues()
-	e.deadLetters()
-	e.delayedMessages()
+	if e.acts() { // otherwise no queue passes anything on, whatever its targets
+		e.deadLetters()
+		e.delayedMessages()
+	}
 	e.mqtt()
 	if !f.Limited {
 		e.policies()
@@ -129,6 +132,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.restores()
 		e.versions()
 	}
+	e.fold()
 	return Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
 }
 
@@ -139,6 +143,12 @@ func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 		return slices.Index(severities, f.Severity)*len(Kinds) + slices.Index(Kinds, f.Kind)
 	}
 	slices.SortStableFunc(d.Findings, func(a, b admin.Finding) int { return rank(a) - rank(b) })
+	for i, f := range d.Findings { // none hides behind a milder one, such as one that is ignored
+		cause := slices.IndexFunc(d.Findings, func(c admin.Finding) bool { return c.Kind == f.Follows && c.Follows == "" })
+		if cause < 0 || slices.Index(severities, d.Findings[cause].Severity) > slices.Index(severities, f.Severity) {
+			d.Findings[i].Follows = ""
+		}
+	}
 	d.Healthy = len(d.Findings) == 0 || d.Findings[0].Severity == admin.SeverityNote
 	return d
 }
@@ -187,6 +197,8 @@ const namedSubjects = 100
 type subjects struct {
 	count int
 	first []admin.Subject
+	// ofAbsence counts those that are concerned only because a node is away.
+	ofAbsence int
 }
 
 func (s *subjects) add(vhost, name, detail string) {
@@ -206,5 +218,8 @@ func (e *examination) addAbout(s subjects, one, many string, f admin.Finding, co
 		f.Summary = "1 " + one
 	}
 	f.Count, f.Subjects, f.Command = s.count, s.first, command(s.first[0])
+	if s.ofAbsence == s.count {
+		f.Follows = "node_down"
+	}
 	e.add(f)
 }

@@ -21,7 +21,9 @@ func (e *examination) mqtt() {
 		cure: "Delete the queues of devices that are gone for good", limit: func(s *admin.NodeStatus) int { return s.MQTT.SessionLimit },
 	})
 	e.retainedLimits()
-	e.releasedMessages()
+	if e.acts() {
+		e.releasedMessages()
+	}
 	e.slowFanOuts()
 	if !e.Limited { // a node counts for all virtual hosts together
 		e.slowSubscribers()

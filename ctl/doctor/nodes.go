@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +13,6 @@ import (
 	"warren/dataplane/vfs"
 	"warren/metadata/forecast"
 )
-
-const startCommand = "systemctl start warren"
 
 // askOthers is for a node without a majority, whose list of voters may be out of date.
 const askOthers = "If this lasts, run 'warren doctor' on each other node: one that stopped later knows more, and says whether 'warren recover' is needed."
@@ -55,7 +54,7 @@ func (e *examination) noService() {
 	f := admin.Finding{
 		Kind: "no_service", Severity: admin.SeverityCritical, Summary: "No node serves clients",
 		Cause: "Every node for queues is down, starting, in maintenance, not listening, or turns clients away.",
-		Cure:  "Put one of them back into service.", Command: startCommand,
+		Cure:  "Put one of them back into service.",
 	}
 	for _, node := range e.nodesThat(func(n info.Node) bool { return !n.Witness }) {
 		switch status := e.Reports[node].Status; {
@@ -63,10 +62,11 @@ func (e *examination) noService() {
 			f.Command = Command("rabbitmq-upgrade", node, "revive")
 		case status.Suspended, e.refuses(node, admin.RefusalClosed):
 			f.Command = Command("rabbitmqctl", node, "resume_listeners")
-		case (len(e.Reports[node].Refusals) > 0 || e.Reports[node].DiskFault != "") && f.Command == startCommand:
+		case (len(e.Reports[node].Refusals) > 0 || e.Reports[node].DiskFault != "") && f.Command == "":
 			f.Command = Command("rabbitmq-diagnostics", node, "status")
 		}
 	}
+	f.Command = cmp.Or(f.Command, e.start(e.absentNodes()...), e.ctl("cluster_status"))
 	e.add(f)
 }
 
@@ -75,14 +75,14 @@ func (e *examination) serves(n info.Node) bool {
 	report := e.Reports[n.Name]
 	all := slices.Concat(health.RefusalsOfState(report.Status), report.Refusals)
 	return !n.Witness && !slices.ContainsFunc(all, func(r admin.Refusal) bool {
-		return r.VHost == "" && r.Kind != admin.RefusalUnknown && r.Kind != admin.RefusalDisk
+		return r.VHost == "" && r.Kind != admin.RefusalUnknown && r.Kind != admin.RefusalDisk && r.Kind != admin.RefusalLoginService
 	})
 }
 
 func (e *examination) lostMajority() {
 	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) && !slices.Contains(e.Empty, n.Name) })
 	f := admin.Finding{
-		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: startCommand,
+		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: e.start(missing...),
 		Summary: e.Cluster.Node + " has no majority, and serves no clients",
 		Cause:   fmt.Sprintf("It reaches %d of %d voters, and needs %d. ", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
 		Cure:    "Start " + strings.Join(missing, " or ") + ", or mend the network to them; nothing else is needed.",
@@ -140,7 +140,10 @@ func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 	f := admin.Finding{
 		Kind: "majority_endangered", Severity: admin.SeverityWarning, Summary: "One more failure would pause the whole cluster",
 		Cause: fmt.Sprintf("%d of %d voters are up, and a majority needs %d.", min(e.Votes.Up, len(acting)), e.Votes.Voters, e.Votes.Needed()),
-		Cure:  "Bring the missing nodes back before you stop " + strings.Join(needed, " or ") + ".", Command: startCommand,
+		Cure:  "Bring the missing nodes back before you stop " + strings.Join(needed, " or ") + ".", Command: e.ctl("cluster_status"),
+	}
+	if absent := e.absentNodes(); len(absent) > 0 {
+		f.Command, f.Follows = e.start(absent...), "node_down"
 	}
 	if len(e.nodesThat(info.Node.Running)) == len(e.Cluster.Nodes) && len(acting) >= e.Votes.Voters {
 		f.Cure = "Add a third node. A witness (warren.witness = true) is enough."
@@ -279,7 +282,7 @@ func (e *examination) absent(n info.Node) {
 	silence := "It has not answered for at least " + admin.Span(e.Quiet[n.Name]) + "."
 	f := admin.Finding{
 		Kind: "node_down", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " does not answer", Cause: silence,
-		Cure: "Start it on its host, or mend the network to it. If its disk is lost, start it empty under its old name.", Command: startCommand,
+		Cure: "Start it on its host, or mend the network to it. If its disk is lost, start it empty under its old name.", Command: e.start(n.Name),
 	}
 	switch n.Status {
 	case "down":

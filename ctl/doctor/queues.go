@@ -28,23 +28,28 @@ func (e *examination) queues() {
 			t.recovered.add(q.Vhost, q.Name, "an unknown number")
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
+		add := func(to *subjects, detail string) {
+			if to.add(q.Vhost, q.Name, detail); e.lacksOnlyAbsentNodes(q, wanted-copies) {
+				to.ofAbsence++
+			}
+		}
 		switch hindrance := health.HeldUp(q, known); {
 		case q.Status == state.QueueDown:
 			t.down.add(q.Vhost, q.Name, e.awaited(q))
 		case !e.Cluster.Knowledge.Stale && hindrance != "":
 			t.heldUp.add(q.Vhost, q.Name, hindrance)
 		case e.Cluster.Knowledge.Stale || !figures.Known:
-			t.unknown.add(q.Vhost, q.Name, "its master was last on "+q.Master)
+			add(&t.unknown, "its master was last on "+q.Master)
 		case copies < q.MinCopies():
-			t.refusing.add(q.Vhost, q.Name, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
+			add(&t.refusing, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
 		case copies == 1 && wanted > 1:
-			t.oneDisk.add(q.Vhost, q.Name, "on "+q.Master)
+			add(&t.oneDisk, "on "+q.Master)
 		case copies < wanted:
-			t.short.add(q.Vhost, q.Name, fmt.Sprintf("%d of %d copies", copies, wanted))
+			add(&t.short, fmt.Sprintf("%d of %d copies", copies, wanted))
 		case copies == 1 && several && q.Durable && !q.Exclusive:
 			t.unmirrored.add(q.Vhost, q.Name, "on "+q.Master)
 		case copies > 1 && copies == q.MinCopies():
-			t.noSpare.add(q.Vhost, q.Name, fmt.Sprintf("a confirm needs all of its %d copies", copies))
+			add(&t.noSpare, fmt.Sprintf("a confirm needs all of its %d copies", copies))
 		}
 	}
 	e.reportOutages(t)

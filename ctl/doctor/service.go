@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 )
 
 const descriptorsCure = "Raise the limit (LimitNOFILE in the systemd unit) and restart the node, or close connections."
@@ -123,23 +124,28 @@ func (e *examination) fullVHosts() {
 	}
 }
 
-// loginServices finds the services of auth_backends that a node cannot use.
+// loginServices finds the services of auth_backends that a node cannot use. One that no node can use is one finding.
 func (e *examination) loginServices() {
+	told := map[string]bool{}
 	for _, n := range e.Cluster.Nodes {
 		for _, fault := range e.Reports[n.Name].LoginFaults {
+			if told[fault.Service] {
+				continue
+			}
 			f := admin.Finding{
 				Kind: "login_service", Severity: admin.SeverityCritical, Node: n.Name,
 				Summary: n.Name + " cannot use its login service (" + fault.Service + ")",
-				Cause:   "The users of that service cannot log in there, and others can.",
+				Cause: "The users of that service can log in only from the cache. Connected ones keep their permissions " +
+					"for warren.auth_outage_grace.",
 				Cure:    "Bring the service back, or mend the network or the settings for it. The node notices that by itself.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
-			switch {
-			case !fault.Refuses:
+			if told[fault.Service] = e.allHave(fault); told[fault.Service] {
+				f.Summary = "No node can use the login service (" + fault.Service + ")"
+			}
+			if !fault.Refuses {
 				f.Severity = admin.SeverityWarning
 				f.Cause = "Tokens are checked with the keys that the node knows, and those with a new key are refused."
-			case e.refuses(n.Name, admin.RefusalLoginService):
-				f.Cause = "No client can log in there."
 			}
 			if !e.Limited { // the error has addresses
 				f.Cause += " The node says: " + reasonOf(fault.Text) + "."
@@ -147,6 +153,14 @@ func (e *examination) loginServices() {
 			e.add(f)
 		}
 	}
+}
+
+// allHave says whether there are several nodes for clients, and all have a fault of the same service.
+func (e *examination) allHave(fault admin.LoginFault) bool {
+	alike := func(f admin.LoginFault) bool { return f.Service == fault.Service && f.Refuses == fault.Refuses }
+	serving := e.nodesThat(func(n info.Node) bool { return !n.Witness && e.answers(n) })
+	return len(serving) > 1 &&
+		!slices.ContainsFunc(serving, func(node string) bool { return !slices.ContainsFunc(e.Reports[node].LoginFaults, alike) })
 }
 
 // users finds a cluster into which nobody can log in.

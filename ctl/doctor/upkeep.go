@@ -8,23 +8,19 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
 	"warren/ctl/why"
 	"warren/dataplane/info"
 )
 
-const (
-	// certificateNotice is how long before its end a certificate is reported.
-	certificateNotice = 30 * 24 * time.Hour
-	// oldBackup is the age at which a nightly backup has been missed; the alert WarrenBackupOld has the same.
-	oldBackup = 26 * time.Hour
-)
+// oldBackup is the age at which a nightly backup has been missed; the alert WarrenBackupOld has the same.
+const oldBackup = 26 * time.Hour
 
 func (e *examination) certificates() {
 	for _, n := range e.Cluster.Nodes {
 		seen := map[[3]string]bool{} // several listeners may share a file
-		for _, c := range health.Expiring(e.Reports[n.Name].Certificates, e.Now.Add(certificateNotice)) {
-			if key := [3]string{c.File, c.Subject, c.PEM}; !seen[key] {
+		for _, c := range e.Reports[n.Name].Certificates {
+			due := c.Fault != "" || !c.Unused && !c.RenewalDue().After(e.Now)
+			if key := [3]string{c.File, c.Subject, c.PEM}; due && !seen[key] {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
 				if c.Fault != "" && !c.NotAfter.IsZero() && !c.NotAfter.After(e.Now) { // its expiry must not hide that
@@ -64,7 +60,7 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 		f.Cause = fmt.Sprintf("%s in %s (%s) is valid from %s.", c.Subject, c.File, c.Protocol, c.NotBefore.UTC().Format(time.RFC3339))
 	case !c.NotAfter.After(e.Now):
 		f.Summary = "A certificate of " + node + " has expired"
-		if !c.Authority { // a bundle of authorities often has an old one that nobody uses
+		if !c.Authority { // it is not known whether a client depends on an authority
 			f.Severity = admin.SeverityCritical
 		}
 	}

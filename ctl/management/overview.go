@@ -2,6 +2,7 @@ package management
 
 import (
 	"context"
+	"encoding/json"
 	"runtime"
 	"slices"
 	"strings"
@@ -169,18 +170,28 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 		if !q.Known {
 			o.UnknownQueues++
 		}
-		if q.MessagesReady > 0 && q.Consumers == 0 && !keepsMessages(q) {
+		if q.MessagesReady > 0 && q.Consumers == 0 && !needsNoConsumer(q) {
 			o.Unconsumed++
 		}
 		return nil
 	})
 }
 
-// keepsMessages says whether a queue is meant to hold messages without a consumer: a stream keeps what was read, a table
-// its rows, and a session what comes while its device is away.
-func keepsMessages(q info.Queue) bool {
+// needsNoConsumer says whether a queue is meant to hold messages without a consumer: a stream keeps what was read, a table
+// its rows, a session what comes while its device is away, and a retry queue what is not due yet.
+func needsNoConsumer(q info.Queue) bool {
 	_, ofSession := mqtt.ClientOf(q.Name)
-	return q.Type == "stream" || state.IsTable(q.Name) || ofSession
+	return q.Type == "stream" || state.IsTable(q.Name) || ofSession || delays(q)
+}
+
+// delays says whether a queue passes its messages on when they expire, by its own time to live or by theirs.
+func delays(q info.Queue) bool {
+	var byPolicy map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(q.EffectivePolicy), &byPolicy) // it is empty without a policy
+	has := func(key string) bool {
+		return byPolicy[key] != nil || slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return a.Name == "x-"+key })
+	}
+	return has("dead-letter-exchange") && (has("message-ttl") || q.Discarded.Expired > 0)
 }
 
 // sumsQueues says whether a column of the overview is a sum of the queues' figures.

@@ -32,7 +32,8 @@ type queue struct {
 	process
 	changes
 	*counts
-	FiguresKnown bool `json:"warren_figures_known"`
+	FiguresKnown    bool `json:"warren_figures_known"`
+	NeedsNoConsumer bool `json:"warren_needs_no_consumer,omitempty"`
 
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
@@ -93,6 +94,7 @@ func describeQueue(q info.Queue) queue {
 		ExclusiveConsumerTag: orNull(q.ExclusiveConsumerTag), SingleActiveConsumerTag: orNull(q.SingleActiveConsumerTag),
 		counts: countsOf(&q.Figures), FiguresKnown: q.Known, MessageStats: statsOf(q.MessageStats),
 	}
+	out.NeedsNoConsumer = q.Consumers == 0 && needsNoConsumer(q)
 	if out.EffectivePolicyDefinition == "" {
 		out.EffectivePolicyDefinition = "{}"
 	}

@@ -16,19 +16,26 @@ func (c *collector) certificates() error {
 	if admin.CodeOf(err) == admin.CodeUnsupported {
 		return nil
 	}
-	first := map[string]int64{}
+	first, due := map[string]int64{}, map[string]int64{}
 	for _, one := range all {
-		end := max(0, one.NotAfter.Unix())
+		if one.Unused {
+			continue
+		}
+		end, renewal := max(0, one.NotAfter.Unix()), max(0, one.RenewalDue().Unix())
 		if one.Fault != "" {
-			end = 0
+			end, renewal = 0, 0
 		}
-		if known, ok := first[one.File]; !ok || end < known {
-			first[one.File] = end
+		if known, ok := first[one.File]; ok {
+			end, renewal = min(end, known), min(renewal, due[one.File])
 		}
+		first[one.File], due[one.File] = end, renewal
 	}
 	for _, file := range slices.Sorted(maps.Keys(first)) {
-		c.sendAs("warren_certificate_expiry_timestamp_seconds", "When the first certificate of the file expires; 0 if the file cannot be used",
+		c.sendAs("warren_certificate_expiry_timestamp_seconds",
+			"When the first certificate of the file expires, unused authorities aside; 0 if the file cannot be used",
 			float64(first[file]), label("file", file))
+		c.sendAs("warren_certificate_renewal_timestamp_seconds", "When one of these has a fifth of its life left, but at most 30 days",
+			float64(due[file]), label("file", file))
 	}
 	return err
 }

@@ -90,7 +90,7 @@ func (c *collector) collect() error {
 	c.clients(f.clients)
 	c.traffic(f.Traffic)
 	c.exchanges(f.Traffic)
-	if err := errors.Join(c.logins(), c.certificates(), c.topology(&f)); err != nil {
+	if err := errors.Join(c.logins(), c.certificates(), c.neighbours(&f), c.topology(&f)); err != nil {
 		return err
 	}
 	return c.queues(&f)

@@ -45,9 +45,10 @@ func node() admin.Node {
 			}, nil
 		}),
 		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) {
-			return admin.NodeStatus{Name: "n", Connections: 2, AlarmResources: []string{"memory"},
+			return admin.NodeStatus{DiskFilling: &admin.DiskFilling{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
 				MemoryPlan: &admin.MemoryPlan{Pools: []admin.MemoryPool{{Name: "incoming", Used: 1, Limit: 2}}}}, nil
 		}),
+		admin.LoginFaults.From(func(context.Context, admin.None) ([]admin.LoginFault, error) { return make([]admin.LoginFault, 1), nil }),
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true}}}, nil
 		}),

@@ -78,6 +78,7 @@ func scrape(t *testing.T, path string) map[string]*described {
 }
 
 var placeholders = strings.NewReplacer("{{ $labels.instance }}", "NODE", "{{ $labels.rabbitmq_cluster }}", "CLUSTER", "{{ $value }}", "N",
+	"in {{ $value | humanizeDuration }}", "in TIME", "{{ $labels.filled_by }}", "Warren or another program",
 	"{{ $value | humanizeDuration }}", "over 26 hours", "{{ $labels.kind }}", "shovel or link", "{{ $labels.name }}", "NAME",
 	"{{ $labels.vhost }}", "VHOST", "{{ $labels.file }}", "FILE")
 

@@ -45,7 +45,7 @@ func (p process) certificates() (out []admin.Certificate) {
 	c := p.cfg.Config
 	add := func(protocol string, port uint16, files config.ClientTLS) {
 		chain, authorities := p.certificatesOf(protocol, port, files)
-		out = slices.Concat(out, chain.all(), authorities.all())
+		out = slices.Concat(out, chain.all(), markUnused(authorities.all(), chain.all(), files.VerifyPeer))
 	}
 	if in := c.Internode; in.TLS.On() {
 		add(tlsOfLinks, in.Listen.Port, config.ClientTLS{TLS: in.TLS, VerifyPeer: true})

@@ -66,6 +66,8 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	if r.DiskUnmeasured != nil {
 		s.DiskFree = 0
 		s.DiskUnmeasured, _, _ = strings.Cut(r.DiskUnmeasured.Error(), "\n")
+	} else if a.web != nil {
+		s.DiskFilling = a.web.disk.forecast(r.DiskFreeLimit)
 	}
 	for _, alarm := range a.n.Alarms.List() {
 		if alarm.Node == a.cfg.Node {

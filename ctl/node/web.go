@@ -56,6 +56,7 @@ type web struct {
 	clientSeries *series.Store
 	tally        *history.Tally // since began
 	began        time.Time
+	disk         diskWatch
 
 	failures failures // of logins, to the API and to the metrics
 
@@ -331,6 +332,8 @@ func serveWeb(a *adapter) (stop func(), err error) {
 	a.web.wg.Go(a.recordSeries)
 	a.web.wg.Go(a.followEvents)
 	a.web.wg.Go(a.followConditions)
+	a.web.wg.Go(func() { a.web.disk.run(a.web.ctx, a.n.Alarms, append([]string{a.cfg.DataDir}, a.cfg.LogFiles...)) })
+	a.web.wg.Go(func() { followExpiries(a.web.ctx, a.process, a.web.past.Events) })
 	a.web.wg.Go(a.fetchPast)
 	a.web.wg.Go(a.storePast)
 	return stop, nil

@@ -207,8 +207,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} turns new clients away"
-          todo: '"warren doctor" says which limit is reached.'
+          todo: '"warren doctor" names the cause.'
           runbook_url: docs/troubleshooting.md#clients_refused
+      - alert: WarrenLoginServiceDown
+        expr: warren_login_services_down > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use a login service"
+          todo: Bring the service back before warren.auth_outage_grace is over. "warren doctor" has the error.
+          runbook_url: docs/troubleshooting.md#login_service
       - alert: WarrenMemoryAlarm
         expr: rabbitmq_alarms_memory_used_watermark == 1 and warren_metadata_leader
         for: 1m
@@ -225,6 +233,13 @@ groups:
           summary: "{{ $labels.instance }} is short of disk space: publishers are blocked on all nodes"
           todo: Free disk space, or let consumers catch up.
           runbook_url: docs/troubleshooting.md#alarm
+      - alert: WarrenDiskFilling
+        expr: warren_disk_alarm_forecast_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will block all publishers in {{ $value | humanizeDuration }}; it is filled by {{ $labels.filled_by }}"
+          todo: If Warren fills it, let consumers catch up. Otherwise find the program that does, or enlarge the disk.
+          runbook_url: docs/troubleshooting.md#disk_filling
       - alert: WarrenBackupOld
         expr: time() - max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:last_backup > 0) > 26 * 3600
         labels: {severity: warning}
@@ -241,11 +256,13 @@ groups:
           todo: Run "warren backup create" and read its output. If the cluster needs no backups, silence this alert.
           runbook_url: docs/troubleshooting.md#no_backup
       - alert: WarrenCertificateExpires
-        expr: warren_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: >-
+          warren_certificate_renewal_timestamp_seconds < time()
+          or (warren_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless warren_certificate_renewal_timestamp_seconds)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A certificate in {{ $labels.file }} on {{ $labels.instance }} expires within 14 days, or cannot be used"
+          summary: "A certificate in {{ $labels.file }} on {{ $labels.instance }} is near the end of its life, or cannot be used"
           todo: Replace the file. "warren doctor" names the certificate.
           runbook_url: docs/troubleshooting.md#certificate
       - alert: WarrenFileDescriptors

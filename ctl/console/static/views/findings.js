@@ -8,7 +8,7 @@ import { to } from '../lib/view.js';
 /** @typedef {{ vhost: string, name: string, detail: string }} Subject */
 /**
  * @typedef {{ kind: string, severity: string, node?: string, summary: string, cause: string, cure: string, command: string,
- *   count: number, subjects?: Subject[] }} Finding
+ *   count: number, subjects?: Subject[], follows?: string }} Finding
  */
 
 /** @type {Record<string, string>} */
@@ -35,13 +35,16 @@ function subjects(f) {
  * A row of the overview's list of what is wrong.
  * @param {Finding} f
  * @param {boolean} mayMonitor whether the user may open the pages of nodes
+ * @param {Finding[]} all the findings, of which those that only follow from f are shown under it
  */
-export function finding(f, mayMonitor) {
+export function finding(f, mayMonitor, all) {
+  const followers = all.find((other) => other.kind === f.kind && !other.follows) === f ? all.filter((other) => other.follows === f.kind) : [];
   const where = screens[f.kind] ?? (aboutQueues(f) ? ['copies'] : mayMonitor && f.node && ['nodes', f.node]);
   return h('li', { key: `${f.kind}\n${f.node}\n${f.subjects ? '' : f.summary}` }, mark(marks[f.severity]),
     h('div', {},
       h('strong', {}, f.summary), h('span', { class: 'second' }, ' · ', f.cause),
       f.subjects && subjects(f),
-      f.severity !== 'note' && [h('p', {}, f.cure), command(f.command)]),
+      f.severity !== 'note' && [h('p', {}, f.cure), command(f.command)],
+      followers.map((other) => [h('p', { class: 'second' }, 'Also: ', other.summary), other.subjects && subjects(other)])),
     where && link(to(where), 'Look'));
 }

@@ -5,7 +5,7 @@ import { chart, levels, rates } from '../lib/chart.js';
 import { inVHost, narrowed, sampled } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { count, duration, plural, rate } from '../lib/format.js';
-import { isOfSession, keepsAll } from '../lib/mqtt.js';
+import { keepsAll } from '../lib/mqtt.js';
 import { badge, empty, head, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { finding } from './findings.js';
@@ -19,7 +19,7 @@ const topSeconds = 15; // the node measures all queues for them
 class Overview extends View {
   asks({ user }) {
     const first = (sort, more) => ['queues' + api.query({
-      page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,message_stats.publish_details.rate', ...narrowed(), ...more,
+      page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,warren_needs_no_consumer,message_stats.publish_details.rate', ...narrowed(), ...more,
     }), topSeconds];
     return {
       overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
@@ -91,7 +91,7 @@ function grows(q) {
 
 const queues = (rows, title, figure) => table([
   { head: 'Queue', cell: queueName, class: 'name' },
-  { head: 'Consumers', cell: (q) => (q.consumers > 0 || isOfSession(q) ? count(q.consumers) : badge('warn', 'none')), number: true },
+  { head: 'Consumers', cell: (q) => (q.consumers > 0 || q.warren_needs_no_consumer ? count(q.consumers) : badge('warn', 'none')), number: true },
   { head: title, cell: figure, number: true },
 ], rows, { key: (q) => q.vhost + '\n' + q.name, label: title });
 
@@ -104,15 +104,15 @@ const backupAge = (overview) => Date.now() / 1000 - overview.warren_last_backup;
 function troubles(overview, diagnosis, growing, mayMonitor) {
   const all = [];
   for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
-  const deserted = growing.filter((q) => q.consumers === 0 && !isOfSession(q));
+  const deserted = growing.filter((q) => q.consumers === 0 && !q.warren_needs_no_consumer);
   if (deserted.length === 1) all.push(['warn', `${deserted[0].name} grows and has no consumer`, null, ['queues', deserted[0].vhost, deserted[0].name]]);
   if (deserted.length > 1) all.push(['warn', `${plural('queue', deserted.length)} grow and have no consumer`, deserted.map((q) => q.name).join(', '), ['queues'], { sort: 'messages_details.rate', down: 'true' }]);
   const unroutable = (overview.message_stats.drop_unroutable_details?.rate ?? 0) + (overview.message_stats.return_unroutable_details?.rate ?? 0);
   if (unroutable >= 0.1) all.push(['warn', `${rate(unroutable)} messages reach no queue`, 'No binding matches them.', ['exchanges']]);
   const opened = overview.churn_rates.connection_created_details?.rate ?? 0;
   if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
-  const findings = diagnosis.findings.filter((f) => f.kind !== 'no_backup'); // the line under the cluster's name says that
-  const rows = (some) => some.map((f) => finding(f, mayMonitor));
+  const findings = diagnosis.findings.filter((f) => !f.follows && f.kind !== 'no_backup'); // the line under the cluster's name says that
+  const rows = (some) => some.map((f) => finding(f, mayMonitor, diagnosis.findings));
   const notes = findings.filter((f) => f.severity === 'note');
   return [
     diagnosis.healthy && all.length === 0 && notice('ok', `No alarms, all nodes run, and no queue${inVHost()} grows without a consumer.`),

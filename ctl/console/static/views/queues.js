@@ -8,7 +8,6 @@ import { h } from '../lib/dom.js';
 import { bytes, count, known, rate } from '../lib/format.js';
 import { asText, parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
-import { isOfSession, keepsAll } from '../lib/mqtt.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
 import { summary, summarySeconds, to } from '../lib/view.js';
 
@@ -58,7 +57,7 @@ class Queues extends ListView {
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_unacknowledged', 'consumers', 'message_stats',
     'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
-    'arguments', 'message_bytes', 'warren_figures_known',
+    'arguments', 'message_bytes', 'warren_figures_known', 'warren_needs_no_consumer',
   ];
 
   from = () => (chosen('vhost') ? api.path`queues/${chosen('vhost')}` : 'queues');
@@ -84,7 +83,7 @@ class Queues extends ListView {
       { head: 'Total', sort: 'messages', number: true, optional: true, cell: (q) => measured(q.messages) },
       { head: 'Size', sort: 'message_bytes', number: true, optional: true, cell: (q) => known(q.message_bytes, bytes) },
       rateOf('In', 'publish'), rateOf('Out', 'deliver_get'), rateOf('Acks', 'ack', { optional: true }), rateOf('Redeliveries', 'redeliver', { optional: true }),
-      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && !keepsAll(q) && !isOfSession(q) ? badge('warn', 'none') : measured(q.consumers)) },
+      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && !q.warren_needs_no_consumer ? badge('warn', 'none') : measured(q.consumers)) },
     ].filter(Boolean);
   }
 

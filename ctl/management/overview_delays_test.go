@@ -1,0 +1,25 @@
+package management
+
+import (
+	"testing"
+
+	"warren/dataplane/info"
+)
+
+func TestRetryQueueNeedsNoConsumer(t *testing.T) {
+	letters, ttl := info.Argument{Name: "x-dead-letter-exchange"}, info.Argument{Name: "x-message-ttl"}
+	expiring := info.Figures{Discarded: info.Discards{Expired: 1}}
+	for i, tc := range []struct {
+		queue info.Queue
+		want  bool
+	}{
+		{info.Queue{}, false}, {info.Queue{Arguments: info.Arguments{letters}}, false}, {info.Queue{Arguments: info.Arguments{ttl}}, false},
+		{info.Queue{Arguments: info.Arguments{letters, ttl}}, true},
+		{info.Queue{Arguments: info.Arguments{ttl}, EffectivePolicy: `{"dead-letter-exchange":""}`}, true},
+		{info.Queue{Arguments: info.Arguments{letters}, Figures: expiring}, true},
+	} {
+		if needsNoConsumer(tc.queue) != tc.want {
+			t.Errorf("case %d: want %v", i, tc.want)
+		}
+	}
+}

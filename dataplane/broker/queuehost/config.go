@@ -52,6 +52,7 @@ type Peers interface {
 	Send(node string, kind link.FrameKind, parts ...[]byte) error
 	Traffic() (sent, received uint64)
 	Received(node string) uint64
+	RoundTrip(node string) time.Duration
 	Peer(node string) (link.PeerInfo, bool)
 }
 

@@ -175,6 +175,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 		if !c.targeted.Load() {
 			c.targeted.Store(true)
 		}
+		c.stall.called = true
 		err = c.process.Handle(ev.from, ev.m)
 	case evDurable:
 		c.durable.Store(false)

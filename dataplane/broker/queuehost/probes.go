@@ -112,14 +112,16 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	q := c.record.Load()
 	for _, node := range quiet {
+		// The answer of a distant node is late, and no reason to leave it out.
+		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.Patience(now)
 		m, ok := q.Member(node)
-		if !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
+		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
 			continue
 		}
 		if !c.stall.leaving.Load() {
 			c.do(func() error { return c.stall.leaveOut(m, mastership.CauseSilent) })
 		}
-		if p.pace.Silence(now, node) >= p.pace.Patience(now)+electAfter && now-p.elected >= time.Second {
+		if overdue >= electAfter && now-p.elected >= time.Second {
 			p.elected = now
 			p.host.tasks.Go(func() { p.host.cfg.ReplaceLeader(node) })
 		}

@@ -25,6 +25,7 @@ type stall struct {
 	rounds  mastership.Rounds
 	rested  int           // looks since something was last under way
 	wrote   bool          // this copy's disk has worked for it since the last look
+	called  bool          // a node's clients have sent something since the master last held its leases
 	lapsed  time.Duration // since when clients have waited for a lease; 0: they do not
 	since   atomic.Int64  // rounds.Since or lapsed, for the host's probes
 	leaving atomic.Bool   // a mirror is being left out
@@ -66,7 +67,8 @@ func (s *stall) endBatch() {
 	if s.rounds.Moved(p) {
 		s.rounds.Note(s.c.host.age(), p)
 	}
-	if !ok || !s.c.unleased || !s.c.actor.IsBusy() {
+	// A new master is greeted by all nodes, whether they have clients or not.
+	if s.called = s.called && ok && s.c.unleased && s.c.process.Serving(); !s.called {
 		s.lapsed = 0
 	} else if s.lapsed == 0 {
 		s.lapsed = s.c.host.age()

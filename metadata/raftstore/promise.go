@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -70,6 +71,9 @@ func (s *Store) Refresh(ctx context.Context) error {
 	t.mu.Unlock()
 	return t.question.Ask(ctx, func() bool { return s.fresh(before) }, func() error { return s.askPromise(ctx) })
 }
+
+// Promised reports whether Refresh would return at once.
+func (s *Store) Promised() bool { return s.fresh(math.MaxUint64) }
 
 // askPromise catches up, and takes the promise that comes with the answer. One caller at a time may do so.
 func (s *Store) askPromise(ctx context.Context) error {

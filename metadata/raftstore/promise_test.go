@@ -21,8 +21,6 @@ func promisingCluster(t *testing.T, features []string) *cluster {
 	return c
 }
 
-func (s *Store) trusts() bool { return s.fresh(^uint64(0)) }
-
 func (c *cluster) refresh(at string) {
 	c.t.Helper()
 	if err := c.at(at).Refresh(c.t.Context()); err != nil {
@@ -34,7 +32,7 @@ func (c *cluster) refresh(at string) {
 func TestNoPromiseDuringAnUpgrade(t *testing.T) {
 	c := promisingCluster(t, nil)
 	follower := c.follower()
-	if c.refresh(follower); c.at(follower).trusts() {
+	if c.refresh(follower); c.at(follower).Promised() {
 		t.Error("it got a promise")
 	}
 }
@@ -44,13 +42,13 @@ func TestNewLeaderWithdrawsOldPromises(t *testing.T) {
 	for name := range c.nodes {
 		c.eventually("a promise", func() bool {
 			c.refresh(name)
-			return c.at(name).trusts()
+			return c.at(name).Promised()
 		})
 	}
 	c.kill(c.leader())
 	next := c.leader()
 	c.propose(next, &state.DeleteVhost{Name: "/"})
-	if c.at(next).trusts() {
+	if c.at(next).Promised() {
 		t.Error("it trusts the old leader's promise after a removal")
 	}
 }

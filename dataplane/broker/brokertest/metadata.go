@@ -76,6 +76,9 @@ func (m *Metadata) RightsChanged() uint64 { return m.Applied() }
 // Refresh returns at once, as CatchUp does.
 func (m *Metadata) Refresh(context.Context) error { return nil }
 
+// Promised is false, so that Refresh is called.
+func (m *Metadata) Promised() bool { return false }
+
 // Propose executes a command. The error is a *state.Error if it was refused.
 func (m *Metadata) Propose(_ context.Context, cmd state.Command) (state.Result, error) {
 	m.applying.Lock()

@@ -35,6 +35,7 @@ type Metadata interface {
 	Propose(context.Context, state.Command) (state.Result, error)
 	CatchUp(context.Context) error
 	Refresh(context.Context) error
+	Promised() bool
 	Applied() uint64
 	MadeAt(state.Route) uint64
 	RightsChanged() uint64
@@ -123,6 +124,9 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 // Refresh returns when this node has applied every removal that anybody can know of. It usually asks nobody. Errors: those
 // of CatchUp.
 func (p *Proposer) Refresh(ctx context.Context) error {
+	if p.Up() && p.cfg.Metadata.Promised() {
+		return nil
+	}
 	ctx, cancel, err := p.during(ctx, proposeTimeout)
 	if err != nil {
 		return err

@@ -71,6 +71,7 @@ var Faults = []Fault{
 			p.Latency, p.Loss, p.Bandwidth = to.Latency, to.Loss, to.Bandwidth
 		})
 	}},
+	{"distant", Bearable, distant},
 	{"slow disk", Bearable, func(n *Node, rng *rand.Rand) func() {
 		n.disk.setSpeed(Speed{Sync: 50*time.Millisecond + upTo(rng, time.Second/2)})
 		return func() { n.disk.setSpeed(n.c.o.Disk) }

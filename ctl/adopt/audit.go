@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/retry"
 )
 
 // A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
@@ -27,7 +28,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		return err
 	}
 	// The figures of such a queue may not show yet what was dead-lettered just before the cut.
-	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && pause(ctx, statisticsLag) {
+	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
 		if all, err = c.weigh(ctx, from); err != nil {
 			return err
 		}
@@ -47,7 +48,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		return q.moves() && q.Messages > 0
 	}
 	suspects := names(all, holds)
-	for end := time.Now().Add(auditPatience); len(suspects) > 0 && time.Now().Before(end) && pause(ctx, rest/2); {
+	for end := time.Now().Add(auditPatience); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
 		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/retry"
 )
 
 const (
@@ -109,7 +110,7 @@ func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
 	c.refused(err)
 	defer c.refused(nil)
 	for c.stalls(t.Name) {
-		if !pause(ctx, glance) {
+		if !retry.Sleep(ctx, glance) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/retry"
 )
 
 // A queue with x-expires has no consumers while it moves, and would take its messages with it. Warren lets no queue expire meanwhile.
@@ -42,7 +43,7 @@ func (j *job) keep(ctx context.Context, r record) {
 		in = j.old(r)
 	}
 	var conn *bridge.Connection
-	for ok := true; ok; ok = pause(ctx, time.Second/2) {
+	for ok := true; ok; ok = retry.Sleep(ctx, time.Second/2) {
 		queues := j.ledger.dueForUse(r.Split())
 		if conn != nil && (conn.Err() != nil || len(queues) == 0) {
 			conn.Close()

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // recountPatience is how long a finish waits for the mover to count the streams.
@@ -106,7 +107,7 @@ func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) erro
 		return err
 	}
 	theirs, err := s.noClients(ctx, r, ignore)
-	if err == nil && !ignore && theirs.Passed > 0 && pause(ctx, statisticsLag) { // the switch may have only just closed them
+	if err == nil && !ignore && theirs.Passed > 0 && retry.Sleep(ctx, statisticsLag) { // the switch may have only just closed them
 		theirs, err = s.noClients(ctx, r, ignore)
 	}
 	if err == nil && !ignore && theirs.Passed > 0 {
@@ -159,7 +160,7 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []string) ([]string, error) {
 	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
 	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
-		if time.Now().After(end) || !pause(ctx, glance) {
+		if time.Now().After(end) || !retry.Sleep(ctx, glance) {
 			return nil, fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
 		}
 		account, err = s.Account(ctx, vhost)

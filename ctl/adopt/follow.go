@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // followsDuringMove reports whether the definition with this key is imported again while messages move. The mover copies the
@@ -142,7 +143,7 @@ func (j *job) followRoutes(ctx context.Context, r record) error {
 		<-ctx.Done()
 	}
 	from, to := j.sides(r)
-	for wait := routesPause; pause(ctx, wait); {
+	for wait := routesPause; retry.Sleep(ctx, wait); {
 		began := time.Now()
 		if _, err := align(ctx, from, to); err != nil && ctx.Err() == nil {
 			j.ledger.note("the destination could not follow the bindings for a while, so dead letters may have missed new ones")

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
+	"warren/retry"
 )
 
 // probePatience is how long a new exchange may take to be listed by every node of its cluster.
@@ -156,7 +157,7 @@ func (o old) unseen(ctx context.Context, probes map[string]string) (names []stri
 		for _, x := range all {
 			delete(left, x.Name)
 		}
-		if names = slices.Sorted(maps.Keys(left)); len(names) == 0 || time.Now().After(end) || !pause(ctx, glance) {
+		if names = slices.Sorted(maps.Keys(left)); len(names) == 0 || time.Now().After(end) || !retry.Sleep(ctx, glance) {
 			return names, nil
 		}
 	}

@@ -66,12 +66,6 @@ func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	}
 }
 
-// pause waits, and says whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	retry.Sleep(ctx, d)
-	return ctx.Err() == nil
-}
-
 func (j *job) run(ctx context.Context, progress *bridge.Progress) error {
 	j.progress = progress
 	for ctx.Err() == nil {
@@ -112,10 +106,10 @@ func (j *job) step(ctx context.Context, r record) error {
 	defer cancel(nil)
 	watching.Go(func() { j.keep(current, r) })
 	if repeats && r.Phase != parameter.Cutting {
-		pause(ctx, rest)
+		retry.Sleep(ctx, rest)
 	}
 	watching.Go(func() {
-		for pause(current, glance) {
+		for retry.Sleep(current, glance) {
 			if p := j.parameter(j.vhost); p == nil || p.Version != r.version {
 				cancel(nil)
 			} else if r.Return && j.ledger.idleFor() > returnPatience {
@@ -309,7 +303,7 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 			if answer.Obeys {
 				break
 			}
-			if !pause(ctx, glance/10) {
+			if !retry.Sleep(ctx, glance/10) {
 				return fmt.Errorf("node %s has not closed its clients' connections yet", n.Name)
 			}
 		}

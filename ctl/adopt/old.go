@@ -24,6 +24,7 @@ import (
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -280,7 +281,7 @@ func (o old) declare(ctx context.Context, t topology) error {
 	}
 	err = o.request(ctx, http.MethodPost, "definitions", body, nil)
 	if err == nil && slices.ContainsFunc(t.Queues, func(q queue) bool { return q.Durable }) {
-		pause(ctx, metadataWritten)
+		retry.Sleep(ctx, metadataWritten)
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/retry"
 )
 
 const (
@@ -113,7 +114,7 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 
 func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
-	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering && pause(ctx, glance/5) {
+	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering && retry.Sleep(ctx, glance/5) {
 		q, err = l.look(name)
 	}
 	var got []amqp.Received

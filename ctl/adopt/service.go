@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Service adopts virtual hosts on one node. No field may be left out. Its methods may be called from any goroutine.
@@ -309,7 +310,7 @@ func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, 
 	// Behind address translation, a connection that Warren has just opened is recognised only when the statistics have it.
 	unnamed := func(c client) bool { return c.via == "" && len(c.Properties) == 0 }
 	named := func(c client) bool { return c.via == "" && !unnamed(c) }
-	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && pause(ctx, statisticsLag) {
+	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && retry.Sleep(ctx, statisticsLag) {
 		theirs, err = takeStock(ctx, s.old(r))
 	}
 	if err == nil && theirs.Clients > 0 {

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
+	"warren/retry"
 )
 
 // warren adopt. The nodes do the work: the command may be stopped at any moment.
@@ -306,9 +307,6 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 		if settled {
 			return accountFor(ctx, c, node, change)
 		}
-		select {
-		case <-time.After(time.Second / 2):
-		case <-ctx.Done(): // the next request fails
-		}
+		retry.Sleep(ctx, time.Second/2) // the next request fails
 	}
 }

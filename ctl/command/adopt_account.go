@@ -12,6 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
+	"warren/retry"
 )
 
 // accountPatience is how long the account of a move is waited for while the mover fails and moves nothing.
@@ -84,10 +85,7 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 		case time.Since(healthy) > accountPatience:
 			return account, fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
 		}
-		select {
-		case <-time.After(time.Second / 10):
-		case <-ctx.Done(): // the next request fails
-		}
+		retry.Sleep(ctx, time.Second/10) // the next request fails
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/history"
 	"warren/ctl/past"
+	"warren/retry"
 )
 
 // fewAuthorities is how many private authorities a file may have for each to count as chosen for the clients.
@@ -67,9 +68,7 @@ const (
 func followExpiries(ctx context.Context, p process, events *history.Log) {
 	logged := map[string]bool{}
 	for pause := renewalInterval; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return
 		}
 		pause = expiryInterval

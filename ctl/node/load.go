@@ -16,6 +16,7 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/config"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // readDefinitions reads the file of definitions that the configuration names, or all files of that directory whose names end in
@@ -98,9 +99,7 @@ func (a *adapter) loadDefinitions(ctx context.Context, all []admin.Definition) e
 	options := check.Options{MapNodes: nodes, Skip: a.cfg.Config.DefinitionsSkip}
 	pause := 50 * time.Millisecond
 	for {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return nil
 		}
 		if !a.n.Joined() {
@@ -184,12 +183,7 @@ func (a *adapter) provideEventExchange(ctx context.Context) {
 	if !a.cfg.Config.EventExchange {
 		return
 	}
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Minute) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
-		}
+	for backoff := (retry.Backoff{First: 50 * time.Millisecond, Max: time.Minute}); backoff.Wait(ctx); {
 		if !a.n.Joined() {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"warren/ctl/past"
 	"warren/dataplane/broker/alarms"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -73,9 +74,7 @@ func (a *adapter) storePast() {
 // saveAtIntervals reads the stored past, and then stores it again and again, the last time when the node ends.
 func (a *adapter) saveAtIntervals() {
 	for !a.keepsPast() || !a.openPast() {
-		select {
-		case <-time.After(lossInterval): // a start finds the losses that a damaged disk has caused
-		case <-a.web.ctx.Done():
+		if !retry.Sleep(a.web.ctx, lossInterval) { // a start finds the losses that a damaged disk has caused
 			return
 		}
 	}
@@ -84,10 +83,7 @@ func (a *adapter) saveAtIntervals() {
 	losses.Go(a.saveLosses)
 	var saved pastMark
 	for failed := false; a.web.ctx.Err() == nil; {
-		select {
-		case <-time.After(saveInterval + time.Duration(a.web.past.Series.Bytes()/saveRate)*time.Second):
-		case <-a.web.ctx.Done():
-		}
+		retry.Sleep(a.web.ctx, saveInterval+time.Duration(a.web.past.Series.Bytes()/saveRate)*time.Second)
 		if a.n.Alarms.Own()&alarms.Disk != 0 && a.web.past.Series.Bytes() > saveRate { // messages need what is left
 			continue
 		}
@@ -129,10 +125,7 @@ func (a *adapter) saveLosses() {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			a.cfg.Log.Warn("could not store a loss of messages in the history; the other nodes copy it", "error", err)
 		}
-		select {
-		case <-time.After(lossInterval):
-		case <-a.web.ctx.Done():
-		}
+		retry.Sleep(a.web.ctx, lossInterval)
 	}
 }
 

@@ -30,6 +30,7 @@ import (
 	"warren/dataplane/memory"
 	"warren/dataplane/places"
 	"warren/dataplane/stall"
+	"warren/retry"
 )
 
 // Limits of what is served over HTTP.
@@ -183,10 +184,7 @@ func (w *web) keepServing(l config.Listener, secure *tls.Config, handler http.Ha
 			w.setFailed(about, err)
 			failed = true
 		}
-		select {
-		case <-time.After(webRetry):
-		case <-w.ctx.Done():
-		}
+		retry.Sleep(w.ctx, webRetry)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/memory"
+	"warren/retry"
 )
 
 const (
@@ -98,9 +99,7 @@ func (p *Pager) Run(ctx context.Context) {
 			if found := p.look(); found && !p.failed.Load() {
 				pause = lookInterval
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, pause) {
 				return
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // A job that makes its node fail would be taken over by one node after the other (metadata.md, Jobs).
@@ -59,18 +60,18 @@ func (r *Runner) admit(ctx context.Context, now *running) bool {
 		reason := fmt.Sprintf("%d nodes in a row died while they ran it, so %s", now.crashes, until)
 		now.progress.log.Error("shovel, link or adoption is held back", "reason", reason)
 		now.progress.change(func(s *Status) { s.State, s.Reason = Terminated, reason })
-		if !pause(ctx, wait, now.again) {
+		if !retry.SleepOr(ctx, wait, now.again) {
 			return false
 		}
 	}
 	report := func(steady bool) {
-		for now.report(ctx, steady) != nil && pause(ctx, time.Second, nil) {
+		for now.report(ctx, steady) != nil && retry.Sleep(ctx, time.Second) {
 			now.progress.log.Debug("could not note the progress of a job; trying again")
 		}
 	}
 	report(false)
 	r.all.Go(func() {
-		if pause(ctx, steadyAfter, nil) {
+		if retry.Sleep(ctx, steadyAfter) {
 			report(true)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/retry"
 )
 
 // stragglerTime is how long a queue that was unbound waits for the messages that were routed to it before.
@@ -130,7 +131,7 @@ func Beside(ctx context.Context, watch, work func(context.Context) error) error 
 // again, because the queue may then be in use, or unwanted.
 func EmptyUntil(ctx context.Context, edited func() bool, move func(context.Context) error) error {
 	err := Beside(ctx, func(ctx context.Context) error {
-		for pause(ctx, settingsEvery, nil) {
+		for retry.Sleep(ctx, settingsEvery) {
 			if edited() {
 				return ErrEmptying
 			}

@@ -3,6 +3,8 @@ package bridge
 import (
 	"context"
 	"sync"
+
+	"warren/retry"
 )
 
 // hold is the present value of Job.Held.
@@ -43,7 +45,7 @@ func (now *running) awaitRelease(ctx context.Context) bool {
 	for reason := now.hold.take(); reason != ""; reason = now.hold.take() {
 		now.progress.log.Warn("shovel, link or adoption is held back", "reason", reason)
 		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, reason, "", "" })
-		if !pause(ctx, forever, now.hold.changed) {
+		if !retry.SleepOr(ctx, forever, now.hold.changed) {
 			return false
 		}
 		now.progress.change(func(s *Status) { s.State, s.Reason = Starting, "" })

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/retry"
 )
 
 // redialEvery is how often a run that has lost its source tries to reach it again.
@@ -68,7 +69,7 @@ func (k *keeper) start(ctx context.Context) (stop func()) {
 		defer close(done)
 
 		defer k.close()
-		for pause(ctx, alarmEvery, nil) {
+		for retry.Sleep(ctx, alarmEvery) {
 			k.touch(ctx)
 		}
 	}()

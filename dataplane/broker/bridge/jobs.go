@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/dataplane/logcategory"
+	"warren/retry"
 )
 
 // Key names a job: a shovel, or a link of federation.
@@ -211,7 +212,7 @@ func (r *Runner) start(j Job) {
 		if before != nil {
 			<-before
 		}
-		if pause(ctx, j.Wait, nil) && r.admit(ctx, now) {
+		if retry.Sleep(ctx, j.Wait) && r.admit(ctx, now) {
 			r.work(ctx, now)
 		}
 		if j.Clean == nil {
@@ -230,20 +231,6 @@ func (r *Runner) ended(key Key, ended chan struct{}) {
 	if r.last[key] == ended {
 		delete(r.last, key)
 	}
-}
-
-// pause waits, and says whether ctx goes on.
-func pause(ctx context.Context, d time.Duration, again <-chan struct{}) bool {
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-again:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }
 
 func (r *Runner) work(ctx context.Context, now *running) {
@@ -284,7 +271,7 @@ func (r *Runner) work(ctx context.Context, now *running) {
 		if wait == 0 {
 			wait = forever // until an operator has it begin anew
 		}
-		if !pause(ctx, wait, now.again) {
+		if !retry.SleepOr(ctx, wait, now.again) {
 			return
 		}
 	}
@@ -309,7 +296,7 @@ func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
 			return
 		}
 		log.Warn("could not remove a finished job; trying again", "error", err)
-		if !pause(ctx, time.Second, nil) {
+		if !retry.Sleep(ctx, time.Second) {
 			return
 		}
 	}

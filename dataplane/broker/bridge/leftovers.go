@@ -95,7 +95,7 @@ func (r *Runner) clean(now *running, ended func()) {
 			if wait == time.Second {
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}
-			pause(r.life, wait, nil)
+			retry.Sleep(r.life, wait)
 			wait = retry.Backoff{Max: longestEmptyingPause}.After(wait)
 			continue
 		}
@@ -104,7 +104,7 @@ func (r *Runner) clean(now *running, ended func()) {
 			return
 		}
 		now.progress.log.Warn("could not delete the queue of a removed link; trying again", "error", err)
-		pause(r.life, time.Second<<attempt, nil)
+		retry.Sleep(r.life, time.Second<<attempt)
 		attempt++
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/retry"
 )
 
 // Bindings are made again after rebindEvery, or after rebindEach for each of them if that is longer.
@@ -91,7 +92,7 @@ func (r *Rebinder) Renew(ctx context.Context, queues []string) {
 // KeepRenewing calls Renew until ctx ends, and then Close.
 func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
 	defer r.Close()
-	for pause(ctx, renewEvery, nil) {
+	for retry.Sleep(ctx, renewEvery) {
 		r.Renew(ctx, queues)
 	}
 }

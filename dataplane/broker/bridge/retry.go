@@ -112,7 +112,7 @@ func (r *run) retry(ctx context.Context) error {
 	if costly {
 		r.awaitRoom(ctx, stuck)
 	} else {
-		pause(ctx, retry.Backoff{First: firstRetry, Max: lastRetry}.Delay(r.failures-1), nil)
+		retry.Sleep(ctx, retry.Backoff{First: firstRetry, Max: lastRetry}.Delay(r.failures-1))
 	}
 	if ctx.Err() != nil {
 		return nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"warren/retry"
 )
 
 // A job's queue at another broker is named after its cluster. So a cluster of the same name, or a restored copy of this one, reads the
@@ -48,7 +50,7 @@ func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
 		if q, err := c.Inspect(queue); err != nil || q.Consumers == 0 { // one that is down can still be deleted
 			break
 		}
-		if time.Now().After(end) || !pause(ctx, leavingTime/10, nil) {
+		if time.Now().After(end) || !retry.Sleep(ctx, leavingTime/10) {
 			return sharedError(queue)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/amqp"
 	"warren/dataplane/queue"
+	"warren/retry"
 )
 
 // copiesEvery is how often a job that waits for a copy of its queue asks again.
@@ -74,7 +75,7 @@ func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Pro
 		}
 		waited = true
 		progress.Refused(err)
-		if !pause(ctx, copiesEvery, nil) {
+		if !retry.Sleep(ctx, copiesEvery) {
 			return true, ctx.Err()
 		}
 	}

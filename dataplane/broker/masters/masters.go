@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/memory"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -185,9 +186,7 @@ func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
 	defer cancel()
 	behind := func(m state.Member) bool { return m.State == state.MemberUp && !m.Synchronised }
 	for q, ok := m.record(id); ok && slices.ContainsFunc(q.Members, behind); q, ok = m.record(id) {
-		select {
-		case <-time.After(syncPoll):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, syncPoll) {
 			return
 		}
 	}

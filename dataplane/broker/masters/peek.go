@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/queue"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // mostPeekedBytes limits the bodies and properties of one answer.
@@ -114,9 +115,7 @@ func (m *Masters) peekAtSuccessor(
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 	for {
-		select {
-		case <-time.After(syncPoll):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, syncPoll) {
 			return q, queuehost.PeekAnswer{}, fmt.Errorf("a message is damaged, and no other copy took over: %w", ctx.Err())
 		}
 		q = m.latest(q)

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -50,13 +51,13 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	defer cancel()
 	r.start = &startRequest{Queue: queue, Start: start}
 	began := time.Now()
-	for pause := pollFirst; ; pause = min(2*pause, pollLast) {
+	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ; {
 		impatient := time.Since(began) > startPatience
 		err := r.findStart(ctx, impatient)
 		if err == nil && (r.start == nil || impatient) { // a new master without a majority knows nothing yet; Read asks again
 			return r, nil
 		}
-		if errors.Is(err, errStreamGone) || !sleep(ctx, pause, nil) {
+		if errors.Is(err, errStreamGone) || !backoff.Wait(ctx) {
 			return nil, fmt.Errorf("find where a consumer of a stream starts: %w", errors.Join(err, ctx.Err()))
 		}
 	}
@@ -77,7 +78,7 @@ func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
 // Read waits for the next messages, through failovers. It returns more than the consumer wants only if the node has
 // memory to spare. It fails only when ctx ends or the stream has been deleted.
 func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, error) {
-	for pause := pollFirst; ctx.Err() == nil; {
+	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ctx.Err() == nil; {
 		limit, err := r.room.take(ctx, wanted)
 		if err != nil {
 			return nil, err
@@ -88,15 +89,15 @@ func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, e
 		case errors.Is(err, errStreamGone):
 			return nil, err
 		case err == nil && b.Next > r.position:
-			if r.position, pause = b.Next, pollFirst; len(b.Records) > 0 {
+			backoff.Reset()
+			if r.position = b.Next; len(b.Records) > 0 {
 				return b.Records, nil
 			}
 		case err == nil && b.Needs > 0:
 		case changed != nil:
-			sleep(ctx, time.Minute, changed)
+			retry.SleepOr(ctx, time.Minute, changed)
 		default:
-			sleep(ctx, pause, nil)
-			pause = min(2*pause, pollLast)
+			backoff.Wait(ctx)
 		}
 	}
 	return nil, ctx.Err()
@@ -160,16 +161,4 @@ func (r *StreamReader) askMaster(ctx context.Context, timeout time.Duration, met
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return Remote{Caller: r.host.cfg.Peers}.ask(ctx, q.Master, method, question, answer)
-}
-
-// sleep waits for a time, or until wake is closed. It reports false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

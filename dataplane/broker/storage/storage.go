@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
+	"warren/retry"
 )
 
 // Timeout is how long the disk may leave a write or a read unanswered before the others go on without this node.
@@ -157,10 +158,9 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 	if err := s.Store().Close(); err != nil {
 		s.cfg.Log.Debug("closing the message store after a failure of its disk", "error", err)
 	}
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+	backoff := retry.Backoff{First: pauseMin, Max: pauseMax}
+	for pause := backoff.Next(); ; {
+		if !retry.Sleep(ctx, pause) {
 			return false
 		}
 		if !s.awaitDirectory(ctx) {
@@ -173,7 +173,8 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 			}
 			err = errors.Join(err, s.Store().Close())
 		}
-		s.cfg.Log.Error("the disk still fails", "error", err, "again_in", min(2*pause, pauseMax))
+		pause = backoff.Next()
+		s.cfg.Log.Error("the disk still fails", "error", err, "again_in", pause)
 	}
 	s.noteProof(s.tryDisk())
 	s.cfg.Log.Info("the disk works again")
@@ -194,9 +195,7 @@ func (s *Storage) awaitDirectory(ctx context.Context) bool {
 			s.failure.Store(&failure{displaced, s.failure.Load().since})
 			s.cfg.Log.Error("the node waits for its data directory", "error", displaced)
 		}
-		select {
-		case <-time.After(pauseMin):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pauseMin) {
 			return false
 		}
 	}

@@ -193,6 +193,10 @@ func TestSTOMPCarelessHeaders(t *testing.T) {
 		}
 		m.client().empties("a", "kept")
 
+		s.must("SUBSCRIBE", "", "destination", "/queue/b", "durable", "True").must("UNSUBSCRIBE", "", "destination", "/queue/b", "durable", "True")
+		s.must("SUBSCRIBE", "", "destination", "/queue/b", "id", "b\x00", "ack", "client").put("/queue/b", "settled")
+		s.settle("ACK", s.gets("settled")[0])
+
 		away := m.stomp().on("/topic/t", "durable", "true", "auto-delete", "0", "x-queue-name", "backlog").must("DISCONNECT", "")
 		away.Close()
 		s.must("BEGIN", "", "transaction", "t")

@@ -47,10 +47,13 @@ func describeTag(tag string) string {
 	return fmt.Sprintf("%q", "destination='"+strings.TrimPrefix(tag, unnamedTag)+"'")
 }
 
+func withoutNUL(text string) string { return strings.ReplaceAll(text, "\x00", "\uFFFD") }
+
 // tagOf names the subscription that a SUBSCRIBE or an UNSUBSCRIBE is about.
 func tagOf(f *frame) (string, error) {
 	id, named := f.header("id")
 	to, addressed := f.header("destination")
+	id, to = withoutNUL(id), withoutNUL(to) // an ACK names the tag as a MESSAGE has had it
 	switch {
 	case strings.HasPrefix(id, toTempQueue+"/"):
 		return "", complain("Invalid id", "%s 'id' may not start with %s/\n", f.command, toTempQueue)
@@ -66,10 +69,6 @@ func tagOf(f *frame) (string, error) {
 
 func (c *conn) subscribe(f *frame) (err error) {
 	s := &subscription{mode: strings.Clone(f.text("ack", ackAuto))}
-	durable, err := isDurable(f)
-	if err != nil {
-		return err
-	}
 	if s.to, err = c.destination(f); err != nil {
 		return err
 	}
@@ -92,7 +91,7 @@ func (c *conn) subscribe(f *frame) (err error) {
 		return err
 	}
 	if s.to.subscribed() {
-		return c.subscribeToExchange(s, f, args, durable)
+		return c.subscribeToExchange(s, f, args)
 	}
 	return c.subscribeToQueue(s, f, args)
 }
@@ -134,7 +133,11 @@ func (c *conn) exists(queue string) bool {
 }
 
 // subscribeToExchange binds before it consumes, so that a subscriber who may not read the topic gets none of a backlog.
-func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table, durable bool) error {
+func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) error {
+	durable, err := isDurable(f)
+	if err != nil {
+		return err
+	}
 	d, err := declarationOf(s.to.kind, f)
 	if err != nil {
 		return err
@@ -197,10 +200,6 @@ func (c *conn) consume(s *subscription, args door.Table, r receipt) error {
 }
 
 func (c *conn) unsubscribe(f *frame) error {
-	durable, err := isDurable(f)
-	if err != nil {
-		return err
-	}
 	tag, err := tagOf(f)
 	if err != nil {
 		return err
@@ -210,14 +209,19 @@ func (c *conn) unsubscribe(f *frame) error {
 		return complain("No subscription found",
 			"UNSUBSCRIBE must refer to an existing subscription.\nSubscription to %.600s not found.\n", describeTag(tag))
 	}
+	durable, err := isDurable(f)
+	if err != nil && s.to.kind == toTopic {
+		return err
+	}
 	if err := c.channel.Cancel(c.ctx, tag); err != nil {
 		return err
 	}
 	c.out.remove(s)
 	if durable && s.to.kind == toTopic {
 		_, err = c.channel.QueueDelete(c.ctx, door.QueueDelete{Name: s.queue})
+		return err
 	}
-	return err
+	return nil
 }
 
 // idSeparator stands between the consumer's tag, the session and the delivery's number in a message's id.

@@ -26,6 +26,8 @@ func excuseSTOMP(s step, _ []step) string {
 			return "a topic, filter, destination or header's name above 255 bytes"
 		case len(w.value) > 512 && slices.Contains([]string{"id", "receipt", "transaction"}, w.name):
 			return "beyond the other [limits]"
+		case s.verb == "SEND" && w.name == "subscription":
+			return "a publisher's header `subscription`"
 		case w == word{"x-stream-offset", "5"}:
 			return "an `x-stream-offset` that is a bare number, for a queue that is no stream"
 		}

@@ -40,6 +40,7 @@ const (
 type dialect struct {
 	generate func(chance) []string
 	client   func(at site, token string) talker
+	idle     string // a step that only shows that the connection goes on
 	// excuse returns the words with which docs/compatibility.md explains that Warren refuses a step or withholds its message.
 	excuse func(s step, before []step) string
 }
@@ -217,8 +218,9 @@ func (m *match) difference(lines []string, counts bool) string {
 	}
 	time.Sleep(settling)
 	wanted := theirs.heard()
+	ended := len(steps) < len(lines) || theirs.say(len(lines), parseStep(m.idle, "")) != nil
 	theirs.close()
-	if len(steps) < len(lines) { // a refusal has sent the will
+	if ended { // RabbitMQ has closed the connection, and so has sent the will
 		wanted = slices.DeleteFunc(wanted, func(message string) bool {
 			i := stepOf(message)
 			return i >= len(steps) || steps[i].verb == "connect"
@@ -263,12 +265,16 @@ func (m *match) difference(lines []string, counts bool) string {
 func (m *match) compare(t *testing.T, seed int) {
 	lines := m.generate(chance{rand.New(rand.NewPCG(uint64(seed), 0))})
 	m.tally.conversations.Add(1)
-	if m.difference(lines, true) == "" || m.difference(lines, false) == "" || m.difference(lines, false) == "" {
+	first, whole := m.difference(lines, true), strings.Join(lines, "\n\t")
+	if first == "" || m.difference(lines, false) == "" || m.difference(lines, false) == "" {
 		return
 	}
 	m.tally.found.Add(1)
 	lines = Shrink(lines, func(fewer []string) bool { return m.difference(fewer, false) != "" })
-	t.Errorf("seed %d: %s\n\t%s", seed, m.difference(lines, false), strings.Join(lines, "\n\t"))
+	if short := m.difference(lines, false); short != "" { // else it depends on timing
+		first, whole = short, strings.Join(lines, "\n\t")
+	}
+	t.Errorf("seed %d: %s\n\t%s", seed, first, whole)
 }
 
 // compareConversations has the settings of TestGenerated, but for NODES=.

@@ -20,7 +20,7 @@ import (
 )
 
 func TestGeneratedMQTT(t *testing.T) {
-	compareConversations(t, dialect{generate: generateMQTT, client: newDevice, excuse: excuseMQTT})
+	compareConversations(t, dialect{generate: generateMQTT, client: newDevice, idle: "ping", excuse: excuseMQTT})
 }
 
 func excuseMQTT(s step, before []step) string {
@@ -42,10 +42,18 @@ func excuseMQTT(s step, before []step) string {
 				return excuseMQTT(earlier, before[:i])
 			}
 		}
+	case s.verb == "publish" && slices.ContainsFunc(before, hidesOwnByKey):
+		return "No Local also holds for a filter with a dot or a `*`"
 	case s.verb == "subscribe" && slices.ContainsFunc(s.words, isOddGroup):
 		return "a shared subscription above 237 bytes, or with a control character"
 	}
 	return ""
+}
+
+func hidesOwnByKey(s step) bool {
+	const noLocal = 0x04
+	return s.number("options", 0)&noLocal != 0 &&
+		slices.ContainsFunc(s.words, func(w word) bool { return w.name == "filter" && strings.ContainsAny(w.value, ".*") })
 }
 
 func isAlias(w word) bool { return w.name == "0x23" }

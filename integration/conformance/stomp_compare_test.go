@@ -16,7 +16,7 @@ import (
 )
 
 func TestGeneratedSTOMP(t *testing.T) {
-	compareConversations(t, dialect{generate: generateSTOMP, client: newStomper, excuse: excuseSTOMP})
+	compareConversations(t, dialect{generate: generateSTOMP, client: newStomper, idle: "BEGIN transaction=idle", excuse: excuseSTOMP})
 }
 
 func excuseSTOMP(s step, _ []step) string {

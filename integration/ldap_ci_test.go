@@ -197,10 +197,38 @@ func TestOpenLDAPThatAnswersAndLetsNobodyIn(t *testing.T) {
 			h.Launch(1)
 			cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
 			httpAPI(t, h.Cluster, 1, "GET", "whoami", "")
-			cluster.Eventually(t, hang, "is-in-service fails", func() bool {
-				status, _ := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
-				return status == http.StatusServiceUnavailable
+			cluster.Eventually(t, hang, "is-in-service warns", func() bool {
+				status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+				return status == http.StatusOK && strings.Contains(text, "cannot use its login service")
 			})
 		})
+	}
+}
+
+// A connected publisher goes on while the directory is away. What it had not been granted is refused.
+func TestPublisherOutlastsItsDirectory(t *testing.T) {
+	t.Parallel()
+	files := newAuthority(t, "directory").issue("slapd")
+	port, stop := startSlapd(t, files)
+	c := startRightsCluster(t, directoryKeys(port, files)+"auth_cache.cache_ttl = 0\n"+
+		"auth_ldap.dn_lookup_bind.user_dn = cn=broker,dc=test\nauth_ldap.dn_lookup_bind.password = of the broker\n",
+		map[string]string{"local": "read"})
+	conn, err := c.dial(rightsLogin{name: "ldap-read", password: "directory"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	ch, err := conn.Channel()
+	if err != nil || ch.Confirm(false) != nil {
+		t.Fatal("no channel with confirms: ", err)
+	}
+	confirms := func(exchange string) bool {
+		confirm, err := ch.PublishWithDeferredConfirm(exchange, "q", false, false, amqp.Publishing{})
+		return err == nil && confirm.Wait()
+	}
+	before := confirms("")
+	stop()
+	if during, other := confirms(""), confirms("amq.direct"); !before || !during || other {
+		t.Errorf("confirmed before the outage: %v; during it: %v; at another exchange: %v", before, during, other)
 	}
 }

@@ -35,9 +35,9 @@ function subjects(f) {
  * A row of the overview's list of what is wrong.
  * @param {Finding} f
  * @param {boolean} mayMonitor whether the user may open the pages of nodes
- * @param {Finding[]} all the findings, of which those that only follow from f are shown under it
+ * @param {Finding[]} [all] the findings, of which those that only follow from f are shown under it
  */
-export function finding(f, mayMonitor, all) {
+export function finding(f, mayMonitor, all = []) {
   const followers = all.find((other) => other.kind === f.kind && !other.follows) === f ? all.filter((other) => other.follows === f.kind) : [];
   const where = screens[f.kind] ?? (aboutQueues(f) ? ['copies'] : mayMonitor && f.node && ['nodes', f.node]);
   return h('li', { key: `${f.kind}\n${f.node}\n${f.subjects ? '' : f.summary}` }, mark(marks[f.severity]),

@@ -74,8 +74,8 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	}
 }
 
-// settle ends one delivery: the message is given back, or added to what is to be removed.
-func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
+// endDelivery frees the consumer of a message.
+func (p *Process) endDelivery(seq uint64, u unacked) {
 	delete(p.unacked, seq)
 	p.unackedBytes -= u.size
 	p.unpin(u.pin)
@@ -86,6 +86,11 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	if p.set.Majority && !p.inUse() {
 		p.used()
 	}
+}
+
+// settle ends one delivery: the message is given back, or added to what is to be removed.
+func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
+	p.endDelivery(seq, u)
 	if m.Outcome == protocol.Requeued {
 		if m.Unseen && !u.carried {
 			p.withdrawAttempt(seq)

@@ -179,7 +179,8 @@ func (p *Process) loseClaim(m *missing) {
 	}
 }
 
-// returnOutstanding makes ready what n has outstanding no longer.
+// returnOutstanding makes ready what n has outstanding no longer. Nobody knows whether those messages have reached a
+// client, so the delivery limit does not end them.
 func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	var seqs []uint64
 	for seq, u := range p.unacked {
@@ -189,7 +190,11 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	}
 	sort.Slice(seqs, func(i, j int) bool { return seqs[i] < seqs[j] })
 	for _, seq := range seqs {
-		p.settle(nil, seq, p.unacked[seq], &protocol.Ack{Outcome: protocol.Requeued})
+		u := p.unacked[seq]
+		if p.endDelivery(seq, u); !u.carried {
+			p.countReturn(seq)
+		}
+		p.giveBack(seq)
 	}
 	p.closeUnpinned()
 }

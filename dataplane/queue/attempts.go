@@ -196,17 +196,23 @@ func (p *Process) doomed(e *backingqueue.Entry) (Reason, bool) {
 	return ReasonExpired, p.expired(e)
 }
 
-// returned counts a message that was given back. It reports whether that was once too often, and ends the message then.
-func (p *Process) returned(seq uint64) (over bool) {
+// countReturn counts a message that has come back, and returns its attempts so far.
+func (p *Process) countReturn(seq uint64) int {
 	if p.opt.Attempts == nil {
-		return false
+		return 0
 	}
 	n := p.b.Returns(seq)
 	if n == 0 || !p.set.CountDeliveries {
 		n = min(n+1, DeathMark)
 		p.b.SetReturns(seq, n)
 	}
-	if limit := p.set.DeliveryLimit; !limit.Set || int64(n) <= limit.Value {
+	return n
+}
+
+// returned counts a message that was given back. It reports whether that was once too often, and ends the message then.
+func (p *Process) returned(seq uint64) (over bool) {
+	n := p.countReturn(seq)
+	if limit := p.set.DeliveryLimit; n == 0 || !limit.Set || int64(n) <= limit.Value {
 		return false
 	}
 	if p.set.DeadLetter {

@@ -43,8 +43,7 @@ var (
 			"node or a link failed, or when the master moved.")
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
-		"applications.md", "If a consumer fails together with the master, its messages are delivered once more even at "+
-			"their limit, because the next master cannot know that they had arrived.")
+		"design/mirroring.md", "| reached its consumer, but the mirrors did not hear of it | one too low |")
 	sharedTime = except("sharedTime",
 		"messages expire, or are due, up to skew from their time",
 		"design/metadata.md", "A heartbeat sets a time back only if its own delay cannot explain the difference.")

@@ -139,7 +139,7 @@ COVERED = warren/dataplane/gm,warren/dataplane/mirror,warren/dataplane/broker/sh
 simulate-coverage: HISTORIES = 8
 simulate-coverage: ## print which shares of the ring, the bridges, adoption and restore the random histories execute
 	@export SEEDS=$(HISTORIES); $(SIMULATION) -coverpkg $(COVERED) -coverprofile $(CURDIR)/bin/simulation.cover \
-		-run '^Test(|Feature|Adoption)Histories$$|^TestRestoreOfRandomClusters$$'
+		-run '^Test(|Feature|Errand|Adoption)Histories$$|^TestRestoreOfRandomClusters$$'
 	@.ci/shares bin/simulation.cover
 
 bench-parts: ## run the Go benchmarks of single packages

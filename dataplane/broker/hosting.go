@@ -30,7 +30,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	return queuehost.Config{
 		Log:  logcategory.Queue.Of(inc.log),
 		Self: inc.self, Store: n.storage.Store(), Rings: n.host, Metadata: n.meta, Leases: n.detector, Clock: n.detector, Peers: n.links,
-		HeardAll: n.peers.HeardAll, Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
+		Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		LowOnMemory:   func() bool { return n.Alarms.All()&alarms.Memory != 0 },
 		ReplaceLeader: n.replaceLeader(),
 		Pools:         n.Alarms.Pools,

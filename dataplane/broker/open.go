@@ -144,7 +144,7 @@ func (n *Node) openMetadata() (err error) {
 	id := n.data.Identity()
 	n.peers = liveness.New(liveness.Config{
 		Self: n.cfg.Node, Incarnation: func() uint64 { return n.data.Identity().Incarnation }, Log: n.log, Links: n.links, Address: n.members.Address,
-		Heartbeat: n.cfg.Timing.HeartbeatInterval, Leaving: n.members.Leaving,
+		Leaving: n.members.Leaving,
 	})
 	group := new(struct{ *raftstore.Store }) // the metadata, once they are open
 	n.detector = detector.New(detector.Config{

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"syscall"
-	"time"
 )
 
 // Errors that callers tell apart with errors.Is.
@@ -80,8 +79,6 @@ func (k CauseKind) String() string {
 type Cause struct {
 	Kind CauseKind
 	Err  error
-	// Silence is for how long nothing had arrived.
-	Silence time.Duration
 }
 
 // String is for logs.

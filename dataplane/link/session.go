@@ -103,7 +103,6 @@ func (s *session) run() {
 	default:
 	}
 	s.close(causeOf(err), false)
-	silence := time.Since(s.awaited)
 	_ = s.conn.Close()
 	s.signal()
 	writer.Wait()
@@ -113,7 +112,6 @@ func (s *session) run() {
 	s.mu.Lock()
 	cause := s.cause
 	s.mu.Unlock()
-	cause.Silence = silence
 	s.t.log.Info("link down", "peer", s.id.Node, "incarnation", s.id.Incarnation, "cause", cause.Kind.String(), "error", cause.Err)
 	for _, w := range watchers {
 		w.LinkDown(s.id, cause)

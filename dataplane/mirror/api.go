@@ -102,8 +102,9 @@ type Assignment struct {
 // Term is a master's time in office.
 type Term struct {
 	Epoch    uint64
-	After    uint64 // epoch of the last master that this copy has heard; 0: none since it was opened
 	FirstSeq uint64 // the first position that it gives
+	// HandedOver: this copy has heard the master of the epoch before end it, and so all that this one had to tell.
+	HandedOver bool
 	// Missed: this copy continues from its disk, and masters were named of which that knows nothing.
 	Missed bool
 	// Lossy: promoted without being synchronised.

@@ -106,10 +106,11 @@ func (r *Replica) act() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
 	missed := !r.anchored && r.meta.lastEpoch()+1 < r.a.Epoch
+	handedOver := r.stream.ended && r.stream.epoch+1 == r.a.Epoch
 	var flags uint64
 	t := &r.term
 	r.term = term{
-		Term:     Term{Epoch: r.a.Epoch, After: r.stream.epoch, Missed: missed, Lossy: lossy, New: fresh},
+		Term:     Term{Epoch: r.a.Epoch, HandedOver: handedOver, Missed: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
 	lost, lostBefore := r.q.Lost(), r.meta.lost.messages

@@ -70,9 +70,7 @@ type judge struct {
 	acked     map[place]int    // by which session
 	held      map[place]int    // by which session
 	seen      map[place]bool
-	repeated  map[place]bool // its last delivery had the mark
-	untold    map[place]bool // see diedWith
-	crashes   []time.Duration
+	repeated  map[place]bool   // its last delivery had the mark
 	marked    map[place]bool   // delivered as a repeat, at any time
 	unmarked  map[place]bool   // delivered as new, so far
 	safe      map[Message]bool // confirmed, at any time
@@ -94,15 +92,12 @@ func (t *Topology) Judge(events []Event) []string {
 	j := &judge{
 		t: t, lost: map[int]time.Duration{}, published: map[Message]time.Duration{}, confirmed: map[Message]time.Duration{}, undone: map[Message]bool{},
 		acked: map[place]int{}, held: map[place]int{}, seen: map[place]bool{}, newest: map[lineage]int{}, ranked: map[int][]Event{},
-		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{}, untold: map[place]bool{},
+		marked: map[place]bool{}, unmarked: map[place]bool{}, safe: map[Message]bool{}, unsafe: map[int]int{},
 		repeated: map[place]bool{},
 	}
 	for _, e := range events {
 		if e.Kind == Lost {
 			j.lost[e.Session] = e.At - e.Silent
-		}
-		if e.Kind == Crashed {
-			j.crashes = append(j.crashes, e.At)
 		}
 		if e.Kind == Confirmed {
 			j.safe[e.Message] = true
@@ -170,7 +165,7 @@ func (j *judge) delivered(e *Event, at place) {
 	} else {
 		j.once(e, at)
 	}
-	j.untold[at], j.seen[at] = untoldDelivery.allows(!j.seen[at] && j.diedWith(e)), true
+	j.seen[at] = true
 	j.prefetch(e)
 	j.expiry(e, published)
 	delay := j.t.route(e.Message.Publisher).Delay
@@ -198,14 +193,6 @@ func (j *judge) prefetch(e *Event) {
 	}
 }
 
-// lastTrip is the longest way of a packet in an undisturbed history.
-const lastTrip = 4 * time.Millisecond
-
-// diedWith says whether a node crashed within lastTrip of a delivery, and the consumer lost its connection.
-func (j *judge) diedWith(e *Event) bool {
-	return !j.connected(e.Session, e) && slices.ContainsFunc(j.crashes, func(at time.Duration) bool { return (at - e.At).Abs() <= lastTrip })
-}
-
 // waking is how long a node that was suspended takes to find that it was declared down.
 const waking = time.Second
 
@@ -230,7 +217,7 @@ func (j *judge) once(e *Event, at place) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has it and is still connected", by))
 	}
 	j.held[at] = e.Session
-	if j.seen[at] && !e.Redelivered && !j.untold[at] {
+	if j.seen[at] && !e.Redelivered {
 		j.complain(e, "delivered again without the mark of a repeated delivery")
 	}
 }

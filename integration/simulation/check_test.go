@@ -228,16 +228,3 @@ func TestRepetitionMayBeOvertakenOnlyOnAConnectionThatEndsAtOnce(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyADeliveryAtACrashMayLackItsMark(t *testing.T) {
-	m := Message{"p0.1", 1}
-	for crash, want := range map[time.Duration]int{lastTrip: 0, lastTrip + 1: 1} {
-		wrong := topology.Judge([]Event{
-			{Kind: Published, Message: m}, on(Delivered, m, "single", 1), {Kind: Crashed, At: crash}, {Kind: Lost, Session: 1, At: crash},
-			at(time.Second, on(Delivered, m, "single", 2)),
-		})
-		if len(wrong) != want {
-			t.Errorf("with a crash %v after the delivery: %q", crash, wrong)
-		}
-	}
-}

@@ -67,7 +67,6 @@ type Cluster struct {
 	log    *journal
 	all    sync.WaitGroup // every process that was ever started
 	far    *Cluster       // another one on the same network; nil: there is none
-	onKill func()         // may be nil
 
 	witness witness
 }
@@ -217,9 +216,6 @@ func (n *Node) Stop() error {
 
 // Kill kills the process, as SIGKILL does.
 func (n *Node) Kill() {
-	if n.c.onKill != nil {
-		n.c.onKill()
-	}
 	n.end(func(r *run) { r.p.kill(true) })
 }
 

@@ -30,9 +30,6 @@ var (
 		"a consumer that is about to lose its connection gets a message out of turn, or after its repetition",
 		"applications.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
 			"consumer has got the message again.")
-	untoldDelivery = except("untoldDelivery",
-		"a repetition lacks its flag if a node crashed within lastTrip of the first delivery",
-		"reliability.md", "the master crashes between a delivery on its own node and telling its mirrors of it")
 	uncountedDelivery = except("uncountedDelivery",
 		"deliveries that were never confirmed do not count against the prefetch",
 		"applications.md", "A delivery whose message was never confirmed can be lost with the old master. It then stops "+

@@ -64,14 +64,13 @@ const (
 	Lost     // a consumer's connection ended
 	Owed     // to a queue that was bound to a history exchange
 	Resigned // a consumer is about to cancel
-	Crashed  // a node's process was killed
 )
 
 // String implements fmt.Stringer.
 func (k Kind) String() string {
 	return [...]string{
 		"?", "published", "confirmed", "refused", "rolled back", "delivered", "acknowledged", "rejected", "returned", "counted", "connection lost",
-		"owed", "resigned", "crashed",
+		"owed", "resigned",
 	}[k]
 }
 

@@ -149,7 +149,7 @@ func cutOffAndDies(t *testing.T, cut, heals bool) {
 			t.Fatal("the queue is empty")
 		}
 		number, err := strconv.Atoi(string(d.Body))
-		if had := err != nil || number < taken; had && !d.Redelivered || !cut && d.Redelivered {
+		if had := err != nil || number < taken; had && !d.Redelivered {
 			t.Errorf("message %s came to somebody before: %t, redelivered: %t", d.Body, had, d.Redelivered)
 		}
 		if string(d.Body) == last {

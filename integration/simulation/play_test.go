@@ -47,7 +47,6 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}},
 		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, rots: sc.has(Corrupting),
 	}
-	c.onKill = func() { s.h.add(Event{Kind: Crashed}) }
 	for _, q := range s.t.Queues {
 		c.witness.follow(q.Name)
 	}

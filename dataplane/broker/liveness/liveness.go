@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"time"
 
 	"warren/dataplane/lifeline"
 	"warren/dataplane/link"
@@ -36,7 +35,6 @@ type Detector interface {
 	HandleAskEnded(ctx context.Context, of state.Place) bool
 	LinkEnded(node string, incarnation uint64)
 	ProcessEnded(node string, incarnation uint64)
-	Quiet(node string) time.Duration
 }
 
 // Config of Peers.
@@ -45,8 +43,6 @@ type Config struct {
 	Incarnation func() uint64 // the present one
 	Log         *slog.Logger
 	Links       *link.Transport
-	// Heartbeat is the time between two heartbeats.
-	Heartbeat time.Duration
 	// Leaving, if not nil, says whether an incarnation has announced that it stops.
 	Leaving func(node string, incarnation uint64) bool
 	// Address is where a node's inter-node listener is, "" if nobody knows.
@@ -58,13 +54,12 @@ type Peers struct {
 	cfg       Config
 	detector  Detector
 	lifelines *lifeline.Keeper
-	endings   *endings
 }
 
 var _ detector.Network = (*Peers)(nil)
 
 // New makes the Peers that a detector is made with; Serve has to follow.
-func New(cfg Config) *Peers { return &Peers{cfg: cfg, endings: newEndings(cfg.Heartbeat)} }
+func New(cfg Config) *Peers { return &Peers{cfg: cfg} }
 
 // Serve hands to the detector what the other nodes send. The links must not have been started yet.
 func (p *Peers) Serve(d Detector) {
@@ -80,15 +75,12 @@ func (p *Peers) Serve(d Detector) {
 				level = slog.LevelInfo
 			}
 			p.cfg.Log.Log(context.Background(), level, "peer process has ended", "peer", node, "incarnation", incarnation)
-			p.endings.processEnded(node, incarnation)
 			d.ProcessEnded(node, incarnation)
 		},
 	})
 	links := p.cfg.Links
 	links.Handle(link.ProtoLife, p.lifelines.Serve)
 	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
-		p.endings.heartbeat(from.Node)
-		p.endings.serves(from)
 		d.HandleHeartbeat(from.Node, body)
 	})
 	links.HandleFrame(FrameReport, func(from link.PeerID, body []byte) {
@@ -99,17 +91,10 @@ func (p *Peers) Serve(d Detector) {
 		}
 		d.HandleReport(of)
 	})
-	links.HandleCall(callHere, func(context.Context, link.PeerID, []byte) ([]byte, error) { return nil, nil })
 	links.HandleCall(callDial, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return []byte{byte(d.HandleAskDial(ctx, string(body)))}, nil
 	})
-	links.HandleCall(callHeardAll, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-		of, err := readPlace(body)
-		if err == nil && p.heardAll(ctx, of) {
-			return []byte{1}, nil
-		}
-		return []byte{0}, err
-	})
+	serveOlder(links)
 	links.HandleCall(callEnded, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		of, err := readPlace(body)
 		if err == nil && d.HandleAskEnded(ctx, of) {
@@ -134,7 +119,6 @@ func readPlace(body []byte) (state.Place, error) {
 
 // LinkUp opens the connection that will prove the end of the peer's process; see link.Watcher.
 func (p *Peers) LinkUp(peer link.PeerID) {
-	p.endings.linkUp(peer)
 	addr := p.cfg.Address(peer.Node)
 	if info, ok := p.cfg.Links.Peer(peer.Node); ok && info.Hello.Addr != "" {
 		addr = info.Hello.Addr // as the peer itself says
@@ -145,7 +129,6 @@ func (p *Peers) LinkUp(peer link.PeerID) {
 // LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	p.lifelines.Disconnect(peer.Node)
-	p.endings.linkDown(peer, p.endings.kindOf(peer.Node, cause, p.detector.Quiet(peer.Node)))
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
 		p.detector.LinkEnded(peer.Node, peer.Incarnation)
 	}
@@ -200,36 +183,4 @@ func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.Verdict
 func (p *Peers) AskEnded(ctx context.Context, via string, of state.Place) (bool, error) {
 	b, err := p.cfg.Links.Call(ctx, via, callEnded, appendPlace(of))
 	return len(b) == 1 && b[0] == 1, err
-}
-
-// HeardAll asks a node, which may be this one, whether what an incarnation that is over had sent to it has arrived, up to what was under way
-// in the last moment. It has not if the two were cut off from each other before. The answer takes a moment at most. It is false if nobody
-// knows, and true if the node is of a version that cannot be asked.
-func (p *Peers) HeardAll(ctx context.Context, via string, of state.Place) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*heardWait)
-	defer cancel()
-	b, err := p.cfg.Links.Call(ctx, via, callHeardAll, appendPlace(of))
-	return len(b) == 1 && b[0] == 1 || errors.Is(err, link.ErrUnknownMethod)
-}
-
-func (p *Peers) heardAll(ctx context.Context, of state.Place) bool {
-	ctx, cancel := context.WithTimeout(ctx, heardWait)
-	defer cancel()
-	for {
-		all, known, news := p.endings.look(of)
-		if known {
-			return all
-		}
-		if info, ok := p.cfg.Links.Peer(of.Node); ok && info.ID.Incarnation == of.Incarnation {
-			_, err := p.cfg.Links.Call(ctx, of.Node, callHere, nil)
-			if err == nil || errors.Is(err, link.ErrUnknownMethod) {
-				return true
-			}
-		}
-		select {
-		case <-news:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }

@@ -38,7 +38,6 @@ func (n *node) HandleHeartbeat(from string, payload []byte) {
 func (n *node) HandleReport(of state.Place) {
 	n.told <- fmt.Sprintf("link to %s/%d ended", of.Node, of.Incarnation)
 }
-func (n *node) Quiet(string) time.Duration { return 0 }
 
 func (n *node) LinkEnded(node string, incarnation uint64) {
 	n.told <- fmt.Sprintf("own link to %s/%d ended", node, incarnation)
@@ -136,10 +135,6 @@ func TestLinkEnds(t *testing.T) {
 		} else if len(a.told) > 0 {
 			t.Errorf("%v: the detector is told %q", cause, <-a.told)
 		}
-		heard := cause == link.CauseGoodbye // a link that was lost says so only together with the end of the process
-		if got := a.HeardAll(t.Context(), "a", state.Place{Node: "x", Incarnation: 3}); got != heard {
-			t.Errorf("%v: heard to its end: %t", cause, got)
-		}
 	}
 	for _, n := range nodes {
 		for line := range n.log { // the proof of b's end needs a connection of its own
@@ -148,17 +143,11 @@ func TestLinkEnds(t *testing.T) {
 			}
 		}
 	}
-	if !a.HeardAll(t.Context(), "a", state.Place{Node: "b", Incarnation: 1}) || !b.HeardAll(t.Context(), "a", state.Place{Node: "b", Incarnation: 1}) {
-		t.Error("a hears b, and does not know")
-	}
 	if err := b.links.Close(); err != nil { // as the end of the process does, and without the goodbye of Close
 		t.Fatal(err)
 	}
 	first, second := <-a.told, <-a.told
 	if got := []string{first, second}; !slices.Contains(got, "own link to b/1 ended") || !slices.Contains(got, "process b/1 ended") {
 		t.Errorf("told %q", got)
-	}
-	if !a.HeardAll(t.Context(), "a", state.Place{Node: "b", Incarnation: 1}) {
-		t.Error("a process that ended was not heard to its end")
 	}
 }

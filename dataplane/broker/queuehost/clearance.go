@@ -3,15 +3,13 @@ package queuehost
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
-	"warren/dataplane/broker/mastership"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
 
-// clearances asks the members of views whether their new masters may begin (grants, hearing). One entry of the log names the masters of
+// clearances asks the members of views whether their new masters may begin (grants). One entry of the log names the masters of
 // thousands of queues, with few different views: those that have the same question share a goroutine.
 type clearances struct {
 	host *Host
@@ -26,7 +24,6 @@ type clearance struct {
 	view    uint64
 	cancel  context.CancelFunc
 	waiting map[*queueCopy]struct{} // guarded by clearances.mu
-	unheard uint64                  // the answer of hearing
 }
 
 // await has leases.cleared called once the members of the copy's view have answered. The copy waits no longer for before, which may be nil.
@@ -37,7 +34,7 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 			members = append(members, protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
 		}
 	}
-	key := fmt.Sprint(c.q.ViewVersion, members, c.doubt.Departed)
+	key := fmt.Sprint(c.q.ViewVersion, members)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if before != nil && cs.asked[before.key] == before {
@@ -51,21 +48,19 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 		ctx, cancel := context.WithCancel(cs.host.ctx)
 		a = &clearance{key: key, view: c.q.ViewVersion, cancel: cancel, waiting: map[*queueCopy]struct{}{}}
 		cs.asked[key] = a
-		departed := slices.Clone(c.doubt.Departed)
-		cs.host.tasks.Go(func() { cs.ask(ctx, a, members, departed) })
+		cs.host.tasks.Go(func() { cs.ask(ctx, a, members) })
 	}
 	a.waiting[c] = struct{}{}
 	return a
 }
 
-func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.NodeID, departed mastership.Departures) {
+func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.NodeID) {
 	defer a.cancel()
 	for _, m := range members {
 		if !cs.host.grants.wait(ctx, m, a.view) {
 			return
 		}
 	}
-	a.unheard = cs.host.hearing.unheard(ctx, members, departed)
 	cs.mu.Lock()
 	if ctx.Err() != nil {
 		cs.mu.Unlock()

@@ -79,7 +79,7 @@ type queueCopy struct {
 	process     *queue.Process
 	unleased    bool // it is master, and lacked a lease in the last batch
 	timed       bool // the process has been told the time in this batch
-	doubt       mastership.Doubt
+	unseen      mastership.Unseen
 	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
 	wakeAt      int64  // when it is to be woken
 	flushAgain  bool   // something was done after the last Flush
@@ -113,7 +113,7 @@ func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
 	c.readArguments(q)
-	c.doubt = mastership.Doubt{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed, Lease: h.cfg.Lease}
+	c.unseen = mastership.Unseen{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
 	options := declare.OptionsOf(q, c.args)
 	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
 	options.Copies, options.Permits = c, &c.permits

@@ -132,12 +132,11 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	c.targeted.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	if t.Missed || c.doubt.Epoch > t.After { // else the master in between has marked them
+	if held, repeated := c.unseen.Begin(t.HandedOver); held || t.Missed {
 		c.check(c.process.Doubt())
-	} else if c.doubt.AwaitsRepeats(c.host.cfg.Leases.Now()) {
+	} else if repeated {
 		c.process.DoubtRepeats()
 	}
-	c.doubt.Departed = nil
 	c.moves.reviewLater(0)
 	return c.process
 }

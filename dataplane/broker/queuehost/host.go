@@ -28,7 +28,6 @@ type Host struct {
 	ctx       context.Context
 	tasks     tasks.Group
 	grants    *grants
-	hearing   hearing
 	wakes     *tasks.Schedule[*queueCopy]
 	budget    throttle.Budget
 	expired   expiredLeases
@@ -47,14 +46,12 @@ type Host struct {
 	ended  bool // no copy is made any more
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node
-	// unfenced is each node's newest incarnation that was declared down without a proof. Its record forgets that when it is back.
-	unfenced map[string]uint64
-	up       []protocol.NodeID // of nodes; replaced, never changed
+	up     []protocol.NodeID // of nodes; replaced, never changed
 }
 
 // New makes a host without copies. It works until ctx ends.
 func New(ctx context.Context, cfg Config) *Host {
-	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}, unfenced: map[string]uint64{}}
+	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
 	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
 	h.watch.init()
 	h.probes.init(h)
@@ -65,7 +62,6 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
-	h.hearing = hearing{ctx: ctx, tasks: &h.tasks, heardAll: cfg.HeardAll}
 	h.expired.host = h
 	return h
 }
@@ -107,11 +103,6 @@ func (h *Host) NodeChanged(n *state.Node) {
 	h.mu.Lock()
 	old := h.nodes[n.Name]
 	h.nodes[n.Name] = n
-	if !n.Status.Up() && !n.Fenced {
-		h.unfenced[n.Name] = n.Incarnation
-	} else if h.unfenced[n.Name] == n.Incarnation {
-		delete(h.unfenced, n.Name) // the proof has come later
-	}
 	up, copies := h.nodesUp(), len(h.copies)
 	h.up = up
 	h.mu.Unlock()
@@ -131,7 +122,6 @@ func (h *Host) NodeForgotten(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.nodes, name)
-	delete(h.unfenced, name)
 	h.up = h.nodesUp()
 }
 

@@ -69,7 +69,6 @@ func (l *leases) cleared(a *clearance) error {
 	if l.asking == a {
 		l.asking = nil
 	}
-	c.doubt.Epoch = max(c.doubt.Epoch, a.unheard)
 	if c.replica == nil {
 		return nil
 	}

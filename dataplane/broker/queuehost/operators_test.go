@@ -160,8 +160,8 @@ func TestThroughputIsLifted(t *testing.T) {
 // Masters are handed only to nodes that will stay.
 func TestWhoTakesMasters(t *testing.T) {
 	h := &Host{
-		nodes: map[string]*state.Node{}, unfenced: map[string]uint64{},
-		cfg: Config{Leaving: func(_ string, incarnation uint64) bool { return incarnation == 2 }},
+		nodes: map[string]*state.Node{},
+		cfg:   Config{Leaving: func(_ string, incarnation uint64) bool { return incarnation == 2 }},
 	}
 	for _, step := range []struct {
 		status      state.NodeStatus

@@ -218,21 +218,19 @@ func TestMovesThatFail(t *testing.T) {
 	})
 }
 
-// What a master delivered before its death may have been told to nobody. If its end is not proved, or one of the others was cut off from it
-// before, its successor marks what it delivers.
+// What a master delivered before its death may have been told to nobody. So its successor marks what it delivers.
 func TestRedeliveredAfterAFailover(t *testing.T) {
-	for _, test := range []struct{ fenced, deaf, marked bool }{{true, false, false}, {false, false, true}, {true, true, true}} {
+	for _, fenced := range []bool{true, false} {
 		inWorld(t, 3, func(t *testing.T, w *world) {
 			a, c := w.nodes[0], w.nodes[2]
-			c.set(func(c *node) { c.deaf = test.deaf })
 			w.SetPolicy("^q$", mirrored)
 			q := w.declare(a, "q")
 			w.synced(q, 3)
 			w.fill(c, q, 1)
 			a.close()
-			w.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: a.id.Name, Incarnation: 1, Reason: state.ReasonFailure, Fenced: test.fenced}}})
-			if d := c.get(q); d == nil || d.Redelivered != test.marked {
-				t.Errorf("%+v: %+v", test, d)
+			w.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: a.id.Name, Incarnation: 1, Reason: state.ReasonFailure, Fenced: fenced}}})
+			if d := c.get(q); d == nil || !d.Redelivered {
+				t.Errorf("its end is proved: %t; got %+v", fenced, d)
 			}
 		})
 	}

@@ -35,7 +35,7 @@ func (c *queueCopy) configure() {
 
 // assign brings the copy in line with the queue's record.
 func (c *queueCopy) assign(q *state.Queue) error {
-	c.doubt.Note(c.host.cfg.Leases.Now(), c.q, q, c.host.unproved, c.host.failed)
+	c.unseen.Note(c.q, q)
 	c.syncing.returning.Note(c.q, q)
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
 		c.sawEnd = c.q.Epoch
@@ -86,26 +86,6 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	c.moves.end()
 	c.moves.review()
 	return nil
-}
-
-// unproved says whether a member's node was given up without a proof that its process has ended.
-func (h *Host) unproved(m state.Member) (unproved bool) {
-	h.cfg.Metadata.View(func(s *state.State) {
-		n, known := s.Node(m.Node)
-		unproved = known && (n.Replaced == m.Incarnation || n.Incarnation == m.Incarnation && !n.Status.Up() && !n.Fenced)
-	})
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	return unproved || h.unfenced[m.Node] == m.Incarnation
-}
-
-// failed says whether a member's incarnation has ended, and is not known to have stopped in order.
-func (h *Host) failed(m state.Member) (failed bool) {
-	h.cfg.Metadata.View(func(s *state.State) {
-		n, known := s.Node(m.Node)
-		failed = known && (n.Incarnation != m.Incarnation || n.Status == state.NodeDown)
-	})
-	return failed
 }
 
 func (c *queueCopy) nodesChanged(ev evNodes) error {

@@ -56,7 +56,6 @@ type node struct {
 	sent    func()          // called with each message to clients; may be nil
 	full    bool            // the way to clients takes no more
 	low     bool            // on memory
-	deaf    bool            // it has not heard the nodes that died to their end
 	granted time.Time       // when the last lease ends that this node granted to a dead one
 	leader  bool            // of the metadata
 	closed  bool
@@ -188,7 +187,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 	n.end = cancel
 	cfg := Config{
 		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: n, Peers: links, Clients: n,
-		Leaving: func(string, uint64) bool { return false }, LowOnMemory: n.lowOnMemory, HeardAll: w.heardAll, Fail: func(err error) { n.fails <- err },
+		Leaving: func(string, uint64) bool { return false }, LowOnMemory: n.lowOnMemory, Fail: func(err error) { n.fails <- err },
 		ConsumerWindow: protocol.Credit{Count: 100, Bytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
 		SyncBatch: 100,
 	}
@@ -433,17 +432,6 @@ func (n *node) lease(of *node, held bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.expired[of.id.Name] = !held
-}
-
-func (w *world) heardAll(_ context.Context, by string, _ state.Place) bool {
-	for _, n := range w.all() {
-		if n.id.Name == by {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			return !n.deaf
-		}
-	}
-	return false
 }
 
 func (n *node) lowOnMemory() bool {

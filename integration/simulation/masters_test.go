@@ -92,7 +92,7 @@ func oneMaster(t *testing.T, fault func(p *Path, on bool)) {
 }
 
 // A master that is cut off from its first mirror goes on for as long as its leases last. If it dies then, what it delivered in between comes
-// again with the mark of a repeated delivery. After a plain crash nothing has the mark that nobody had.
+// again with the mark of a repeated delivery.
 func TestMasterIsCutOffAndDies(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		t.Run(fmt.Sprint("cut=", cut), func(t *testing.T) {

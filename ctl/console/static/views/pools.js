@@ -4,7 +4,7 @@ import { bytes, count } from '../lib/format.js';
 import { meter, panel, table } from '../lib/parts.js';
 
 /**
- * @typedef {{name: string, used: number, limit: number, waiting: number, waiters: string[]}} Pool
+ * @typedef {{name: string, used: number, limit: number, waiting: number, waiters: string[] | null}} Pool
  * @typedef {{pools: Pool[], spooled: number, admission_limit: number, refused: number}} Plan
  */
 
@@ -14,7 +14,7 @@ const columns = [
   { head: 'Used', cell: (p) => [meter(p.used / Math.max(p.limit, 1), p.waiting > 0 ? 'warn' : ''), ' ', bytes(p.used)] },
   { head: 'Size', cell: (p) => bytes(p.limit), number: true, from: 's' },
   { head: 'Waiting', cell: (p) => count(p.waiting), number: true },
-  { head: 'Who waits', cell: (p) => p.waiters.join(', '), from: 'm' },
+  { head: 'Who waits', cell: (p) => p.waiters?.join(', '), from: 'm' },
 ];
 
 /**

@@ -109,6 +109,7 @@ const (
 	RefusalDescriptors = "descriptors"
 	RefusalLogins      = "logins"
 	RefusalConnections = "connections"
+	RefusalMemory      = "memory"
 	RefusalChannels    = "channels"
 	RefusalCertificate = "certificate"
 	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send

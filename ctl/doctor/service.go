@@ -16,6 +16,7 @@ var refusalCures = map[string]string{
 	admin.RefusalDescriptors: descriptorsCure,
 	admin.RefusalLogins:      "Find in its log the clients that connect and do not log in, and stop them.",
 	admin.RefusalConnections: "Close connections, or raise connection_max and restart the node.",
+	admin.RefusalMemory:      "Close connections, or give the node more memory; 'rabbitmq-diagnostics memory_breakdown' shows its use.",
 	admin.RefusalChannels:    "Close connections that have many channels, or raise channel_max_per_node and restart the node.",
 	admin.RefusalCertificate: "Replace the files. New connections use them without a restart.",
 	admin.RefusalPortFull:    "Close connections, or raise that limit and restart the node.",

@@ -25,6 +25,7 @@ var shortages = map[door.Shortage]admin.Refusal{
 	door.ShortOfDescriptors: {Kind: admin.RefusalDescriptors, Text: "it has used up the file descriptors for clients (ulimit -n)"},
 	door.ShortOfHandshakes:  {Kind: admin.RefusalLogins, Text: "it has too many connections that are logging in"},
 	door.ShortOfConnections: {Kind: admin.RefusalConnections, Text: "it has as many connections as connection_max allows"},
+	door.ShortOfMemory:      {Kind: admin.RefusalMemory, Text: "it is near its limit of memory"},
 }
 
 var noListener = admin.Refusal{Kind: admin.RefusalNoListener, Text: "it has no listener for AMQP clients"}

@@ -12,6 +12,7 @@ import (
 
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/crowdtest"
+	"warren/dataplane/door"
 	"warren/dataplane/memory"
 	"warren/dataplane/mqtt/packet"
 )
@@ -241,6 +242,9 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		fails(t, err, reason)
 		check(t, next(t, deliveries).Ack(false))
 		next(t, deliveries)
+		if short := n[0].Clients.Server().Shortage(); short != door.ShortOfMemory {
+			t.Errorf("health checks are told of the shortage %d", short)
+		}
 		if refused := n[0].Alarms.Plan(0).Refused; refused != uint64(len(speakers)+2) {
 			t.Errorf("%d refusals are counted", refused)
 		}
@@ -248,4 +252,84 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		n[0].memory.Store(0)
 		n[0].client().consume("other")
 	})
+}
+
+func TestConsumersWithoutAPrefetchWaitWhileMemoryIsShort(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		inCluster(t, nodes, "total_memory_available_override_value = 2GiB", func(t *testing.T, n []*member) {
+			const messages = 1500 // more than a consumer's window
+			at, home := n[nodes-1], n[0].client().declare("q", nil).declare("other", nil)
+			for range messages {
+				home.send("q", "x")
+			}
+			home.publish("other", "served")
+			at.memory.Store(1400 << 20)
+			until(t, "the brake is on", at.Alarms.Pools.Brake.Full)
+			hoarded := at.client().consume("q")
+			count := func() (got int) {
+				for {
+					select {
+					case <-hoarded:
+						got++
+					case <-time.After(5 * time.Second):
+						return got
+					}
+				}
+			}
+			first := count()
+			if first < memory.Hoard || first == messages || nodes == 1 && first > memory.Hoard {
+				t.Errorf("the consumer has got %d messages", first)
+			}
+			next(t, at.client().consume("other"))
+			if at.memory.Store(0); first+count() != messages {
+				t.Error("the rest has not come")
+			}
+		})
+	}
+}
+
+// Room that a queue holds or waits for comes back, whatever becomes of the queue.
+func TestCrowdOutlivesItsQueue(t *testing.T) {
+	for name, event := range map[string]func(*testing.T, []*member, *crowdtest.Crowd){
+		"deleted": func(t *testing.T, n []*member, _ *crowdtest.Crowd) {
+			_, err := n[1].client().QueueDelete("ha.classic", false, false, false)
+			check(t, err)
+		},
+		"master stopped": func(t *testing.T, n []*member, c *crowdtest.Crowd) {
+			stopAll(n[0])
+			check(t, c.Read(patient(t), true))
+		},
+		"master cut off": func(t *testing.T, n []*member, _ *crowdtest.Crowd) {
+			defer n[0].cutOff()()
+			time.Sleep(time.Minute)
+		},
+	} {
+		for at := range 2 {
+			if at == 0 && name == "master stopped" {
+				continue // its clients go with it
+			}
+			t.Run(fmt.Sprint(name, " with the crowd on node ", at), func(t *testing.T) {
+				t.Parallel()
+				inCluster(t, 3, "", func(t *testing.T, n []*member) {
+					n[at].withoutSpool()
+					n[at].Alarms.Pools.Large.SetLimit(1)
+					n[0].Alarms.Pools.Forwarded.SetLimit(1)
+					crowd := crowdAt(n[at], n[0], 5, beyondBuffers)
+					defer crowd.Leave()
+					crowd.Name = "ha."
+					check(t, crowd.Gather(patient(t), crowdtest.Kinds[:1]))
+					if time.Sleep(time.Second); n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
+						t.Errorf("the pool stands at %+v", n[at].Alarms.Pools.Large.Usage())
+					}
+					event(t, n, crowd)
+					crowd.Leave()
+					for _, m := range n {
+						if m.Node != nil {
+							m.holdsNothing()
+						}
+					}
+				})
+			})
+		}
+	}
 }

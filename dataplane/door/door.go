@@ -146,6 +146,9 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		_ = nc.Close() // nothing was said yet
 		return
 	}
+	if len(d.clients) >= roomySockets {
+		control(nc, func(fd int) { limitUnsent(fd, mostUnsent) })
+	}
 	d.lobby.enter(c)
 	d.clients[c.Info.ID] = c
 	d.wg.Go(func() {

@@ -16,10 +16,14 @@ const (
 	ShortOfDescriptors
 	ShortOfHandshakes
 	ShortOfConnections
+	ShortOfMemory
 )
 
 // Shortage says why a client that connected now would find no place. It foretells what admit would decide.
 func (d *Door) Shortage() Shortage {
+	if afford := d.cfg.Memory.Afford; afford != nil && afford(0) != nil {
+		return ShortOfMemory
+	}
 	next := 0
 	if d.cfg.MaxDescriptor > 0 {
 		next = nextDescriptor(d.cfg.MaxDescriptor)

@@ -25,6 +25,13 @@ const (
 	consumerCost   = 4 << 10
 )
 
+// The system takes up to 4 MiB for each client that does not read. A container's limit counts that, and the node has to
+// remember each delivery in it. So only a door's first roomySockets connections get all that, and the others mostUnsent.
+const (
+	roomySockets = 32
+	mostUnsent   = 64 << 10
+)
+
 func (m MemoryPlan) withDefaults() MemoryPlan {
 	if m.Incoming == nil {
 		m.Incoming = memory.NewPool(128 << 20)

@@ -16,3 +16,9 @@ func broken(fd int) bool {
 	about, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	return err == nil && about.State == unix.BPF_TCP_CLOSE
 }
+
+// limitUnsent bounds what waits in a socket for the peer's window. What is under way does not count, so a distant
+// client is no slower for it.
+func limitUnsent(fd, bytes int) {
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) // not every socket is TCP
+}

@@ -27,6 +27,8 @@ type Pools struct {
 	Backups *Pool
 	// HTTP has the large answers of the HTTP API that hold messages.
 	HTTP *Pool
+
+	Brake Brake
 }
 
 const (
@@ -35,7 +37,41 @@ const (
 	// Allowance is what a consumer that has read everything is sent although its pool is full, in bytes. So no number
 	// of stalled clients stops the small messages of the others.
 	Allowance = 16 << 10
+	// Hoard is from how many unacknowledged deliveries on a consumer gets no more while a node's Brake is on.
+	Hoard = 128
 )
+
+// Shortage is what a node has no room for. It crosses the links as one byte.
+type Shortage byte
+
+// The shortages.
+const (
+	NoSmall Shortage = 1 << iota
+	NoLarge
+	NoHoards
+)
+
+// Brake stops the consumers that have a Hoard. What a node keeps about their deliveries is no body, and cannot be taken
+// from them, so it has no share of the watermark. The brake is a pool that is either empty or full.
+type Brake struct{ *Pool }
+
+const brakeSize = 1 << 40
+
+// NewBrake makes a brake that is off.
+func NewBrake() Brake { return Brake{NewPool(brakeSize)} }
+
+// Set has one caller at a time. It reports whether anything has changed.
+func (b Brake) Set(on bool) bool {
+	switch was := b.Used() >= brakeSize; {
+	case on == was:
+		return false
+	case on:
+		b.Add(brakeSize)
+	default:
+		b.Give(brakeSize)
+	}
+	return true
+}
 
 // IsLarge reports whether a body of that size counts as large. Large ones wait in a line of their own.
 func IsLarge(body int64) bool { return body > LargestSmall }

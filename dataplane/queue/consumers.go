@@ -226,7 +226,7 @@ func (p *Process) dispatch() (more bool) {
 			p.passed = append(p.passed, c)
 			continue
 		}
-		t := taker{node: c.node, overdrawn: c.overdrawn}
+		t := taker{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
 		e, ok := p.next(&t)
 		if t.waits {
 			p.passed = append(p.passed, c)

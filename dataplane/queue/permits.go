@@ -11,6 +11,8 @@ import (
 type Permits interface {
 	// Room reports whether a body of that size may be sent to a node now. If not, a Flush follows when it may.
 	Room(to protocol.NodeID, body int64) bool
+	// MayHoard is Room for a consumer that has a memory.Hoard.
+	MayHoard(to protocol.NodeID) bool
 	// Spend says that a message with such a body is sent, which takes size bytes in all.
 	Spend(to protocol.NodeID, body, size int64)
 	// BodySize reads nothing from the disk; 0 if the message is not there.
@@ -19,7 +21,8 @@ type Permits interface {
 
 // taker is a consumer or a basic.get that wants the next message.
 type taker struct {
-	node *node
+	node    *node
+	unacked int
 	// overdrawn: it has had its memory.Allowance, and has not read that yet.
 	overdrawn bool
 	// waits: the next message found no room.
@@ -30,8 +33,11 @@ type taker struct {
 // look into the index.
 func (t *taker) mayRead(p *Process) bool {
 	permits := p.opt.Permits
-	if permits == nil || p.ready.small {
+	if permits == nil {
 		return true
+	}
+	if t.waits = t.unacked >= memory.Hoard && !permits.MayHoard(t.node.id); t.waits || p.ready.small {
+		return !t.waits
 	}
 	for l := p.ready.count() - 1; l >= 0; l-- {
 		if seq, _, ok := p.headOf(l); ok {

@@ -76,6 +76,7 @@ type Alarms struct {
 	total    uint64        // bytes of memory that the node may use
 	headroom atomic.Int64  // see Afford
 	refused  atomic.Uint64 // by Afford
+	alarmed  chan struct{} // to runBrake
 
 	mu               sync.Mutex
 	byNode           map[string]Set
@@ -91,6 +92,7 @@ type Alarms struct {
 func New(cfg Config) *Alarms {
 	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
 	a.Pools, a.total = cfg.Pools, Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total})
+	a.alarmed = make(chan struct{}, 1)
 	a.Pager = outgoing.NewPager(outgoing.Config{
 		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, Short: func() bool { return a.Own()&Memory != 0 },
 	})
@@ -101,9 +103,10 @@ func New(cfg Config) *Alarms {
 // Run looks at this node's resources until ctx ends.
 func (a *Alarms) Run(ctx context.Context) {
 	a.cfg.Machine.CollectFrom(collectorLimit(a.MemoryLimit()))
-	var paging sync.WaitGroup
-	defer paging.Wait()
-	paging.Go(func() { a.Pager.Run(ctx) })
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	helpers.Go(func() { a.Pager.Run(ctx) })
+	helpers.Go(func() { a.runBrake(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -179,6 +182,10 @@ func (a *Alarms) measure() (hurry bool) {
 	if now&Memory != 0 {
 		a.headroom.Store(0)
 		a.Pager.Wake()
+		select {
+		case a.alarmed <- struct{}{}:
+		default:
+		}
 	}
 	return hurry
 }

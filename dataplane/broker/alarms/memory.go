@@ -1,8 +1,10 @@
 package alarms
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/config"
@@ -68,6 +70,7 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	for _, p := range plan {
 		*p.pool(&pools) = memory.NewPool(p.bytes(watermark))
 	}
+	pools.Brake = memory.NewBrake()
 	return pools
 }
 
@@ -102,10 +105,38 @@ func admissionLimit(watermark, total uint64) uint64 {
 	return max(uint64(admittedShare*float64(total)), watermark+(total-watermark)/2)
 }
 
+// runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit.
+// Deliveries are quick, so it looks often, but only during a memory alarm.
+func (a *Alarms) runBrake(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		on := false
+		if a.Own()&Memory != 0 {
+			watermark := a.MemoryLimit()
+			used, err := a.cfg.Machine.MemoryUsed()
+			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total)/2
+			again = time.After(hurried)
+		}
+		if changed := a.Pools.Brake.Set(on); changed && on {
+			a.cfg.Log.Warn("memory is short: consumers with many unacknowledged messages get no more; give them a prefetch",
+				"limit", memory.Hoard)
+		} else if changed {
+			a.cfg.Log.Info("consumers with many unacknowledged messages go on")
+		}
+		select {
+		case <-again:
+		case <-a.alarmed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // Afford says why the node cannot spare so many bytes for a new connection, channel or consumer; nil if it can. A crowd
-// comes faster than the alarms measure, so its members count until the next measurement.
+// comes faster than the alarms measure, so its members count until the next measurement. With 0 bytes it only
+// looks.
 func (a *Alarms) Afford(bytes int64) error {
-	if a.headroom.Add(-bytes) >= 0 {
+	if a.headroom.Add(-bytes) > 0 {
 		return nil
 	}
 	used, err := a.cfg.Machine.MemoryUsed()
@@ -115,7 +146,9 @@ func (a *Alarms) Afford(bytes int64) error {
 	limit := admissionLimit(a.MemoryLimit(), a.total)
 	if used+uint64(bytes) > limit {
 		a.headroom.Store(0)
-		a.refused.Add(1)
+		if bytes > 0 {
+			a.refused.Add(1)
+		}
 		return fmt.Errorf("node %s is near its limit of memory: it uses %d of %d MiB", a.cfg.Self, used>>20, a.total>>20)
 	}
 	a.headroom.Store(min(int64(limit-used)-bytes, admittedStep))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/memory"
 )
 
 func TestPoolsAddUpToTheWatermark(t *testing.T) {
@@ -23,7 +24,9 @@ func TestPoolsAddUpToTheWatermark(t *testing.T) {
 		a.SetMemoryLimit(config.Limit{Absolute: watermark})
 		sum, pools := a.budget, reflect.ValueOf(a.Pools)
 		for i := range pools.NumField() {
-			sum += pools.Field(i).Interface().(interface{ Limit() int64 }).Limit() // one that the plan lacks has none
+			if pool, ok := pools.Field(i).Interface().(*memory.Pool); ok {
+				sum += pool.Limit() // one that the plan lacks has none
+			}
 			if sum > int64(watermark) || sum < 0 {
 				t.Fatalf("with %s, the pools have more than a watermark of %d", pools.Type().Field(i).Name, watermark)
 			}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
@@ -176,6 +177,9 @@ func (v *valve) Read(b []byte) (int, error) {
 	v.read += n
 	return n, err
 }
+
+// SetReadDeadline does nothing: the client would blame the node for the time in which it has not read.
+func (v *valve) SetReadDeadline(time.Time) error { return nil }
 
 // Close implements net.Conn.
 func (v *valve) Close() error {

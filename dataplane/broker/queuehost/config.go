@@ -97,8 +97,8 @@ type Config struct {
 	Fail func(error)
 
 	Pools memory.Pools
-	// Held reports whether another node has no room for deliveries, large or small. Host.Resume follows then. It may be nil.
-	Held func(node string, queue backingqueue.ID, large bool) bool
+	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
+	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 
 	ConsumerWindow protocol.Credit // what may be under way to one consumer whose client does not read it
 	Deaths         *traffic.Deaths // counts the messages that queues give up

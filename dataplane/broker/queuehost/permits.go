@@ -18,6 +18,7 @@ const (
 	forSmall = iota
 	forLarge
 	forForwarded
+	forHoards
 	purposes
 )
 
@@ -46,7 +47,9 @@ type forwarded struct {
 
 func (p *permits) pool(purpose int) *memory.Pool {
 	pools := &p.c.host.cfg.Pools
-	return [...]*memory.Pool{forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded}[purpose]
+	return [...]*memory.Pool{
+		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forHoards: pools.Brake.Pool,
+	}[purpose]
 }
 
 // purposeOf reports false for a small message to another node, which the link's own room bounds.
@@ -63,17 +66,36 @@ func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counte
 // Room implements queue.Permits.
 func (p *permits) Room(to protocol.NodeID, body int64) bool {
 	purpose, counted := p.purposeOf(to, body)
-	if held := p.c.host.cfg.Held; purpose == forForwarded && held != nil && held(to.Name, p.c.id, memory.IsLarge(body)) {
+	shortage := memory.NoSmall
+	if memory.IsLarge(body) {
+		shortage = memory.NoLarge
+	}
+	if purpose == forForwarded && p.held(to, shortage) {
 		return false
 	}
+	return !counted || p.reserve(purpose, max(body, smallStep))
+}
+
+// MayHoard implements queue.Permits. The master's node keeps something about each delivery, too.
+func (p *permits) MayHoard(to protocol.NodeID) bool {
+	return !p.held(to, memory.NoHoards) && (!p.pool(forHoards).Full() || p.reserve(forHoards, 1))
+}
+
+func (p *permits) held(by protocol.NodeID, s memory.Shortage) bool {
+	held := p.c.host.cfg.Held
+	return held != nil && held(by.Name, p.c.id, s)
+}
+
+// reserve reports whether the copy has room left of a pool. If not, it takes so many bytes, or a place in the line.
+func (p *permits) reserve(purpose int, bytes int64) bool {
 	r := &p.room[purpose]
-	if !counted || r.taken > r.spent || r.ticket != nil && r.collect() {
+	if r.taken > r.spent || r.ticket != nil && r.collect() {
 		return true
 	}
 	if r.ticket != nil {
 		return false
 	}
-	pool, bytes := p.pool(purpose), max(body, smallStep)
+	pool := p.pool(purpose)
 	if pool.TryTake(bytes) {
 		r.taken += bytes
 		return true

@@ -10,15 +10,8 @@ import (
 )
 
 // FrameHold (state.FeatureRelease4) tells the masters on another node which deliveries this one has no room for: one
-// byte of holdSmall and holdLarge. A link begins without a hold.
+// memory.Shortage. A link begins without a hold.
 const FrameHold link.FrameKind = 44
-
-type hold byte
-
-const (
-	holdSmall hold = 1 << iota
-	holdLarge
-)
 
 // holds stops deliveries from other nodes while this node's pools for them are full, and the other way round.
 type holds struct {
@@ -27,28 +20,28 @@ type holds struct {
 	holders atomic.Int64 // the length of by
 
 	mu   sync.Mutex
-	told map[link.PeerID]hold
+	told map[link.PeerID]memory.Shortage
 	by   map[string]*holder // by node
 }
 
 // holder is a node that holds deliveries, and the queues that wait for it in the order in which they came.
 type holder struct {
-	hold   hold
+	hold   memory.Shortage
 	queues []backingqueue.ID
 	listed map[backingqueue.ID]bool
 }
 
 // delivered is called after a node has sent deliveries. While it is held, it waits in line like this node's own queues.
 func (h *holds) delivered(from link.PeerID, l *Local) {
-	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large} {
-		if which := holdSmall << i; pool.Full() && l.MayHold() && h.tell(from, which, true) {
+	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of their bits
+		if which := memory.NoSmall << i; pool.Full() && l.MayHold() && h.tell(from, which, true) {
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.tell(from, which, false) })
 		}
 	}
 }
 
 // tell reports whether that was news.
-func (h *holds) tell(to link.PeerID, which hold, held bool) bool {
+func (h *holds) tell(to link.PeerID, which memory.Shortage, held bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.told[to]&which != 0 == held {
@@ -63,7 +56,7 @@ func (h *holds) tell(to link.PeerID, which hold, held bool) bool {
 }
 
 // take notes what a node holds, and has its queues look again.
-func (h *holds) take(node string, now hold) {
+func (h *holds) take(node string, now memory.Shortage) {
 	h.mu.Lock()
 	before := h.by[node]
 	if before != nil && before.hold&^now == 0 {
@@ -91,14 +84,10 @@ func (h *holds) linkDown(p link.PeerID) {
 }
 
 // Held is queuehost.Config.Held.
-func (r *Relay) Held(node string, queue backingqueue.ID, large bool) bool {
+func (r *Relay) Held(node string, queue backingqueue.ID, which memory.Shortage) bool {
 	h := &r.holds
 	if h.holders.Load() == 0 {
 		return false
-	}
-	which := holdSmall
-	if large {
-		which = holdLarge
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -101,10 +101,10 @@ type Relay struct {
 // nil while the node takes no part in its cluster: what arrives then is dropped, as both ends begin anew with the next one.
 func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay {
 	r := &Relay{log: log, links: links, present: present, replies: replies{links: links}}
-	r.holds = holds{links: links, present: present, told: map[link.PeerID]hold{}, by: map[string]*holder{}}
+	r.holds = holds{links: links, present: present, told: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
 	links.HandleFrame(FrameHold, func(from link.PeerID, body []byte) {
 		if len(body) > 0 {
-			r.holds.take(from.Node, hold(body[0]))
+			r.holds.take(from.Node, memory.Shortage(body[0]))
 		}
 	})
 	links.HandleFrame(FrameToMaster, func(from link.PeerID, body []byte) {

@@ -158,6 +158,9 @@ func belowTLS(proto Proto, conn net.Conn) net.Conn {
 	if proto == protoEncryptedPeer {
 		return newRecordConn(conn)
 	}
+	if proto == ProtoRaft {
+		return fastConn{conn, fastOf(conn)}
+	}
 	return conn
 }
 

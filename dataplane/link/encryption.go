@@ -137,13 +137,26 @@ type recordConn struct {
 const readAhead = 64 << 10
 
 func newRecordConn(conn net.Conn) *recordConn {
-	fast := conn
-	if tracked, ok := conn.(*trackedConn); ok {
-		fast = tracked.Conn
-	}
-	fast = socket.Wrap(fast)
+	fast := fastOf(conn)
 	return &recordConn{Conn: conn, fast: fast, in: bufio.NewReaderSize(fast, readAhead)}
 }
+
+// fastOf is a connection for reading and writing only, with system calls that do not wake the scheduler's monitor.
+func fastOf(conn net.Conn) net.Conn {
+	if tracked, ok := conn.(*trackedConn); ok {
+		conn = tracked.Conn
+	}
+	return socket.Wrap(conn)
+}
+
+// fastConn lies between TLS and the socket of Raft's connections. It saves a change of the metadata a tenth of its cost.
+type fastConn struct {
+	net.Conn
+	fast net.Conn
+}
+
+func (c fastConn) Read(b []byte) (int, error)  { return c.fast.Read(b) }
+func (c fastConn) Write(b []byte) (int, error) { return c.fast.Write(b) }
 
 // recordsOf returns the recordConn below a connection, or nil.
 func recordsOf(conn net.Conn) *recordConn {

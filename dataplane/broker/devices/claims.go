@@ -151,7 +151,8 @@ func (d *Device) yield() {
 }
 
 // awaitEvictions returns when all nodes have answered, or with spareSilent when all others are silent. This node has
-// then applied what they had. That shows the queues which they have made for the client, and nodes that have just come up.
+// then applied what they had. That shows the queues which they have made for the client, and nodes that have just come
+// up.
 func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete bool, err error) {
 	s := d.service
 	for more := true; more; {
@@ -193,6 +194,8 @@ func (d *Device) readAhead(ctx context.Context) {
 	c.readAt, c.readAfter, c.noRows = time.Now(), s.nodesChanged(), false
 	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && table.Status == state.QueueRunning {
 		s.cfg.Node.AwaitReachable(ctx, c.readAfter)
+		ctx, stop := retry.Watch(ctx, func() bool { return !s.cfg.Links.Silent(table.Master) })
+		defer stop()
 		a, err := s.askMaster(ctx, table, d.rows())
 		c.noRows = err == nil && a.Leased && len(a.Rows) == 0 && !a.More && !a.Leaving
 	}
@@ -214,7 +217,12 @@ func (d *Device) hasNoRows(ctx context.Context) bool {
 	if d.readStillHolds() {
 		return true
 	}
-	a, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, d.rows())
+	s := d.service
+	if table, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); exists && s.cfg.Links.Silent(table.Master) {
+		mentioned, err := s.remote.Mentions(ctx, s.cfg.Self.Name, table.ID, d.id.ClientID)
+		return err == nil && !mentioned
+	}
+	a, err := s.lookup(ctx, d.id.VHost, state.SessionTable, d.rows())
 	return err == nil && len(a.Rows) == 0 && !a.More && !a.Leaving
 }
 

@@ -68,7 +68,8 @@ func (c *claims) endOf(id identity) *time.Duration {
 	return &c.ended[maphash.Comparable(c.seed, id)%uint64(len(c.ended))]
 }
 
-// Register answers the other nodes for the service that is present, which may be nil. The links must not have been started yet.
+// Register answers the other nodes for the service that is present, which may be nil. The links must not have been
+// started yet.
 func Register(handle func(method string, h link.CallHandler), present func() *Service) {
 	handle(callClaim, link.Answer(func(ctx context.Context, q claimQuestion) (a claimAnswer, _ error) {
 		if s := present(); s != nil {

@@ -77,8 +77,9 @@ type queueCopy struct {
 	salvage     bool               // its messages are set aside before it leaves
 	ring        *driver.Member     // of the replica, once it has joined
 	process     *queue.Process
-	unleased    bool // it is master, and lacked a lease in the last batch
-	timed       bool // the process has been told the time in this batch
+	scan        *scan // see mentions
+	unleased    bool  // it is master, and lacked a lease in the last batch
+	timed       bool  // the process has been told the time in this batch
 	unseen      mastership.Unseen
 	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
 	wakeAt      int64  // when it is to be woken

@@ -51,6 +51,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callSync, s.sync)
 	s.Links.HandleCall(callPeek, s.peek)
 	s.Links.HandleCall(callLookup, link.Answer(s.lookup))
+	s.Links.HandleCall(callMentions, link.Answer(s.mentions))
 	s.registerStreams()
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {

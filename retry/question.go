@@ -6,7 +6,8 @@ import (
 )
 
 // Question lets one caller at a time ask on behalf of all. Unlike with singleflight, each caller judges for itself
-// whether an answer is recent enough: a question that began before its call may not be. The zero value is ready for use.
+// whether an answer is recent enough: a question that began before its call may not be. The zero value is ready for
+// use.
 type Question struct {
 	once   sync.Once
 	permit chan struct{}

@@ -19,8 +19,8 @@ func declareFanout(t *testing.T, ch *rabbit.Channel) {
 // A declaration that follows a removal creates its object anew, also through a node that has just been promised that
 // nothing is removed, and that learns of the removal late.
 func TestStagedRedeclareAfterRemoval(t *testing.T) {
-	// With the short delay the node hears that the promise is withdrawn. With the long one the promise runs out.
-	for _, delay := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond} {
+	// With the short delays the node hears that the promise is withdrawn. With the long one the promise runs out.
+	for _, delay := range []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, 1200 * time.Millisecond} {
 		t.Run(delay.String(), func(t *testing.T) {
 			stageOn(t, 3, func(t *testing.T, c *Cluster) {
 				leader, behind, _ := c.roles()
@@ -31,6 +31,7 @@ func TestStagedRedeclareAfterRemoval(t *testing.T) {
 					return ch.ExchangeDeclarePassive("x", "fanout", true, false, false, false, nil) == nil
 				}
 				for range 5 { // the leader promises nothing while it has other commands under way
+					time.Sleep(3 * time.Second) // a node that seems far away asks for no promise
 					declareFanout(t, late)
 					declareFanout(t, late)
 					var before time.Duration
@@ -38,7 +39,7 @@ func TestStagedRedeclareAfterRemoval(t *testing.T) {
 					removed := make(chan error, 1)
 					c.all.Go(func() { removed <- remover.ExchangeDelete("x", false, false) })
 					for exists() {
-						time.Sleep(time.Millisecond)
+						time.Sleep(time.Millisecond + delay/100)
 					}
 					declareFanout(t, late)
 					must(t, <-removed)

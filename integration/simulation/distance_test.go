@@ -42,7 +42,8 @@ func withWill(id string) mqtt.Login {
 
 func subscribeDevice(t *testing.T, c *mqtttest.Client, topic string) {
 	t.Helper()
-	_, err := c.Ask(t.Context(), &mqtt.Packet{Type: mqtt.Subscribe, Filters: []mqtt.Filter{{Text: topic, QoS: 1}}}, mqtt.SubAck)
+	filters := []mqtt.Filter{{Text: topic, QoS: 1}}
+	_, err := c.Ask(t.Context(), &mqtt.Packet{Type: mqtt.Subscribe, Filters: filters}, mqtt.SubAck)
 	must(t, err)
 }
 
@@ -109,6 +110,26 @@ func TestStagedSilentFollowerDelaysNobodyElse(t *testing.T) {
 			time.Sleep(220 * time.Millisecond)
 		}
 		waits.Wait()
+	})
+}
+
+// A mirror that is a second away answers late, but is not silent.
+func TestStagedDistantMirrorIsNotSilent(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, _, far := c.roles()
+		leader.putPolicy("all", "^q", 0, mirrored)
+		ch := leader.channel()
+		declareQueue(t, ch, "q", nil)
+		c.delay(far.touches, farthest)
+		time.Sleep(5 * time.Second)
+		for range 10 {
+			confirmOne(t, ch, "q")
+			time.Sleep(1300 * time.Millisecond)
+		}
+		if strings.Contains(c.log.text(), "it does not answer") {
+			t.Error("the mirror was taken for a silent one")
+		}
 	})
 }
 

@@ -76,8 +76,10 @@ func TestRoundTrips(t *testing.T) {
 		n.count("a passive declaration of an exchange", nil, func() {
 			must(t, ch.ExchangeDeclarePassive("x", "fanout", true, false, false, false, nil))
 		})
-		n.count("declaring an exchange, a queue and a binding that exist, at the master's node", nil, func() { declareTopology(t, ch, "q") })
-		n.count("the same at another node, which asks the master for the queue's length", nil, func() { declareTopology(t, far, "q") })
+		n.count("declaring an exchange, a queue and a binding that exist, at the master's node", nil,
+			func() { declareTopology(t, ch, "q") })
+		n.count("the same at another node, which asks the master for the queue's length", nil,
+			func() { declareTopology(t, far, "q") })
 		var key string
 		bind := func() { key = n.fresh(); must(t, ch.QueueBind("q", key, "amq.direct", false, nil)) }
 		n.count("a new binding", nil, bind)
@@ -95,6 +97,21 @@ func TestRoundTrips(t *testing.T) {
 			must(t, err)
 		})
 		countDevices(n, near, other)
+	})
+}
+
+func TestRoundTripsOfFiveNodes(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		leader, near, _ := c.roles()
+		leader.putPolicy("all", "^q", 0, mirrored)
+		ch, n := near.channel(), &counter{t: t, manual: "\n| confirm | 2.5 \n| binding | 3 \n| again | 0 "}
+		declareTopology(t, ch, "q")
+		c.delay(func(_, _ string) bool { return true }, trip)
+		time.Sleep(3 * time.Second)
+		n.count("confirm", nil, func() { confirmOne(t, ch, "q") })
+		n.count("binding", nil, func() { must(t, ch.QueueBind("q", n.fresh(), "amq.direct", false, nil)) })
+		n.count("again", nil, func() { declareTopology(t, ch, "q") })
 	})
 }
 

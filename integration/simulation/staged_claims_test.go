@@ -1,11 +1,16 @@
 package simulation
 
 import (
+	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"warren/dataplane/broker/config"
 	"warren/dataplane/mqtt/mqtttest"
 	mqtt "warren/dataplane/mqtt/packet"
+	"warren/metadata/state"
 )
 
 func isConnected(t *testing.T, c *mqtttest.Client) bool {
@@ -18,7 +23,8 @@ func (n *Node) hold(lasts time.Duration) {
 	time.AfterFunc(lasts, n.c.paths(n.touches, func(p *Path, on bool) { p.Held = on }))
 }
 
-// Only a client without a will, of which nothing is stored, is let in before a silent node has ended its older connection.
+// Only a client without a will, of which nothing is stored, is let in before a silent node has ended its older
+// connection.
 func TestStagedClaimAtASilentNode(t *testing.T) {
 	t.Parallel()
 	const silence = 1500 * time.Millisecond
@@ -31,27 +37,30 @@ func TestStagedClaimAtASilentNode(t *testing.T) {
 		"a will is stored":    {withWill("a"), sensor("a"), false, false},
 		"a session is stored": {mqtt.Login{ClientID: "a"}, sensor("a"), true, false},
 	} {
-		stageOn(t, 3, func(t *testing.T, cluster *Cluster) {
-			leader, healthy, silent := cluster.roles()
-			leader.device(withWill("makes the table"))
-			older := silent.device(c.older)
-			if c.subscribed {
-				subscribeDevice(t, older, "topic")
-			}
-			time.Sleep(time.Second)
-			began := time.Now()
-			silent.hold(silence)
-			newer := healthy.device(c.newer)
-			if d := time.Since(began); c.early && d > 250*time.Millisecond || !c.early && d < silence {
-				t.Errorf("%s: the CONNACK came after %v", name, d)
-			}
-			if subscribeDevice(t, newer, "topic"); time.Since(began) < silence {
-				t.Errorf("%s: the subscription has not waited", name)
-			}
-			if isConnected(t, older) || !isConnected(t, newer) {
-				t.Errorf("%s: the newer connection is not the only one", name)
-			}
-		})
+		for _, hasTable := range []bool{false, true} {
+			stageOn(t, 3, func(t *testing.T, cluster *Cluster) {
+				leader, healthy, silent := cluster.roles()
+				name := fmt.Sprintf("%s (the silent node has the table: %v)", name, hasTable)
+				map[bool]*Node{false: leader, true: silent}[hasTable].device(withWill("makes the table"))
+				older := silent.device(c.older)
+				if c.subscribed {
+					subscribeDevice(t, older, "topic")
+				}
+				time.Sleep(time.Second)
+				began := time.Now()
+				silent.hold(silence)
+				newer := healthy.device(c.newer)
+				if d := time.Since(began); c.early && d > 250*time.Millisecond || !c.early && d < silence {
+					t.Errorf("%s: the CONNACK came after %v", name, d)
+				}
+				if subscribeDevice(t, newer, "topic"); time.Since(began) < silence {
+					t.Errorf("%s: the subscription has not waited", name)
+				}
+				if isConnected(t, older) || !isConnected(t, newer) {
+					t.Errorf("%s: the newer connection is not the only one", name)
+				}
+			})
+		}
 	}
 }
 
@@ -95,6 +104,25 @@ func TestStagedLateSessionIsDiscarded(t *testing.T) {
 		}
 		if m := <-newer.Messages; m == nil || m.Topic != "new" {
 			t.Errorf("the newer connection gets %+v", m)
+		}
+	})
+}
+
+// Until the flag is enabled, a question ends all connections. Its late answer counts, too.
+func TestStagedClaimDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := New(t, Options{Nodes: 3, Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} }})
+		for _, n := range c.Nodes {
+			n.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease4 })
+			n.Start()
+		}
+		_, near, far := c.roles()
+		older := far.device(sensor("a"))
+		c.delay(far.touches, farthest)
+		time.Sleep(5 * time.Second)
+		if newer := near.device(sensor("a")); isConnected(t, older) || !isConnected(t, newer) {
+			t.Error("the newer connection is not the only one")
 		}
 	})
 }

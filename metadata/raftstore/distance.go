@@ -11,8 +11,8 @@ import (
 	"warren/retry"
 )
 
-// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips, and
-// keeps the leadership near the majority (docs/design/metadata.md, Distance).
+// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips,
+// and keeps the leadership near the majority (docs/design/metadata.md, Distance).
 
 const (
 	// distanceStep is the least round trip that counts, so that the jitter of a busy machine changes nothing.
@@ -79,7 +79,9 @@ type heartbeat struct {
 }
 
 // heartbeat sends one of Raft's heartbeats. If the answer is not due yet, it reports a success and leaves it under way.
-func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) heartbeat(
+	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	f := &t.distant
 	due := tripsPerDial * f.roundTrip(string(id))
 	if due == 0 || due < f.lease {
@@ -96,7 +98,9 @@ func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, args *raf
 	return h.err
 }
 
-func (t *transport) heartbeatUnderWay(id raft.ServerID, to raft.ServerAddress, args raft.AppendEntriesRequest) (h *heartbeat, contact time.Time) {
+func (t *transport) heartbeatUnderWay(
+	id raft.ServerID, to raft.ServerAddress, args raft.AppendEntriesRequest,
+) (h *heartbeat, contact time.Time) {
 	f := &t.distant
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -152,7 +156,8 @@ func (s *Store) leadFromNearby(ctx context.Context) {
 			continue
 		}
 		if better := s.nearerVoter(ctx, own); better != "" {
-			s.log.Info("metadata leader is far from the other voters; handing the leadership over", "round_trip", own, "to", better)
+			s.log.Info("metadata leader is far from the other voters; handing the leadership over",
+				"round_trip", own, "to", better)
 			if err := s.StepDown(ctx, []string{better}); err != nil && ctx.Err() == nil {
 				s.log.Warn("could not hand the leadership over", "error", err)
 			}

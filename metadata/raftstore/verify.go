@@ -45,8 +45,8 @@ func (v *verifications) of(voter string) *confirmation {
 	return v.voters[voter]
 }
 
-// verify reports whether a majority of the voters was in a term, which this node leads, after a read began. The node that asks
-// has said its term, so among three voters nobody else is asked.
+// verify reports whether a majority of the voters was in a term, which this node leads, after a read began. The node
+// that asks has said its term, so among three voters nobody else is asked.
 func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	members, err := s.Members()
 	if err != nil || !s.IsLeader() || s.raft.CurrentTerm() != term {

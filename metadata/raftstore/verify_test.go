@@ -38,14 +38,17 @@ func TestOnlyVotersConfirmALeader(t *testing.T) {
 func TestVoteRequestPassesDeadConnections(t *testing.T) {
 	c := newCluster(t, "a", "b", "c").start("a", "b", "c")
 	candidate := c.at(c.follower())
-	voter := slices.DeleteFunc(candidate.Voters(), func(name string) bool { return name == candidate.cfg.Self || name == c.leader() })[0]
+	voter := slices.DeleteFunc(candidate.Voters(), func(name string) bool {
+		return name == candidate.cfg.Self || name == c.leader()
+	})[0]
 	id, header := raft.ServerID(voter), candidate.header()
 	for name, ask := range map[string]func() error{
 		"vote": func() error {
 			return candidate.trans.RequestVote(id, "", &raft.RequestVoteRequest{RPCHeader: header}, &raft.RequestVoteResponse{})
 		},
 		"pre-vote": func() error {
-			return candidate.trans.RequestPreVote(id, "", &raft.RequestPreVoteRequest{RPCHeader: header}, &raft.RequestPreVoteResponse{})
+			request := &raft.RequestPreVoteRequest{RPCHeader: header}
+			return candidate.trans.RequestPreVote(id, "", request, &raft.RequestPreVoteResponse{})
 		},
 	} {
 		c.eventually("a connection", func() bool { return ask() == nil })

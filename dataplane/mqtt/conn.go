@@ -105,8 +105,16 @@ func (c *conn) read() error {
 
 // take carries out a packet. A device may send nothing but its CONNECT and SUBSCRIBE for days.
 func (c *conn) take(head packet.Head, body []byte) error {
-	if head.Type == packet.Connect || head.Type == packet.Subscribe {
+	switch head.Type {
+	case packet.Connect:
 		return aside(func() error { return c.carryOut(head, body) })
+	case packet.Subscribe:
+		p, err := packet.Decode(head, body, c.version)
+		if err != nil {
+			return err
+		}
+		defer c.announce(p.Filters)()
+		return aside(func() error { return c.handle(&p) })
 	}
 	return c.carryOut(head, body)
 }

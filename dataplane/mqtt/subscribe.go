@@ -43,6 +43,22 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	return nil
 }
 
+// announce has messages let these subscriptions go first, until done. It comes before any wait: a client's next PUBLISH, on another
+// connection, is only microseconds behind.
+func (c *conn) announce(filters []packet.Filter) (done func()) {
+	var ends []func()
+	for _, f := range filters {
+		if s := (subscription{}); c.parse(&s, f.Text) == nil {
+			ends = append(ends, c.device.Subscribing(s.key))
+		}
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}
+
 // readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
 const readAheadBytes = 1 << 20
 
@@ -75,7 +91,6 @@ func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew b
 	if err := c.parse(s, f.Text); err != nil {
 		return nil, false, err
 	}
-	defer c.device.Subscribing(s.key)()
 	old, count := c.out.subscription(s.name())
 	if old == nil && count >= maxSubscriptions {
 		return nil, false, packet.Errorf(packet.QuotaExceeded, "the session has %d subscriptions, which is the limit", count)

@@ -2,6 +2,7 @@ package devices
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -58,6 +59,10 @@ func (d *Device) Subscribing(pattern string) (done func()) {
 
 // AwaitSubscribers implements door.Device.
 func (d *Device) AwaitSubscribers(ctx context.Context, key string) {
+	if d.waited.IsZero() { // a first message may have woken its reader together with that of a SUBSCRIBE, in either order
+		d.waited = time.Now().Add(-courtesyPause)
+		runtime.Gosched()
+	}
 	all := d.service.announced.list()
 	if len(all) == 0 || time.Since(d.waited) < courtesyPause {
 		return

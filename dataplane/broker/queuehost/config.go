@@ -83,8 +83,6 @@ type Config struct {
 	PauseEnded func() int64
 	// Leaving says whether an incarnation of a node has said that it stops.
 	Leaving func(node string, incarnation uint64) bool
-	// HeardAll asks a node whether it has received what another incarnation, which is over, had sent to it; see liveness.Peers.
-	HeardAll func(ctx context.Context, by string, of state.Place) bool
 	// LowOnMemory says whether a node of the cluster is short of memory: no mirror is filled then.
 	LowOnMemory func() bool
 	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/retry"
 )
 
 // Protocol serves the connections that come through a listener.
@@ -99,12 +101,11 @@ func (d *Door) Serve(l net.Listener, p Protocol) error {
 		delete(d.listeners, l)
 		d.mu.Unlock()
 	}()
-	const maxPause = time.Second
-	pause := 5 * time.Millisecond
+	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		nc, err := l.Accept()
 		if err == nil {
-			pause = 5 * time.Millisecond
+			backoff.Reset()
 			d.Enter(nc, p, nil)
 			continue
 		}
@@ -116,8 +117,7 @@ func (d *Door) Serve(l net.Listener, p Protocol) error {
 		}
 		// Such as too many open files: it passes when connections close.
 		d.cfg.Logger.Warn("cannot accept a connection", "address", l.Addr().String(), "error", err)
-		time.Sleep(pause)
-		pause = min(2*pause, maxPause)
+		time.Sleep(backoff.Next())
 	}
 }
 

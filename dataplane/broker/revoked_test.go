@@ -171,6 +171,9 @@ func TestWaitingRequestsEndWithTheirPermission(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].permit(".*")
 		n[0].policy("^ha", `{"ha-mode":"all"}`)
+		if n[2].meta.IsLeader() { // the permission would end only after the failover
+			n[1], n[2] = n[2], n[1]
+		}
 		requests := map[string]func(c *client, queue string) error{
 			"ha.get": func(c *client, q string) error { _, _, err := c.Get(q, true); return err },
 			"ha.consume": func(c *client, q string) error {

@@ -245,7 +245,11 @@ func (c *Channel) Close(ctx context.Context) {
 	for p := range uses {
 		p.closeChannel(c)
 	}
-	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	timeout := fenceTimeout
+	if c.table.cfg.Timeout != nil {
+		timeout = c.table.cfg.Timeout(timeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for p, u := range uses {

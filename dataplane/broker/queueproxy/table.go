@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/memory"
@@ -41,6 +42,8 @@ type Config struct {
 	Pools  memory.Pools
 	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
 	Calm func() <-chan struct{}
+	// Timeout, if not nil, adds the round trips between nodes to a timeout.
+	Timeout func(time.Duration) time.Duration
 }
 
 // maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as

@@ -10,7 +10,7 @@ import (
 
 // The mirror is cut off, so no queue answers until it is declared down.
 func TestLargeMessageGoesToFewQueuesAtATime(t *testing.T) {
-	const queues, atOnce = 12, 8
+	const queues, atOnce = 12, 7 // the pool has 5 % of a watermark of 1 GiB, and its last holder exceeds it
 	body := strings.Repeat("x", 8<<20)
 	for name, to := range map[string]struct{ exchange, key string }{"publish": {"amq.fanout", ""}, "dead letter": {"", "dying"}} {
 		t.Run(name, func(t *testing.T) {

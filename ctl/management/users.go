@@ -89,9 +89,7 @@ func (r *request) deleteUsers() (any, error) {
 	}
 	for _, name := range names {
 		err := admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: name})
-		if admin.CodeOf(err) == admin.CodeNoSuchUser {
-			return nil, badRequest("user '%s' does not exist", name)
-		} else if err != nil {
+		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser { // such a user is as it was asked for
 			return nil, err
 		}
 	}

@@ -25,7 +25,8 @@ import (
 // stalledCost is what docs/limits.md says that a connection costs whose client does not read, in bytes.
 const stalledCost = 200_000
 
-// cappedNode is a node that dies if it takes more than memoryCap, and serves every protocol.
+// cappedNode is a node that dies if it takes more than memoryCap, and serves every protocol. A second node is
+// there to be synchronised.
 type cappedNode struct {
 	*cluster.Cluster
 	t     *testing.T
@@ -36,7 +37,7 @@ type cappedNode struct {
 func startCapped(t *testing.T) cappedNode {
 	cluster.MeasuresMemory(t)
 	ca := newAuthority(t, "ours")
-	n := cappedNode{Cluster: cluster.Prepare(t, 1), t: t, trust: ca.clientConfig(nil)}
+	n := cappedNode{Cluster: cluster.Prepare(t, 2), t: t, trust: ca.clientConfig(nil)}
 	n.trust.ServerName = "127.0.0.1"
 	server := ca.issue("server")
 	conf := fmt.Sprintf("total_memory_available_override_value = %d\nstomp.max_frame_size = 8000000\n"+
@@ -51,6 +52,9 @@ func startCapped(t *testing.T) cappedNode {
 		n.ports[port] = fmt.Sprint("127.0.0.1:", number)
 	}
 	n.Configure(1, conf)
+	var second sync.WaitGroup
+	defer second.Wait()
+	second.Go(func() { n.StartNode(2) })
 	start := fmt.Sprintf("ulimit -d %d && bin/warren cluster start-node --dir '%s' 1", memoryCap>>10, n.Dir)
 	if out, err := n.Shell(start).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", start, err, out)
@@ -92,7 +96,7 @@ func (n cappedNode) peak() int {
 	return kib << 10
 }
 
-// carriesByOtherMeans has shovels, the HTTP API and a backup read large messages, all at once.
+// carriesByOtherMeans has shovels, a synchronisation, the HTTP API and a backup read large messages.
 func (n cappedNode) carriesByOtherMeans(c *crowdtest.Crowd) {
 	t, source, target := n.t, c.Name+"source", c.Name+"target"
 	for _, queue := range []string{source, target} {
@@ -112,6 +116,11 @@ func (n cappedNode) carriesByOtherMeans(c *crowdtest.Crowd) {
 	cluster.Eventually(t, 2*time.Minute, "the shovels have moved all", func() bool {
 		q, err := c.Home.QueueDeclarePassive(target, true, false, false, false, nil)
 		return err == nil && q.Messages == c.Each
+	})
+	n.Ctl(1, "set_policy", target, "^"+target+"$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+	cluster.Eventually(t, 2*time.Minute, "the mirror is synchronised", func() bool {
+		columns := queueColumns(n.Cluster, 1, target, "synchronised_slave_pids")
+		return columns != nil && len(nodesOf(columns[0])) == 1
 	})
 	var readers sync.WaitGroup
 	for range c.Each {

@@ -68,6 +68,7 @@ type behind struct {
 }
 
 func (b behind) CatchUp(context.Context) error { return b.catchUp() }
+func (b behind) Refresh(context.Context) error { return b.catchUp() }
 
 // A node neither refuses a declaration nor confirms a deletion from metadata that may be stale.
 func TestStaleMetadataDecideNothing(t *testing.T) {

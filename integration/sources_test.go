@@ -70,7 +70,7 @@ func TestUnpackedSources(t *testing.T) {
 }
 
 // apart are the build tags of tests that `make test` leaves out; `make lint` reads them with these tags.
-var apart = []string{"ci", "soak", "compare", "upgrade", "browser"}
+var apart = []string{"ci", "soak", "compare", "upgrade", "browser", "replay"}
 
 // TestNothingIsSkipped: tests that `make test` leaves out have a build tag instead of a skip, and their file's name contains it, so
 // that make finds them.

@@ -283,7 +283,7 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 // passOn leaves it to the next leader to take this one's vote. If this node alone stored that change and stopped, no leader
 // could be elected again: hashicorp/raft lets it stand for no election, and it refuses the others for their shorter logs.
 func (s *Store) passOn(ctx context.Context) reply {
-	if err := s.StepDown(ctx, s.Voters()); err != nil {
+	if err := s.StepDown(ctx, s.Voters()); err != nil && !unsettled(err) {
 		return reply{Failed: "the leader keeps its vote: " + err.Error()}
 	}
 	return reply{Retry: true}

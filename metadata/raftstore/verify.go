@@ -95,7 +95,7 @@ func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bo
 		begun, header := s.verifications.begun.Load(), s.header()
 		var resp raft.AppendEntriesResponse
 		err := s.trans.appendEntries(raft.ServerID(voter.Name), raft.ServerAddress(voter.Addr),
-			&raft.AppendEntriesRequest{RPCHeader: header, Term: wanted.term, Leader: header.Addr}, &resp)
+			&raft.AppendEntriesRequest{RPCHeader: header, Term: wanted.term}, &resp)
 		if err == nil && resp.Success {
 			c.last.Store(&confirmed{wanted.term, begun})
 		}

@@ -216,7 +216,7 @@ func TestMQTTMakesTopicsOfKeysThatAreNone(t *testing.T) {
 			check(t, other.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
 		}
 		for i, m := range d.gets("s.#", "s.a+b", "s.\n", "s.t") {
-			if want := []string{"s/_", "s/a_b", "s/ ", "s/t"}[i]; m.Topic != want {
+			if want := []string{"s/\uFFFD", "s/a\uFFFDb", "s/\uFFFD", "s/t"}[i]; m.Topic != want {
 				t.Errorf("the topic is %q, want %q", m.Topic, want)
 			}
 		}

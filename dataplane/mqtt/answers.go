@@ -36,6 +36,8 @@ func (o *outbox) mayPublish() bool {
 	return o.answers.line.Len() < receiveMaximum && o.answers.heldBytes < maxHeldBytes
 }
 
+func (o *outbox) allAnswered() bool { return o.answers.line.Len() == 0 }
+
 // expectConfirm numbers a publish. One that is held is confirmed by the device, too.
 func (o *outbox) expectConfirm(p *packet.Packet, held bool) uint64 {
 	a := answer{kind: packet.PubAck, id: p.ID, waits: 1}

@@ -50,8 +50,8 @@ type conn struct {
 	will    *will
 	silence time.Duration // after which the client counts as gone; 0: never
 	aliases map[uint16]string
-	// received are the identifiers of messages with QoS 2 that the client has not released.
-	received map[uint16]struct{}
+	// received has the checksum of each message with QoS 2 that the client has not released, by its identifier.
+	received map[uint16]uint32
 
 	// Of the writer.
 	ownAliases map[string]uint16

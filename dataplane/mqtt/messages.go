@@ -124,12 +124,15 @@ func forSubscribers(all packet.Properties) (own packet.Properties) {
 	return own
 }
 
+// withoutWildcards keeps a text's length, which may be the largest that a property can have.
+var withoutWildcards = strings.NewReplacer("+", "_", "#", "_")
+
 // makeSafe replaces the characters for which a subscriber would close its connection. Other protocols get the original.
 func makeSafe(own packet.Properties) {
 	own.AsText()
 	for i := range own {
 		if own[i].ID == packet.ResponseTopic {
-			own[i].Text = asTopic(own[i].Text)
+			own[i].Text = withoutWildcards.Replace(own[i].Text)
 		}
 	}
 }
@@ -238,7 +241,7 @@ func withTopic(m message.Message) *message.Message {
 	if original, _ := amqp.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
 		m.RoutingKey = original
 	} else {
-		m.RoutingKey = asTopic(m.RoutingKey)
+		m.RoutingKey = withoutWildcards.Replace(m.RoutingKey)
 	}
 	return &m
 }

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"hash/crc32"
 	"strings"
 
 	"warren/dataplane/door"
@@ -21,12 +22,13 @@ func (c *conn) publish(p *packet.Packet) error {
 			return err
 		}
 	}
-	if _, repeated := c.received[p.ID]; repeated && p.QoS == 2 && !c.out.wasRefused(p.ID) {
-		c.out.repeatAnswer(p.ID)
-		return nil
-	}
 	if p.QoS == 2 {
-		if err := c.noteReceived(p.ID); err != nil {
+		sum := checksum(key, p.Payload)
+		if earlier, open := c.received[p.ID]; open && p.Dup && earlier == sum && !c.out.wasRefused(p.ID) {
+			c.out.repeatAnswer(p.ID)
+			return nil
+		}
+		if err := c.noteReceived(p.ID, sum); err != nil {
 			return err
 		}
 	}
@@ -105,6 +107,9 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	}
 	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p, key)
 	err = c.call(func(ch *door.Channel) (err error) {
+		if err := mayShow(ch, publish); err != nil {
+			return err
+		}
 		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
 			return err
 		}
@@ -119,13 +124,51 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	return accepted, nil
 }
 
+// mayShow refuses a message that subscribers would get under a topic which its publisher may not write.
+func mayShow(ch *door.Channel, p door.Publish) error {
+	if isTopic(p.Message.RoutingKey) {
+		return nil
+	}
+	p.Message.RoutingKey = asTopic(p.Message.RoutingKey)
+	shown, err := ch.Accept(p, door.Claims{})
+	if err != nil {
+		return err
+	}
+	return ch.Check(&shown)
+}
+
 // retains is false for a key that no row can have.
 func (c *conn) retains(p *packet.Packet, key string) bool {
 	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0) && key != "" && !strings.Contains(key, "\x00")
 }
 
+// checksum tells a repeated message from another one that has its identifier.
+func checksum(key string, payload []byte) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE([]byte(key+"\x00")), crc32.IEEETable, payload)
+}
+
+// releaseEarlier stands in for the PUBREL of a client that has gone on to its next message with the same identifier.
+func (c *conn) releaseEarlier(id uint16) error {
+	if _, open := c.received[id]; !open {
+		return nil
+	}
+	// A refusal of the earlier message goes by its identifier, so it must not come after the new one.
+	if err := c.await((*outbox).allAnswered); err != nil {
+		return err
+	}
+	delete(c.received, id)
+	if c.session.lasting && !c.out.wasRefused(id) {
+		c.flush()
+		c.device.Release(id, nil)
+	}
+	return nil
+}
+
 // noteReceived refuses a client of MQTT 5 that releases too few messages. It cannot be made to wait: its PUBRELs would wait, too.
-func (c *conn) noteReceived(id uint16) error {
+func (c *conn) noteReceived(id uint16, sum uint32) error {
+	if err := c.releaseEarlier(id); err != nil {
+		return err
+	}
 	for _, refused := range c.out.takeRefused() {
 		delete(c.received, refused)
 	}
@@ -133,9 +176,9 @@ func (c *conn) noteReceived(id uint16) error {
 		return packet.Errorf(packet.ReceiveMaxExceeded, "the client has not released %d messages with QoS 2", receiveMaximum)
 	}
 	if c.received == nil {
-		c.received = map[uint16]struct{}{}
+		c.received = map[uint16]uint32{}
 	}
-	c.received[id] = struct{}{}
+	c.received[id] = sum
 	return nil
 }
 

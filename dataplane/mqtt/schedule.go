@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -189,7 +188,7 @@ func (out *prepared) fingerprint() string {
 	if out.extras.identity == "" {
 		return ""
 	}
-	sum := crc32.Update(crc32.ChecksumIEEE([]byte(out.message.RoutingKey+"\x00")), crc32.IEEETable, out.message.Body)
+	sum := checksum(out.message.RoutingKey, out.message.Body)
 	return string(binary.BigEndian.AppendUint32([]byte(out.extras.identity), sum))
 }
 

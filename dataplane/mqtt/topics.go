@@ -65,14 +65,15 @@ func (cfg *Config) FilterKey(filter string) (string, error) {
 	return key, nil
 }
 
-var withoutWildcards = strings.NewReplacer("+", "_", "#", "_")
-
-// asTopic replaces the characters for which a client would close its connection, and then again at each redelivery.
-func asTopic(text string) string {
-	if strings.ContainsAny(text, "+#") {
-		text = withoutWildcards.Replace(text)
-	}
-	return packet.AsText(text)
+// asTopic replaces the characters for which a client would close its connection, and then again at each redelivery. It
+// takes U+FFFD, which no ordinary topic has, so that the result does not pass for another topic.
+func asTopic(key string) string {
+	return strings.Map(func(r rune) rune {
+		if isTopic(string(r)) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, key)
 }
 
 // sharedFilter returns the filter of a shared subscription without its group; "" if the text is an ordinary filter.

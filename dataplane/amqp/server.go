@@ -25,7 +25,7 @@ type Config struct {
 	WindowMessages   int           // deliveries under way per consumer; 256
 	WindowBytes      int64         // their bodies; 1 MiB
 	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
-	MaxConnections   int           // at once; 0: no limit
+	MaxConnections   int           // at once; 0: no limit; negative: none
 	MaxChannels      int           // of all connections together, which the backend counts; 0: no limit
 	MaxConsumers     int           // of a channel; 0: no limit
 	Prefetch         uint16        // of a client's consumers until it sends basic.qos; 0: no limit

@@ -83,7 +83,7 @@ func TestMQTTTextsThatWouldCloseASubscriber(t *testing.T) {
 		}
 		writer.put(m)
 		want := packet.Properties{{ID: packet.ResponseTopic, Text: "b/_"}, {ID: packet.UserProperty, Text: "k", Value: "a b_"}}
-		for d, topic := range map[*device]string{all: "a ", exact: "a\n", n[0].device(hello{}).on("+", 1): "a "} {
+		for d, topic := range map[*device]string{all: "a\uFFFD", exact: "a\n", n[0].device(hello{}).on("+", 1): "a\uFFFD"} {
 			if got := d.gets("x")[0]; got.Topic != topic || !slices.Equal(got.Properties, want) {
 				t.Errorf("got %+v, want %q with %+v", got, topic, want)
 			}
@@ -92,8 +92,57 @@ func TestMQTTTextsThatWouldCloseASubscriber(t *testing.T) {
 			t.Errorf("AMQP gets %+v", got)
 		}
 		writer.put(note("#", "y", 1))
-		if got := all.gets("y")[0].Topic; got != "_" {
+		if got := all.gets("y")[0].Topic; got != "\uFFFD" {
 			t.Errorf("a subscriber gets the topic %q", got)
+		}
+	})
+}
+
+func TestMQTTSubscribersSeeOnlyTopicsThatThePublisherMayWrite(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}},
+			&state.SetPermission{Permission: state.Permission{User: "app", Vhost: "/", Write: "topic"}},
+			&state.SetTopicPermission{Permission: state.TopicPermission{
+				User: "app", Vhost: "/", Exchange: "amq.topic", Write: `^plant\.(?!valve_1\.)|^hash\.#$`,
+			}})
+		app, watcher := hello{user: "app", password: "app"}, n[0].device(hello{}).on("#", 1)
+		for _, odd := range []string{"#", "\x01", "\xff", "\t"} {
+			n[0].device(app).put(note("plant/valve"+odd+"1/cmd", "open", 1))
+			if got := watcher.gets("open")[0].Topic; got != "plant/valve\uFFFD1/cmd" {
+				t.Errorf("with %q a subscriber gets the topic %q", odd, got)
+			}
+		}
+		n[0].device(app).put(retained("plant/"+strings.Repeat("#", 249), "long", 1))
+		watcher.gets("long")
+		app.will = note("hash/#", "will", 1)
+		refusedWith(t, n[0].device(app).tryPut(note("hash/#", "forged", 1)), packet.NotAuthorized)
+		watcher.gets()
+	})
+}
+
+func TestMQTTQoS2FromAPublisherThatNeverReleases(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		reader := n[0].device(hello{}).on("#", 2)
+		for _, h := range []hello{{}, lasting("writer")} {
+			writer := n[0].device(h)
+			for _, m := range []struct {
+				topic, body string
+				dup         bool
+			}{{"a", "1", false}, {"a", "1", true}, {"a", "1", false}, {"a", "2", false}, {"a", "3", true}, {"b", "3", true}} {
+				p := note(m.topic, m.body, 2)
+				p.ID, p.Dup = 1, m.dup
+				writer.must(p, packet.PubRec)
+			}
+			writer.must(&packet.Packet{Type: packet.PubRel, ID: 1}, packet.PubComp)
+			reader.gets("1", "1", "2", "3", "3")
+		}
+	})
+}
+
+func TestConnectionMaxOfZeroRefusesAll(t *testing.T) {
+	withMQTT(t, 1, "loopback_users = none\nconnection_max = 0", func(t *testing.T, n []*member) {
+		if _, err := n[0].tryDevice(hello{}); err == nil {
+			t.Error("a client is let in")
 		}
 	})
 }

@@ -178,7 +178,7 @@ func (d *Door) crowdedFor(fd int) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.cfg.MaxConnections > 0 && len(d.clients) >= d.cfg.MaxConnections {
+	if d.cfg.MaxConnections != 0 && len(d.clients) >= d.cfg.MaxConnections {
 		return errConnectionMax
 	}
 	return nil

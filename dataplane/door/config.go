@@ -18,7 +18,7 @@ type Config struct {
 	WindowMessages   int           // deliveries under way per consumer; 256
 	WindowBytes      int64         // their bodies; 1 MiB
 	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
-	MaxConnections   int           // at once; 0: no limit
+	MaxConnections   int           // at once; 0: no limit; negative: none
 	MaxConsumers     int           // of a channel; 0: no limit
 	Prefetch         uint16        // of a client's consumers until it names one; 0: no limit
 	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole

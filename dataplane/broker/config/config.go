@@ -45,7 +45,7 @@ type Config struct {
 	ReverseDNS bool
 	// ProxyProtocol: clients come through a load balancer that says in a PROXY header where they are.
 	ProxyProtocol   bool
-	ConnectionMax   int           // clients' connections to this node, 0: no limit
+	ConnectionMax   int           // clients' connections to this node; 0: no limit; or NoConnections
 	MaxMessageSize  int64         // bytes of a body
 	ConsumerTimeout time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	TCP             TCP

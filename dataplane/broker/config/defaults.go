@@ -51,9 +51,9 @@ func defaultsKeys() (all []key) {
 			}
 		}
 	}
-	regular, count := untyped(pattern().read), untyped(number[int64](1, math.MaxInt64).read)
+	regular, count := untyped(pattern().read), untyped(number[int64](0, math.MaxInt64).read)
 	group("default_limits.vhosts", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Limits },
-		fields{"pattern": regular, "max_connections": count, "max_queues": count})
+		fields{"pattern": regular, "max_connections": parseVHostLimit, "max_queues": parseVHostLimit})
 	group("default_policies.operator", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Policies }, fields{
 		"vhost_pattern": regular, "queue_pattern": regular, "expires": parseMilliseconds, "message_ttl": parseMilliseconds,
 		"max_length": count, "max_length_bytes": parseBinarySize, "max_in_memory_length": count, "max_in_memory_bytes": parseBinarySize,
@@ -102,6 +102,15 @@ func splitNames(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
+// parseVHostLimit reads a limit as set_vhost_limits does: 0 allows nothing, and a negative one is no limit.
+func parseVHostLimit(s string) (any, error) {
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("%q is not a whole number; -1 sets no limit", clip(s))
+	}
+	return n, nil
+}
+
 func parseCountOrNames(s string) (any, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return n, nil
@@ -117,7 +126,7 @@ func parseBinarySize(s string) (any, error) {
 			digits, shift = before, 10*(i+1)
 		}
 	}
-	n, err := parseUint(digits, 1, math.MaxInt64>>shift)
+	n, err := parseUint(digits, 0, math.MaxInt64>>shift)
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a size (examples: 1000, 64KB, 10MB, 1GB)", clip(s))
 	}

@@ -43,6 +43,7 @@ const (
 func foreign() []foreignKey {
 	never := []string{}
 	return []foreignKey{
+		{"message_interceptors.**", "the interceptors are set_header_timestamp and set_header_routing_node", never},
 		{"definitions.tls.**", "certificates and keys come from files, and Go's TLS has no other such setting", nil},
 		{"definitions.hashing.algorithm", "definitions are compared by SHA-256", nil},
 		{"ssl_options.verify_fun", noErlang, never},

@@ -240,9 +240,6 @@ func relative(most float64) form[Limit] {
 func absolute() form[Limit] {
 	return form[Limit]{func(s string) (Limit, error) {
 		n, err := ParseBytes(s)
-		if err == nil && n == 0 {
-			err = fmt.Errorf("%q: the limit must be above 0", clip(s))
-		}
 		return Limit{Absolute: n}, err
 	}, func(l Limit) (string, bool) { return given(l.Absolute) }}
 }

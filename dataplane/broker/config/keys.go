@@ -26,7 +26,7 @@ func clientKeys() []key {
 		value("channel_max", func(c *Config) *uint16 { return &c.ChannelMax }, number[uint16](0, 65535)),
 		bounded(value("handshake_timeout", func(c *Config) *time.Duration { return &c.HandshakeTimeout }, whole(time.Millisecond, 100*time.Millisecond, day)),
 			"infinity", "86400000"),
-		value("connection_max", func(c *Config) *int { return &c.ConnectionMax }, connectionMax()),
+		value("connection_max", func(c *Config) *int { return &c.ConnectionMax }, nodeConnectionMax()),
 		value("proxy_protocol", func(c *Config) *bool { return &c.ProxyProtocol }, flag()),
 		value("max_message_size", func(c *Config) *int64 { return &c.MaxMessageSize }, number[int64](1, 512<<20)),
 		value("product.name", func(c *Config) *string { return &c.Product.Name }, optional(text())),
@@ -179,6 +179,25 @@ func consumerTimeout() form[time.Duration] {
 			return "undefined", true
 		}
 		return f.write(d)
+	}}
+}
+
+// NoConnections is the ConnectionMax of a node that refuses all clients.
+const NoConnections = -1
+
+// nodeConnectionMax reads 0 and less as RabbitMQ does.
+func nodeConnectionMax() form[int] {
+	f := connectionMax()
+	return form[int]{func(s string) (int, error) {
+		if notPositive(s) {
+			return NoConnections, nil
+		}
+		return f.read(s)
+	}, func(n int) (string, bool) {
+		if n == NoConnections {
+			return "0", true
+		}
+		return f.write(n)
 	}}
 }
 

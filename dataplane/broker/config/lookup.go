@@ -2,16 +2,28 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/xrash/smetrics"
 )
 
+// uncheckedByRabbitMQ are the keys with which RabbitMQ starts at 0 or less, although such a value is of no use.
+var uncheckedByRabbitMQ = regexp.MustCompile(`^(` + strings.Join([]string{
+	`heartbeat|channel_max|(ssl_)?handshake_timeout|management\.login_session_timeout`,
+	`(mqtt|stomp)\.login_timeout|mqtt\.prefetch|.*tcp_listen_options\.(snd|rec)buf|trust_store\.refresh_interval`,
+	`web_(mqtt|stomp)\.(ws_opts\.max_frame_size|(tcp|ssl)\.backlog)`,
+	`auth_ldap\.timeout|auth_http\.(request|connection)_timeout|auth_oauth2\..*\.depth`,
+}, "|") + `)$`)
+
 // apply gives a setting to the key that it names.
 func (p *parser) apply(s Setting) {
 	parts := splitKey(s.Key)
 	if k, wild, ok := p.find(parts); ok {
-		if err := k.set(p, wild, s.Value); err != nil {
+		switch err := k.set(p, wild, s.Value); {
+		case err != nil && notPositive(s.Value) && uncheckedByRabbitMQ.MatchString(k.name):
+			p.warn("%s has no effect: %v", k.name, err)
+		case err != nil:
 			p.fail(fmt.Errorf("%s: %w", clip(s.Key), err))
 		}
 		return

@@ -76,10 +76,10 @@ func restrictionKeys() []key {
 		}},
 		value("channel_max_per_node", func(c *Config) *int { return &c.NodeChannelMax }, connectionMax()),
 		value("consumer_max_per_channel", func(c *Config) *int { return &c.ChannelConsumerMax }, connectionMax()),
-		{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
+		bounded(key{name: "ranch_connection_max", set: func(p *parser, _, text string) (err error) {
 			p.restrictions.listenerMax, err = connectionMax().read(text)
 			return err
-		}},
+		}}, "0", "1"),
 
 		value("management.restrictions.quorum_queue_replica_operations.disabled", func(c *Config) *bool { return &c.Management.MembersFixed }, flag()),
 		{name: "distribution.listener.interface", set: func(p *parser, _, text string) (err error) {

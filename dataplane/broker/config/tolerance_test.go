@@ -55,3 +55,29 @@ func TestDefaultsAndStampsInBothForms(t *testing.T) {
 	}
 	checkSettings(t, c)
 }
+
+func TestZeroAndLess(t *testing.T) {
+	c := mustParse(t, "default_limits.vhosts.1.max_connections = -1", "default_limits.vhosts.1.max_queues = 0",
+		"default_policies.operator.a.max_length = 0", "default_policies.operator.a.max_length_bytes = 0",
+		"vm_memory_high_watermark.relative = 0.0", "disk_free_limit.absolute = 0", "connection_max = 0")
+	limits := map[string]any{"max_connections": int64(-1), "max_queues": int64(0)}
+	if c.MemoryLimit != (Limit{}) || c.DiskFree != (Limit{}) || c.ConnectionMax != NoConnections ||
+		!reflect.DeepEqual(c.VHostDefaults.Limits[0].Values, limits) {
+		t.Errorf("%v", changed(c))
+	}
+	checkSettings(t, c)
+	for _, line := range []string{
+		"web_stomp.ws_opts.max_frame_size = 0", "handshake_timeout = 0",
+		"stomp.login_timeout = 0", "auth_http.request_timeout = -1", "heartbeat = -1",
+	} {
+		c, warnings, err := Parse("f", []byte(line))
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), "has no effect") || len(changed(c)) > 0 {
+			t.Errorf("%s: %v, %v", line, warnings, err)
+		}
+	}
+	c, warnings, err := Parse("f", []byte("web_mqtt.max_connections = 0\nranch_connection_max = 0"))
+	if err != nil || len(warnings) != 2 || c.ConnectionMax != 1 || c.MQTT.Web.MaxConnections != 1 {
+		t.Errorf("%v, %v", warnings, err)
+	}
+	refused(t, "message_interceptors.incoming.other.overwrite = true", "set_header_timestamp")
+}

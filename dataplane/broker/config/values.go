@@ -59,11 +59,16 @@ func parseUint(text string, least, most uint64) (uint64, error) {
 	return n, nil
 }
 
-// parseFraction reads a part of the whole, more than 0 and at most limit.
+func notPositive(text string) bool {
+	n, err := strconv.ParseInt(text, 10, 64)
+	return err == nil && n <= 0
+}
+
+// parseFraction reads a part of the whole, from 0 to limit.
 func parseFraction(text string, limit float64) (float64, error) {
 	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || math.IsNaN(f) || f <= 0 || f > limit {
-		return 0, fmt.Errorf("%q is not a number above 0 and up to %g", clip(text), limit)
+	if err != nil || math.IsNaN(f) || f < 0 || f > limit {
+		return 0, fmt.Errorf("%q is not a number from 0 to %g", clip(text), limit)
 	}
 	return f, nil
 }

@@ -159,6 +159,11 @@ func TestCheckConfigWarnsOfLogFilesAndMissingUsers(t *testing.T) {
 			t.Errorf("with %s: %v: %s", keys, err, said)
 		}
 	}
+	h.SetConfig(1, "default_limits.vhosts.1.max_queues = 0\ndefault_limits.vhosts.1.max_connections = -1\n")
+	said, err := h.Command(1, "warren check-config --data "+h.DataDir(1)).CombinedOutput()
+	if err != nil || strings.Contains(string(said), "nobody can log in") {
+		t.Errorf("with defaults for the first virtual host: %v: %s", err, said)
+	}
 }
 
 // Node 1 of two loses its majority, so the silent node is never declared down.

@@ -115,6 +115,7 @@ func rehearseStart(ctx context.Context, settings broker.Config, cookieFile strin
 		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, excused)
 	}
 	definesUsers := slices.ContainsFunc(definitions, func(d admin.Definition) bool { return d.Section == admin.SectionUsers })
+	definesUsers = definesUsers || settings.ImportsFirstData() && len(s.Vhosts()) == 0
 	if err == nil && unread == nil && len(s.Users()) == 0 && !definesUsers && onlyOwnUsers(settings.Config) {
 		settings.Log.Warn("neither the data directory nor load_definitions has a user, so nobody can log in unless the node joins a cluster")
 	}

@@ -64,7 +64,7 @@ func window(m admin.RingMember) string {
 
 func ringText(queue admin.Named, r admin.RingInfo) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s, epoch %d, view %d\n\n", queue.Name, r.Status, r.Epoch, r.View)
+	fmt.Fprintf(&b, "%s: %s, epoch %d, view %d\n\n", format.Escape(queue.Name), r.Status, r.Epoch, r.View)
 	var inside, outside []admin.RingMember
 	for _, m := range r.Members {
 		if m.State == "up" {
@@ -110,7 +110,7 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 		if reason.Node != "" {
 			b.WriteString("- ")
 		}
-		b.WriteString(reason.Text + "\n")
+		b.WriteString(format.Escape(reason.Text) + "\n")
 	}
 	return b.String()
 }

@@ -161,29 +161,33 @@ func texts(values []any, text func(any) string) []string {
 	return cells
 }
 
-// harmless escapes the control characters in the cells of a table. Clients choose many of these texts, and could otherwise
-// forge rows or command the operator's terminal. A tab stays, as in RabbitMQ.
 func harmless(cells []string) []string {
 	for i, cell := range cells {
-		if utf8.ValidString(cell) && !strings.ContainsFunc(cell, unicode.IsControl) {
-			continue
-		}
-		var b strings.Builder
-		for cell != "" {
-			r, size := utf8.DecodeRuneInString(cell)
-			if size == 1 { // a byte that is not UTF-8 is a control character where it would be one in Latin-1
-				r = rune(cell[0])
-			}
-			if unicode.IsControl(r) && r != '\t' {
-				b.WriteString(strings.Trim(strconv.Quote(cell[:size]), `"`))
-			} else {
-				b.WriteString(cell[:size])
-			}
-			cell = cell[size:]
-		}
-		cells[i] = b.String()
+		cells[i] = Escape(cell)
 	}
 	return cells
+}
+
+// Escape escapes the control characters in a text for people. Clients choose many of these texts, and could otherwise
+// forge rows or command the operator's terminal. A tab stays, as in RabbitMQ.
+func Escape(text string) string {
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
+		return text
+	}
+	var b strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		if size == 1 { // a byte that is not UTF-8 is a control character where it would be one in Latin-1
+			r = rune(text[0])
+		}
+		if unicode.IsControl(r) && r != '\t' {
+			b.WriteString(strings.Trim(strconv.Quote(text[:size]), `"`))
+		} else {
+			b.WriteString(text[:size])
+		}
+		text = text[size:]
+	}
+	return b.String()
 }
 
 func csvLine(cells []string) string {

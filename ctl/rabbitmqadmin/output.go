@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"warren/ctl/format"
 )
 
 // formats write a list; nil: they write the answer itself.
@@ -45,7 +47,28 @@ func (o *options) render(text string, columns []string) (string, error) {
 	if err != nil || len(rows) == 0 {
 		return "No items", err
 	}
+	if o.format == "table" || o.format == "long" { // programs read the others
+		columns = escape(columns, rows)
+	}
 	return formats[o.format](columns, rows), nil
+}
+
+// escape makes the rows safe for a terminal, and returns the columns' names likewise. A payload keeps its lines.
+func escape(columns []string, rows [][]string) (escaped []string) {
+	for i, name := range columns {
+		escaped = append(escaped, format.Escape(name))
+		for _, row := range rows {
+			lines := []string{row[i]}
+			if name == "payload" {
+				lines = strings.Split(row[i], "\n")
+			}
+			for j, line := range lines {
+				lines[j] = format.Escape(line)
+			}
+			row[i] = strings.Join(lines, "\n")
+		}
+	}
+	return escaped
 }
 
 // object is one with its values as they came.

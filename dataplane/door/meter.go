@@ -173,3 +173,6 @@ func control(nc net.Conn, f func(fd int)) {
 		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // an error: it is closed
 	}
 }
+
+// PeerClosed reports whether the client has closed its socket, so that no read can block any more.
+func (m *Meter) PeerClosed() bool { return socket.PeerClosed(m.Conn) }

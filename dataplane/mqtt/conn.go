@@ -46,6 +46,7 @@ type conn struct {
 	settings door.Table // for operators
 
 	// Of the reader.
+	in      *bufio.Reader
 	session session
 	will    *will
 	silence time.Duration // after which the client counts as gone; 0: never
@@ -86,13 +87,13 @@ func (c *conn) Serve() {
 
 // read carries out packets until the connection ends.
 func (c *conn) read() error {
-	in := bufio.NewReaderSize(c, readSize)
+	c.in = bufio.NewReaderSize(c, readSize)
 	for c.ctx.Err() == nil {
-		head, err := packet.ReadHead(in)
+		head, err := packet.ReadHead(c.in)
 		if err != nil {
 			return err
 		}
-		body, err := c.readBody(in, head)
+		body, err := c.readBody(c.in, head)
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"strconv"
@@ -55,6 +56,12 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	if err := c.openVHost(p); err != nil {
 		return err
 	}
+	if c.hasGivenUp() {
+		if p.Login.Clean { // for a probe that has closed only its own direction
+			c.out.accept(&packet.Packet{Type: packet.ConnAck})
+		}
+		return errors.Join(hungUp, io.EOF) // logged like any client that leaves before its login
+	}
 	present, err := c.beginSession(p.Login.Clean, p.Login.Will != nil)
 	if err != nil {
 		return err
@@ -63,6 +70,16 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 		return err
 	}
 	return c.accept(p, present)
+}
+
+// hasGivenUp reports whether the client has closed its socket, and has sent nothing after its CONNECT. It may be
+// connected to another node by now, and a claim would end that connection.
+func (c *conn) hasGivenUp() bool {
+	if !c.client.Socket.PeerClosed() {
+		return false
+	}
+	_, err := c.in.Peek(1)
+	return err != nil
 }
 
 // identify takes the client's identifier and its session's expiry.

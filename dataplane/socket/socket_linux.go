@@ -193,3 +193,15 @@ func (c *Conn) skip(n int) {
 func (c *Conn) failed(op string, errno syscall.Errno) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: errno}
 }
+
+func peerClosed(raw syscall.RawConn) (closed bool) {
+	_ = raw.Control(func(fd uintptr) { // that fails only if this end is closed, which the next Read reports
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
+		n, err := unix.Poll(fds, 0)
+		for err == unix.EINTR {
+			n, err = unix.Poll(fds, 0)
+		}
+		closed = err == nil && n > 0
+	})
+	return closed
+}

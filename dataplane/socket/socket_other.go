@@ -2,7 +2,12 @@
 
 package socket
 
-import "net"
+import (
+	"net"
+	"syscall"
+)
 
 // Wrap returns the connection as it is.
 func Wrap(c net.Conn) net.Conn { return c }
+
+func peerClosed(syscall.RawConn) bool { return false }

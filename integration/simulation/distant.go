@@ -24,3 +24,15 @@ func (c *Cluster) delay(concerns func(from, to string) bool, trip time.Duration)
 		}
 	})
 }
+
+// PeerClosed is for socket.PeerClosed.
+func (c *conn) PeerClosed() bool {
+	p := c.in
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	if len(p.packets) == 0 || p.path.Held || p.path.Cut {
+		return false
+	}
+	last := p.packets[len(p.packets)-1]
+	return last.end != nil && !last.at.After(time.Now())
+}

@@ -1,0 +1,24 @@
+package socket
+
+import (
+	"net"
+	"syscall"
+)
+
+// PeerClosed reports whether the other end has closed the connection beneath c, so that no read can block any more.
+// There may still be bytes to read. It does not wait, and says false where it cannot tell.
+func PeerClosed(c net.Conn) bool {
+	for {
+		switch layer := c.(type) {
+		case interface{ PeerClosed() bool }:
+			return layer.PeerClosed()
+		case interface{ NetConn() net.Conn }:
+			c = layer.NetConn()
+		case syscall.Conn:
+			raw, err := layer.SyscallConn()
+			return err == nil && peerClosed(raw)
+		default:
+			return false
+		}
+	}
+}

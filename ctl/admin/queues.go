@@ -136,6 +136,8 @@ type NodeMasters struct {
 	Node    string `msgpack:"node"`
 	Masters int    `msgpack:"masters"`
 	Quorum  int    `msgpack:"quorum,omitempty"`
+	// Stayed says why the node keeps masters that should have moved; "" if it keeps none.
+	Stayed string `msgpack:"stayed,omitempty"`
 }
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.

@@ -62,6 +62,11 @@ func drain(ctx context.Context, c *call, node Client) error {
 		c.warn("no other node serves the clients of this one; 'warren doctor' says why, and what puts one back into service")
 	}
 	after, err := c.foresee(ctx, node, admin.Plan{Stop: self})
+	if left := after.Move; len(left.Queues) > 0 {
+		c.warn(fmt.Sprintf("%s keeps %d of its masters, such as that of '%s' in vhost '%s': no synchronised mirror on a node "+
+			"in service has taken over in time; run drain again, or see 'rabbitmqctl why'",
+			status.Name, left.Count, left.Queues[0].Name, left.Queues[0].VHost))
+	}
 	if len(after.Costs) > 0 {
 		c.warn("if " + status.Name + " is stopped now, " + clauses(after.Costs))
 	}

@@ -144,6 +144,15 @@ func rebalanceCommand() command {
 	}
 }
 
+// warnOfStayed says why masters have not moved. The command succeeds all the same, as RabbitMQ's does.
+func (c *call) warnOfStayed(counts []admin.NodeMasters) {
+	for _, n := range counts {
+		if n.Stayed != "" {
+			c.warn(n.Stayed)
+		}
+	}
+}
+
 // rebalance prints what RabbitMQ prints: a drawn table whatever -q and -s say.
 func rebalance(ctx context.Context, c *call, node Client) error {
 	counts, err := admin.Rebalance.All(ctx, node, admin.Rebalancing{
@@ -152,6 +161,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 	if err != nil {
 		return err
 	}
+	c.warnOfStayed(counts)
 	columns := []string{"Node name", "Number of quorum queues", "Number of replicated classic queues"}
 	if c.args[0] == "stream" {
 		columns[1] = "Number of streams"

@@ -66,6 +66,7 @@ func postUpgradeCommand() command {
 			if err != nil {
 				return err
 			}
+			c.warnOfStayed(counts)
 			for _, n := range counts {
 				print(c.env.Stdout, fmt.Sprintf("[{\"Node name\", :%s}, {\"Number of quorum queues\", %d}, {\"Number of replicated classic queues\", %d}]\n",
 					n.Node, n.Quorum, n.Masters-n.Quorum))

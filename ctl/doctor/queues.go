@@ -151,7 +151,11 @@ func (e *examination) reportOutages(t queueTroubles) {
 }
 
 func (e *examination) reportRisks(t queueTroubles) {
-	const fill = "Start the missing nodes. Under ha-sync-mode manual, a mirror is filled by 'rabbitmqctl sync_queue'."
+	fill := "Start the missing nodes. "
+	if len(e.absentNodes()) == 0 {
+		fill = "All nodes run. A mirror that was left out as slow or silent returns by itself. "
+	}
+	fill += "Under ha-sync-mode manual, a mirror is filled by 'rabbitmqctl sync_queue'."
 	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
 		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
 		Cause: "No mirror is synchronised, so one more fault stops the queue or costs messages.",

@@ -36,6 +36,7 @@ func (a *adapter) doctorHandlers() []admin.Handler {
 
 // examine gathers the facts for package doctor.
 func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
+	a.n.Masters.Refresh(ctx)
 	cluster, err := a.clusterStatus(ctx, admin.None{})
 	if err != nil {
 		return admin.Diagnosis{}, err

@@ -62,7 +62,7 @@ func (a *adapter) rebalance(ctx context.Context, r admin.Rebalancing) (out []adm
 	chosen := func(q *state.Queue) bool {
 		return (r.Type == "" || r.Type == "all" || r.Type == q.DeclaredType().String()) && named(q)
 	}
-	counts, err := a.n.Masters.Rebalance(ctx, chosen)
+	counts, stayed, err := a.n.Masters.Rebalance(ctx, chosen)
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.Queues() })
 	quorum := map[string]int{}
@@ -72,7 +72,9 @@ func (a *adapter) rebalance(ctx context.Context, r admin.Rebalancing) (out []adm
 		}
 	}
 	for _, c := range counts {
-		out = append(out, admin.NodeMasters{Node: c.Node, Masters: c.Masters, Quorum: min(quorum[c.Node], c.Masters)})
+		out = append(out, admin.NodeMasters{
+			Node: c.Node, Masters: c.Masters, Quorum: min(quorum[c.Node], c.Masters), Stayed: stayed[c.Node],
+		})
 	}
 	return out, byHand(err)
 }

@@ -137,8 +137,8 @@ func (r *Replica) tryTransfer() {
 	r.env.Propose(&state.TransferMaster{Queue: uint64(r.cfg.Queue), Epoch: r.term.Epoch, To: m.to.Node})
 }
 
-// HandOverTimeout says that nothing was committed within a second. The old master asks to go on; whichever of the two proposals
-// commits first makes the other stale. The caller tells it again each second until Role is no longer Ending.
+// HandOverTimeout says that nothing was committed in time. The old master asks to go on; whichever of the two proposals
+// commits first makes the other stale. The caller repeats it until Role is no longer Ending.
 func (r *Replica) HandOverTimeout() {
 	if r.role != Ending {
 		return

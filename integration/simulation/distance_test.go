@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -184,5 +185,130 @@ func TestStagedDistantNode(t *testing.T) {
 		time.Sleep(time.Minute)
 		works("it has joined with an empty disk", far)
 		c.reportedHealthy()
+	})
+}
+
+// spread rebalances, and returns the masters by node, and why some have stayed.
+func (n *Node) spread() (masters map[string]int, stayed string) {
+	n.c.t.Helper()
+	masters = map[string]int{}
+	must(n.c.t, n.askWithin(2*time.Minute, func(ctx context.Context, a admin.Node) error {
+		counts, err := admin.Rebalance.All(ctx, a, admin.Rebalancing{})
+		for _, count := range counts {
+			masters[count.Node] = count.Masters
+			stayed += count.Stayed
+		}
+		return err
+	}))
+	return masters, stayed
+}
+
+// Each step of a rolling restart does its work at once, on the distant node and beside it.
+func TestStagedRollingRestartWithDistantNode(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, near, far := c.roles()
+		leader.putPolicy("all", "^q", 0, mirrored)
+		for i := range 3 {
+			declareQueue(t, far.channel(), fmt.Sprint("q", i), nil)
+		}
+		c.delay(far.touches, farthest)
+		time.Sleep(10 * time.Second)
+		restart := func(n *Node) {
+			must(t, order(n, admin.Drain, admin.None{}))
+			for i := range 3 {
+				if leader.ring(fmt.Sprint("q", i)).Master == n.Name() {
+					t.Errorf("the master of q%d is on the drained %s", i, n.Name())
+				}
+			}
+			must(t, n.Stop())
+			n.Start()
+			for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+				if s, err := answer(n, time.Second, admin.Status, admin.None{}); err == nil && s.Running {
+					return
+				} else if time.Since(began) > time.Minute {
+					t.Fatalf("%s does not start: %v", n.Name(), err)
+				}
+			}
+		}
+		for _, n := range []*Node{far, near} {
+			restart(n)
+			if masters, stayed := n.spread(); masters[near.Name()] != 1 || masters[far.Name()] != 1 || stayed != "" {
+				t.Errorf("after the restart of %s the masters are %v; %s", n.Name(), masters, stayed)
+			}
+		}
+		for _, asked := range []*Node{far, near} {
+			restart(near)
+			d, err := asked.diagnose()
+			must(t, err)
+			for _, f := range d.Findings {
+				if f.Kind == "node_down" {
+					t.Errorf("the doctor of %s says: %s", asked.Name(), f.Summary)
+				}
+			}
+			time.Sleep(20 * time.Second)
+		}
+		if strings.Contains(c.log.text(), "master transfer timed out") {
+			t.Error("a move was taken back")
+		}
+	})
+}
+
+func TestStagedRebalanceSaysWhatStayed(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		n, _, _ := c.roles()
+		ch := n.channel()
+		for _, name := range []string{"q1", "q2"} {
+			declareQueue(t, ch, name, nil)
+			confirmOne(t, ch, name)
+		}
+		n.putPolicy("all", "^q", 0, `{"ha-mode":"all","ha-sync-mode":"manual"}`)
+		want := n.Name() + " keeps 2 masters, and its share is 1: the mirror of queue 'q1'"
+		if _, stayed := n.spread(); !strings.HasPrefix(stayed, want) {
+			t.Errorf("it says %q", stayed)
+		}
+	})
+}
+
+// A client gives up on a silent node and connects to another one. A client that sends all and closes is still served.
+func TestStagedAbandonedConnectClaimsNothing(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, healthy, silent := c.roles()
+		watcher := healthy.device(withWill("watcher"))
+		subscribeDevice(t, watcher, "#")
+		logins := []mqtt.Login{sensor("clean"), {ClientID: "lasting"}, withWill("will"), sensor("hasty")}
+		var sockets []*mqtttest.Client
+		for range logins {
+			nc, err := c.client.Dial(t.Context(), "tcp", fmt.Sprint(silent.Machine.Name, ":", mqttPort))
+			must(t, err)
+			sockets = append(sockets, mqtttest.New(nc, mqtt.V311))
+		}
+		resume := silent.suspend()
+		for i, login := range logins {
+			login.Version = mqtt.V311
+			must(t, sockets[i].Send(&mqtt.Packet{Type: mqtt.Connect, Login: &login}))
+			if login.ClientID == "hasty" {
+				must(t, sockets[i].Send(&mqtt.Packet{Type: mqtt.Publish, Topic: "reading"}))
+				must(t, sockets[i].Send(&mqtt.Packet{Type: mqtt.Disconnect}))
+			}
+			sockets[i].Close()
+		}
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Second, resume)
+		var devices []*mqtttest.Client
+		for _, login := range logins[:3] {
+			devices = append(devices, healthy.device(login))
+		}
+		time.Sleep(5 * time.Second)
+		for i, device := range devices {
+			if _, err := device.Ask(t.Context(), &mqtt.Packet{Type: mqtt.PingReq}, mqtt.PingResp); err != nil {
+				t.Errorf("the newer connection of %s has ended: %v", logins[i].ClientID, err)
+			}
+		}
+		if got := len(watcher.Messages); got != 1 || (<-watcher.Messages).Topic != "reading" {
+			t.Errorf("%d messages have come, want only the reading", got)
+		}
 	})
 }

@@ -40,6 +40,7 @@ var (
 type Metadata interface {
 	View(func(*state.State))
 	Up() bool
+	CatchUp(context.Context) error
 	Propose(context.Context, state.Command) (state.Result, error)
 	AwaitEverywhere(context.Context)
 }
@@ -182,7 +183,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 // awaitRecorded waits until this node's metadata, which may be behind the master's, show a queue's mirrors as synchronised. It gives up
 // after a second: the synchronisation may have been cancelled.
 func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, m.peers.Timeout(time.Second))
 	defer cancel()
 	behind := func(m state.Member) bool { return m.State == state.MemberUp && !m.Synchronised }
 	for q, ok := m.record(id); ok && slices.ContainsFunc(q.Members, behind); q, ok = m.record(id) {

@@ -37,11 +37,13 @@ type cluster struct {
 	late   string          // the queue whose master does not answer in time
 }
 
-func (c *cluster) Voters() []string                { return []string{brokertest.Self, "b", "c"} }
-func (c *cluster) Silent() []string                { return c.silent }
-func (c *cluster) Stopping() []string              { return nil }
-func (c *cluster) Up() bool                        { return !c.down }
-func (c *cluster) AwaitEverywhere(context.Context) { c.note("await") }
+func (c *cluster) Voters() []string                         { return []string{brokertest.Self, "b", "c"} }
+func (c *cluster) Timeout(work time.Duration) time.Duration { return work }
+func (c *cluster) Uptime() time.Duration                    { return time.Hour }
+func (c *cluster) Silent() []string                         { return c.silent }
+func (c *cluster) Stopping() []string                       { return nil }
+func (c *cluster) Up() bool                                 { return !c.down }
+func (c *cluster) AwaitEverywhere(context.Context)          { c.note("await") }
 
 func (c *cluster) note(format string, args ...any) {
 	c.mu.Lock()

@@ -2,6 +2,7 @@ package masters
 
 import (
 	"slices"
+	"time"
 
 	"warren/metadata/forecast"
 	"warren/metadata/state"
@@ -12,6 +13,8 @@ type Peers interface {
 	Voters() []string
 	Silent() []string
 	Stopping() []string
+	Timeout(work time.Duration) time.Duration
+	Uptime() time.Duration
 }
 
 // Outlook is what forecasts about all queues start from.

@@ -29,21 +29,26 @@ var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 // its share, smallest queues first, to the synchronised mirror on the node with the fewest. What is left over then goes to nodes without a
 // copy, which get one first (ha-mode exactly): so nodes that were added get their share. Queues that are deleted or change meanwhile are passed
 // over. Before all that, copies are spread over the zones. It returns what the nodes have in the end, by name; nil if no queue is in question.
-func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) ([]NodeMasters, error) {
+// stayed has a sentence for each node that keeps masters which should have moved.
+func (m *Masters) Rebalance(
+	ctx context.Context, match func(*state.Queue) bool,
+) (counts []NodeMasters, stayed map[string]string, _ error) {
 	if !m.rebalancing.TryLock() {
-		return nil, ErrRebalancing
+		return nil, nil, ErrRebalancing
 	}
 	defer m.rebalancing.Unlock()
-	queues := m.spread(match).queues
+	m.Refresh(ctx)
+	m.awaitMirrors(ctx, match)
+	queues, failed := m.spread(match).queues, map[uint64]error{}
 	if len(queues) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var size sync.Map
 	if _, err := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		size.Store(q.ID, f.Messages)
 		return nil
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	messages := func(q *state.Queue) uint64 { m, _ := size.Load(q.ID); k, _ := m.(uint64); return k }
 	sort.SliceStable(queues, func(i, j int) bool { return messages(queues[i]) < messages(queues[j]) })
@@ -52,7 +57,7 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 		s, counted := m.spread(match), time.Now()
 		for _, q := range queues {
 			if ctx.Err() != nil {
-				return nil, ctx.Err()
+				return nil, nil, ctx.Err()
 			}
 			now, known := m.record(q.ID)
 			if !known || now.Epoch != q.Epoch {
@@ -65,6 +70,9 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 			if after, known := m.record(q.ID); known {
 				s.moved(now.Master, after.Master)
 			}
+			if err != nil {
+				failed[q.ID] = err
+			}
 			if errors.Is(err, state.ErrFeature) {
 				m.log.Warn("rebalancing skips nodes that have no copy of a queue", "error", err)
 				break
@@ -74,7 +82,8 @@ func (m *Masters) Rebalance(ctx context.Context, match func(*state.Queue) bool) 
 			}
 		}
 	}
-	return m.spread(match).nodes, nil
+	s := m.spread(match)
+	return s.nodes, s.stayed(failed, m.absent()), nil
 }
 
 // toMirror moves the master of q to a mirror on a node that has fewer, if there is one.
@@ -155,7 +164,7 @@ func (s *spread) at(node string) int {
 // newHome is the node without a copy of q where its master should go, and the mirror that gives its place to it; "" if it should stay.
 func (s spread) newHome(q *state.Queue) (from, to string) {
 	mode, _, _ := q.Effective.Placement()
-	if i := s.at(q.Master); mode != placement.ModeExactly || q.Status != state.QueueRunning || i < 0 || s.nodes[i].Masters <= s.share {
+	if mode != placement.ModeExactly || q.Status != state.QueueRunning || !s.crowded(q) {
 		return "", ""
 	}
 	fewest := s.share
@@ -174,7 +183,7 @@ func (s spread) newHome(q *state.Queue) (from, to string) {
 
 // lighter is the node where the master of q should go, "" if it should stay.
 func (s spread) lighter(q *state.Queue) (to string) {
-	if i := s.at(q.Master); i < 0 || s.nodes[i].Masters <= s.share || q.Status != state.QueueRunning {
+	if !s.crowded(q) || q.Status != state.QueueRunning {
 		return ""
 	}
 	fewest := s.share

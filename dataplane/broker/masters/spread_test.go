@@ -24,7 +24,7 @@ func TestRebalance(t *testing.T) {
 		}
 		c.Declare("x", "b")
 		match := func(q *state.Queue) bool { return q.Name != "m6" }
-		counts, err := m.Rebalance(t.Context(), match)
+		counts, _, err := m.Rebalance(t.Context(), match)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,15 +41,15 @@ func TestRebalance(t *testing.T) {
 			}
 		}
 		c.calls = nil
-		if _, err := m.Rebalance(t.Context(), match); err != nil || slices.ContainsFunc(c.calls, func(s string) bool { return strings.HasPrefix(s, "move") }) {
+		if _, _, err := m.Rebalance(t.Context(), match); err != nil || slices.ContainsFunc(c.calls, func(s string) bool { return strings.HasPrefix(s, "move") }) {
 			t.Errorf("moves where nothing is to be done: %q, %v", c.calls, err)
 		}
-		if counts, err := m.Rebalance(t.Context(), func(*state.Queue) bool { return false }); counts != nil || err != nil {
+		if counts, _, err := m.Rebalance(t.Context(), func(*state.Queue) bool { return false }); counts != nil || err != nil {
 			t.Errorf("no queue in question: %v, %v", counts, err)
 		}
 		m.rebalancing.Lock()
 		defer m.rebalancing.Unlock()
-		if _, err := m.Rebalance(t.Context(), match); !errors.Is(err, ErrRebalancing) {
+		if _, _, err := m.Rebalance(t.Context(), match); !errors.Is(err, ErrRebalancing) {
 			t.Errorf("two at once: %v", err)
 		}
 	})
@@ -82,7 +82,7 @@ func TestRebalanceToNewNodes(t *testing.T) {
 			return nil
 		})
 		for _, enabled := range []bool{false, true} {
-			counts, err := m.Rebalance(t.Context(), all)
+			counts, _, err := m.Rebalance(t.Context(), all)
 			want := []NodeMasters{{"b", 3}, {"c", 0}, {brokertest.Self, 3}}
 			if enabled {
 				want = []NodeMasters{{"b", 2}, {"c", 2}, {brokertest.Self, 2}}
@@ -266,4 +266,15 @@ func TestNewHome(t *testing.T) {
 			t.Errorf("%s: from %q to %q", name, from, to)
 		}
 	}
+}
+
+func TestRebalanceNamesSilentNodes(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newMasters(t)
+		c.Declare("m1", "b", brokertest.Self, "c")
+		c.silent = []string{"c"}
+		if _, stayed, err := m.Rebalance(t.Context(), all); err != nil || !strings.HasSuffix(stayed["b"], "no masters: c") {
+			t.Errorf("it says %q, %v", stayed, err)
+		}
+	})
 }

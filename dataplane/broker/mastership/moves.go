@@ -9,7 +9,7 @@ import (
 )
 
 // MoveTimeout is after how long without a commit a planned move is taken back, and how often that is tried again
-// (docs/design/mirroring.md, Planned moves).
+// (docs/design/mirroring.md, Planned moves). The round trips between the nodes come on top.
 const MoveTimeout = time.Second
 
 // A move that a policy asks for and that comes to nothing is tried again after a pause, since each attempt stops the queue for

@@ -53,6 +53,7 @@ type Peers interface {
 	Traffic() (sent, received uint64)
 	Received(node string) uint64
 	RoundTrip(node string) time.Duration
+	Timeout(work time.Duration) time.Duration
 	Peer(node string) (link.PeerInfo, bool)
 }
 

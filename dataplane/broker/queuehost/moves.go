@@ -74,9 +74,12 @@ func (m *moves) to(node string) error {
 	if err := c.replica.HandOver(mastership.RingMember(target)); err != nil {
 		return err
 	}
-	m.timeout = time.AfterFunc(mastership.MoveTimeout, func() { c.do(m.timedOut) })
+	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
 	return nil
 }
+
+// moveTimeout allows for the way round the ring, and to the leader of the metadata and back.
+func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
 
 // handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
 func (m *moves) handOver() error {
@@ -117,7 +120,7 @@ func (m *moves) timedOut() error {
 	}
 	c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
 	c.replica.HandOverTimeout()
-	m.timeout.Reset(mastership.MoveTimeout)
+	m.timeout.Reset(c.host.moveTimeout())
 	return nil
 }
 
@@ -139,8 +142,9 @@ func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 	defer tick.Stop()
 	var todo []*queueCopy
 	for moving := map[*queueCopy]time.Time{}; ; {
+		overdue := 2 * h.moveTimeout()
 		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
-			return !h.movable(c) || time.Since(since) >= 2*mastership.MoveTimeout // one whose move fell through comes again
+			return !h.movable(c) || time.Since(since) >= overdue // one whose move fell through comes again
 		})
 		if len(todo)+len(moving) == 0 {
 			if todo = h.movableCopies(); len(todo) == 0 {

@@ -1,0 +1,42 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+)
+
+// stuckNode is one whose masters do not move.
+type stuckNode struct{ admin.Node }
+
+func (stuckNode) Close() error { return nil }
+
+// As in RabbitMQ, the commands succeed.
+func TestMastersThatStayAreReported(t *testing.T) {
+	node := stuckNode{admin.NewHandlers(nil, []admin.Handler{
+		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) {
+			return admin.NodeStatus{Name: "a", Running: true}, nil
+		}),
+		admin.Drain.By(func(context.Context, admin.None) error { return nil }),
+		admin.Forecast.By(func(context.Context, admin.Plan) (admin.StopOutcome, error) {
+			return admin.StopOutcome{Move: admin.Fates{Count: 7, Queues: []admin.QueueFate{{VHost: "/", Name: "q"}}}}, nil
+		}),
+		admin.Rebalance.From(func(context.Context, admin.Rebalancing) ([]admin.NodeMasters, error) {
+			return []admin.NodeMasters{{Node: "a", Masters: 7, Stayed: "a keeps 7 masters"}}, nil
+		}),
+	})}
+	for _, line := range []string{"rabbitmq-upgrade drain", "rabbitmq-upgrade post_upgrade", "rabbitmq-queues rebalance all"} {
+		var out, errs bytes.Buffer
+		status := Main(t.Context(), strings.Fields(line), Env{
+			Stdout: &out, Stderr: &errs, Getenv: func(string) string { return "" },
+			Hostname: func() (string, error) { return "here", nil },
+			Dial:     func(context.Context, Target) (Client, error) { return node, nil },
+		}, nil)
+		if status != 0 || !strings.Contains(errs.String(), "Warning: a keeps 7 ") {
+			t.Errorf("%s: exit status %d and %q", line, status, errs.String())
+		}
+	}
+}

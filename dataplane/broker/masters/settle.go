@@ -1,0 +1,104 @@
+package masters
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// A node that has started serves before its links to distant nodes are up, and before its copies are back in their
+// rings. What an operator asks at that moment waits for them. The round trips come on top of the timeouts.
+const (
+	catchUpTimeout = 500 * time.Millisecond
+	// linkTimeout is for a node that has just started, and so has not measured its round trips. A link with TLS and its
+	// first heartbeats take eight of them. A node that is really silent is declared down sooner, which ends the wait.
+	linkTimeout = 12 * time.Second
+	// returnTimeout is for the next step of any mirror that returns, and returnLimit for all of them.
+	returnTimeout = 3 * time.Second
+	returnLimit   = 30 * time.Second
+)
+
+// Refresh brings what this node knows of the others up to date, as far as a short wait does. It catches up with the
+// leader, and gives the nodes that are up the time to link to it.
+func (m *Masters) Refresh(ctx context.Context) {
+	asking, cancel := context.WithTimeout(ctx, m.peers.Timeout(catchUpTimeout))
+	defer cancel()
+	if m.metadata.CatchUp(asking) != nil {
+		return // without a leader, the metadata do not say who is up
+	}
+	began := time.Now()
+	retry.Until(ctx, func() bool {
+		overdue := time.Since(began) >= 2*m.peers.Timeout(0) && m.peers.Uptime() >= linkTimeout
+		return overdue || len(m.peers.Silent()) == 0
+	})
+}
+
+// awaitMirrors waits for the mirrors that masters could move to once they are synchronised, while any of them gets on.
+func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) bool) {
+	began := time.Now()
+	for before, changed := 0, began; time.Since(began) < m.peers.Timeout(returnLimit); {
+		s, steps := m.spread(match), 0
+		for _, q := range s.queues {
+			if mirror, found := s.unready(q); found {
+				if steps++; mirror.State != state.MemberUp {
+					steps++
+				}
+			}
+		}
+		if steps != before {
+			before, changed = steps, time.Now()
+		}
+		if steps == 0 || time.Since(changed) >= m.peers.Timeout(returnTimeout) || !retry.Sleep(ctx, 2*syncPoll) {
+			return
+		}
+	}
+}
+
+// crowded reports whether the master of q is on a node that has more than its share.
+func (s spread) crowded(q *state.Queue) bool {
+	i := s.at(q.Master)
+	return i >= 0 && s.nodes[i].Masters > s.share
+}
+
+// unready finds a mirror that should take the master of q, and is not synchronised.
+func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
+	for _, m := range q.Members {
+		if i := s.at(m.Node); i >= 0 && s.nodes[i].Masters < s.share && !m.Synchronised && s.crowded(q) {
+			return m, true
+		}
+	}
+	return mirror, false
+}
+
+// stayed says of each node with more than its share why a master has stayed there, given the moves that have failed.
+// A node is left out if the policies keep its masters there. The first node also names the absent ones.
+func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
+	reasons := map[string]string{}
+	for _, q := range s.queues {
+		if !s.crowded(q) || reasons[q.Master] != "" {
+			continue
+		}
+		var reason string
+		if err := failed[q.ID]; err != nil {
+			reason = err.Error()
+		} else if mirror, found := s.unready(q); found {
+			reason = fmt.Sprintf("the mirror of %s on %s is not synchronised", nameOf(q), mirror.Node)
+		} else if to := s.lighter(q); to != "" {
+			reason = fmt.Sprintf("%s has changed meanwhile, and could now move to %s", nameOf(q), to)
+		} else {
+			continue
+		}
+		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s",
+			q.Master, s.nodes[s.at(q.Master)].Masters, s.share, reason)
+	}
+	if len(absent) > 0 && len(s.nodes) > 0 {
+		first := s.nodes[0].Node
+		passed := "; nodes that are stopping or do not answer got no masters: " + strings.Join(absent, ", ")
+		reasons[first] = strings.TrimPrefix(reasons[first]+passed, "; ")
+	}
+	return reasons
+}

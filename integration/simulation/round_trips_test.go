@@ -121,16 +121,18 @@ func countDevices(n *counter, near, other *Node) {
 	n.count(clean, nil, func() { near.device(sensor(n.fresh())) })
 	near.device(withWill("makes the table of sessions here"))
 	n.count(clean, nil, func() { other.device(sensor(n.fresh())) })
-	n.count("MQTT: connecting with a will, and subscribing with QoS 1", nil, func() {
-		subscribeDevice(t, near.device(withWill(n.fresh())), n.fresh())
-	})
+	const will = "MQTT: connecting with a will, and subscribing with QoS 1, at the node with the master of `amq.mqtt.sessions`"
+	n.count(will, nil, func() { subscribeDevice(t, near.device(withWill(n.fresh())), n.fresh()) })
+	n.count("the same at another node", nil, func() { subscribeDevice(t, other.device(withWill(n.fresh())), n.fresh()) })
 	var meter mqtt.Login
-	n.count("MQTT: resuming a session", func() {
+	begin := func() {
 		meter = mqtt.Login{ClientID: n.fresh()}
 		c := near.device(meter)
 		subscribeDevice(t, c, "orders")
 		leaveDevice(t, c)
-	}, func() { near.device(meter) })
+	}
+	n.count("MQTT: resuming a session at the node where it began", begin, func() { near.device(meter) })
+	n.count("resuming it at another node", begin, func() { other.device(meter) })
 }
 
 func leaveDevice(t *testing.T, c *mqtttest.Client) {

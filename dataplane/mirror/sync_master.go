@@ -100,6 +100,7 @@ func (n *syncRun) took(t *target, number, stored uint64) {
 	for ; t.acked < min(number, t.sent); t.acked++ {
 		t.ahead -= t.sizes[t.acked-t.stored]
 		n.release(t.buffers[0])
+		t.buffers[0] = nil
 		t.buffers = t.buffers[1:]
 	}
 	for ; t.stored < min(stored, t.acked); t.stored++ {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"warren/dataplane/gm"
 	"warren/dataplane/link"
@@ -55,6 +56,31 @@ func TestLargeMessage(t *testing.T) {
 		}
 	}
 	users[0].persisted.wait(t, "persisted", 1)
+}
+
+// The frames that follow a message have fewer parts, so they do not overwrite all that named its body.
+func TestMemberKeepsNothingOfASentMessage(t *testing.T) {
+	c := newCluster(t, 3, Config{}, nil)
+	users := c.join(t, 7, 0, 1, 2)
+	waitJoined(t, users)
+	var sent weak.Pointer[byte]
+	users[0].post(func() {
+		body := make([]byte, 1<<20)
+		sent = weak.Make(&body[0])
+		if _, err := users[0].m.BroadcastParts(gm.Bulk, []byte("head"), body); err != nil {
+			t.Error(err)
+		}
+		if _, err := users[0].m.Broadcast(gm.Bulk, []byte("small")); err != nil {
+			t.Error(err)
+		}
+	})
+	users[0].persisted.wait(t, "persisted", 2)
+	for end := time.Now().Add(10 * time.Second); sent.Value() != nil; runtime.GC() {
+		if time.Now().After(end) {
+			t.Fatal("the body is still in memory")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 func TestLinkCutResumesWithoutLoss(t *testing.T) {

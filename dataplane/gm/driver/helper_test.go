@@ -216,6 +216,8 @@ func (u *user) HandleEvent(ev any) {
 	case []byte:
 		u.queue = append(u.queue, ev)
 		u.broadcast()
+	case func():
+		ev()
 	case evHold:
 		u.hold = bool(ev)
 	case evBlock:

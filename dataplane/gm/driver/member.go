@@ -321,7 +321,7 @@ func (m *Member) submit(l *memberLink) {
 			break
 		}
 	}
-	clear(m.parts)
+	clear(m.parts[:cap(m.parts)]) // an earlier frame may have had more parts than the last
 	m.host.links.Flush(l.id)
 	if m.group.Room(l.node, l.id.Incarnation, int64(room)) && room > 0 {
 		_ = m.actor.post(event{kind: evRoom, member: m, from: l.id}, false) // in the next batch it goes on

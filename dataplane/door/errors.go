@@ -48,6 +48,7 @@ type ErrorKind uint8
 const (
 	NoSuchVHost ErrorKind = iota + 1
 	LimitReached
+	Overloaded // the node is at fault and not the client, which may try again
 )
 
 // OfKind sets the kind, and returns the error.

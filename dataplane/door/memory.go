@@ -49,7 +49,7 @@ func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 		return nil
 	}
 	if err := afford(bytes); err != nil {
-		return Errorf(code, "no new %s: %v; use another node, or try again later", what, err).OfKind(LimitReached)
+		return Errorf(code, "no new %s: %v; use another node, or try again later", what, err).OfKind(Overloaded)
 	}
 	return nil
 }

@@ -82,7 +82,9 @@ func (c *conn) reasonOf(err error) *packet.Error {
 	switch {
 	case internal:
 		return packet.Errorf(packet.Unspecified, "%v", err)
-	case e.Kind == door.LimitReached:
+	case e.Kind == door.Overloaded && !c.isOpen(): // before version 5, a quota would read as "not authorized"
+		reason = packet.Unavailable
+	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
 		reason = packet.QuotaExceeded
 	case e.Kind == door.NoSuchVHost:
 		reason = packet.BadCredentials
@@ -94,6 +96,12 @@ func (c *conn) reasonOf(err error) *packet.Error {
 		reason = packet.AdministrativeAction
 	}
 	return packet.Errorf(reason, "%v", e)
+}
+
+func (c *conn) isOpen() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open
 }
 
 // end tells the client why the connection ends, and wakes the reader. The first failure counts.

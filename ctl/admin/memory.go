@@ -5,6 +5,8 @@ type MemoryPlan struct {
 	Pools []MemoryPool `msgpack:"pools" json:"pools"`
 	// Spooled is how many bytes wait on disk for clients that do not read.
 	Spooled uint64 `msgpack:"spooled" json:"spooled"`
+	// SpoolFault says why the disk takes no more of them, while other deliveries wait for that.
+	SpoolFault string `msgpack:"spool_fault,omitempty" json:"spool_fault,omitempty"`
 	// AdmissionLimit is the memory beyond which the node refuses new connections, channels and consumers. Refused counts
 	// those since the node's start.
 	AdmissionLimit uint64 `msgpack:"admission_limit" json:"admission_limit"`

@@ -82,7 +82,7 @@ type Report struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
-	"two_clusters", "alarm", "disk_filling",
+	"two_clusters", "alarm", "disk_filling", "deliveries_waiting",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
@@ -105,6 +105,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.newLinks()
 	e.alarms()
 	e.fillingDisks()
+	e.spools()
 	e.refusals()
 	e.ports()
 	e.loginServices()

@@ -40,6 +40,24 @@ func (e *examination) fillingDisks() {
 	}
 }
 
+// spools finds the nodes on which slow clients hold up the others, because the disk does not take their messages.
+func (e *examination) spools() {
+	for _, n := range e.Cluster.Nodes {
+		status := e.Reports[n.Name].Status
+		if status.MemoryPlan == nil || status.MemoryPlan.SpoolFault == "" {
+			continue
+		}
+		e.add(admin.Finding{
+			Kind: "deliveries_waiting", Severity: admin.SeverityWarning, Node: n.Name,
+			Summary: "Deliveries on " + n.Name + " wait for slow clients",
+			Cause: fmt.Sprintf("What those clients have not read fills a pool of memory, and cannot be moved to disk: %s. "+
+				"The disk has %d MiB free.", status.MemoryPlan.SpoolFault, status.DiskFree>>20),
+			Cure:    "Free space on the node's disk or enlarge it, or close the connections that do not read.",
+			Command: e.ctl("list_connections", "pid", "name", "user", "send_pend"),
+		})
+	}
+}
+
 // pace writes bytes a second for people.
 func pace(rate float64) string {
 	if rate*60 >= 10<<20 {

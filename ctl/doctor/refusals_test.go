@@ -41,6 +41,8 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 			"critical certificate, warning certificate"},
 		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 1, Limit: 2}} }, ""},
 		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 2, Limit: 2}} }, "critical queue_limit"},
+		{reporting(func(r *Report) { r.Status.MemoryPlan = &admin.MemoryPlan{Spooled: 1} }), ""},
+		{reporting(func(r *Report) { r.Status.MemoryPlan = &admin.MemoryPlan{SpoolFault: "full"} }), "warning deliveries_waiting"},
 		{func(f *Facts) { f.NoUsers = true }, "critical no_users"},
 	} {
 		facts := healthy()

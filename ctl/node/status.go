@@ -80,6 +80,9 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 
 func memoryPlan(p alarms.Plan) *admin.MemoryPlan {
 	out := &admin.MemoryPlan{Spooled: uint64(p.Spooled), AdmissionLimit: p.AdmissionLimit, Refused: p.Refused}
+	if p.SpoolFault != nil {
+		out.SpoolFault = p.SpoolFault.Error()
+	}
 	for _, pool := range p.Pools {
 		out.Pools = append(out.Pools, admin.MemoryPool{
 			Name: pool.Name, Used: uint64(pool.Used), Limit: uint64(pool.Limit), Waiting: pool.Waiting,

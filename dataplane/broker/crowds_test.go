@@ -116,6 +116,9 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			if q.Messages < 4 || u.Used > 2*beyondBuffers+4096 || len(u.Waiters) != 1 {
 				t.Errorf("%d messages are ready, and the pool stands at %+v", q.Messages, u)
 			}
+			if at.Alarms.Plan(0).SpoolFault == nil {
+				t.Error("the doctor is not told why deliveries wait")
+			}
 
 			pools.Small.Add(pools.Small.Limit()) // as by a crowd of another kind
 			deliveries := at.client().consume("small")
@@ -132,6 +135,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 
 			check(t, crowd.Read(patient(t), true))
 			at.holdsNothing()
+			check(t, at.Alarms.Plan(0).SpoolFault)
 		})
 	}
 }
@@ -247,6 +251,11 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		}
 		if refused := n[0].Alarms.Plan(0).Refused; refused != uint64(len(speakers)+2) {
 			t.Errorf("%d refusals are counted", refused)
+		}
+		for version, want := range map[packet.Version]packet.Reason{packet.V311: 3, packet.V5: packet.Unavailable} {
+			if d, err := n[0].tryDevice(hello{id: "late", version: version}); d == nil || d.granted == nil || d.granted.Reason != want {
+				t.Errorf("a device of version %d is not told that the server is unavailable: %v", version, err)
+			}
 		}
 
 		n[0].memory.Store(0)

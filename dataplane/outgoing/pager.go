@@ -41,8 +41,8 @@ type Pager struct {
 	short  func() bool
 	log    *slog.Logger
 	wake   chan struct{}
-	failed atomic.Bool  // the spool has refused the last write
-	warned atomic.Int64 // when, in nanoseconds since 1970
+	failed atomic.Pointer[error] // why the spool has refused the last write, if it has
+	warned atomic.Int64          // when, in nanoseconds since 1970
 
 	mu       sync.Mutex
 	accounts list.List // of *Account: at least those that hold something
@@ -82,6 +82,14 @@ func (p *Pager) Wake() {
 // Spooled is how many bytes wait on disk for their clients.
 func (p *Pager) Spooled() int64 { return p.spool.bytes.Load() }
 
+// Fault says why slow clients keep a pool of deliveries full; it is nil while the spool works or is not needed.
+func (p *Pager) Fault() error {
+	if err := p.failed.Load(); err != nil && p.Full() {
+		return *err
+	}
+	return nil
+}
+
 // Run works until ctx ends.
 func (p *Pager) Run(ctx context.Context) {
 	if p.spool.disk == nil {
@@ -96,7 +104,7 @@ func (p *Pager) Run(ctx context.Context) {
 		}
 		for p.freeUnused(); p.pressed(small) || p.pressed(large); p.freeUnused() {
 			pause := idleInterval
-			if found := p.look(); found && !p.failed.Load() {
+			if found := p.look(); found && p.failed.Load() == nil {
 				pause = lookInterval
 			}
 			if !retry.Sleep(ctx, pause) {
@@ -178,9 +186,11 @@ func (p *Pager) remove(a *Account) {
 // put is Spool.put, and tells operators if that fails.
 func (p *Pager) put(b []byte) (extent, error) {
 	e, err := p.spool.put(b)
-	if p.failed.Store(err != nil); err == nil {
+	if err == nil {
+		p.failed.Store(nil)
 		return e, nil
 	}
+	p.failed.Store(&err)
 	now := time.Now().UnixNano()
 	if last := p.warned.Load(); now-last >= int64(warnInterval) && p.warned.CompareAndSwap(last, now) {
 		p.log.Warn("messages for slow clients stay in memory, so other deliveries may wait; free disk space",

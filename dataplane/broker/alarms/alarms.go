@@ -306,13 +306,18 @@ type Plan struct {
 	Pools []PoolUsage
 	// Spooled is how many bytes wait on disk for clients that do not read.
 	Spooled int64
+	// SpoolFault is outgoing.Pager.Fault.
+	SpoolFault error
 	// AdmissionLimit is the memory beyond which newcomers are turned away, and Refused how many were.
 	AdmissionLimit, Refused uint64
 }
 
 // Plan looks at the pools; bodies is Resources.Bodies.
 func (a *Alarms) Plan(bodies int64) Plan {
-	return Plan{a.poolUsage(bodies), a.Pager.Spooled(), admissionLimit(a.MemoryLimit(), a.total), a.refused.Load()}
+	return Plan{
+		Pools: a.poolUsage(bodies), Spooled: a.Pager.Spooled(), SpoolFault: a.Pager.Fault(),
+		AdmissionLimit: admissionLimit(a.MemoryLimit(), a.total), Refused: a.refused.Load(),
+	}
 }
 
 // Resources measures now.

@@ -39,7 +39,7 @@ type EventCount struct {
 	Count uint64 `msgpack:"count"`
 }
 
-// NodeClients are the clients of one node.
+// NodeClients are clients of one node.
 type NodeClients struct {
 	Connections []info.Connection `json:"connections"`
 	Channels    []info.Channel    `json:"channels"`

@@ -12,8 +12,9 @@ const (
 	ListConnections List[None, info.Connection] = "list_connections"
 	ListChannels    List[None, info.Channel]    = "list_channels"
 	ListConsumers   List[Named, info.Consumer]  = "list_consumers" // of a virtual host
-	// ClientsOfNode lists the connections and channels of the node asked alone.
-	ClientsOfNode Query[None, NodeClients] = "clients_of_node"
+	// ClientsOfNode lists the connections and channels of the node asked alone, a few in each row, and without
+	// their properties.
+	ClientsOfNode List[None, NodeClients] = "clients_of_node"
 	// CloseConnections closes connections with 320 and the reason, and returns how many.
 	CloseConnections Query[CloseQuery, uint64] = "close_connections"
 )

@@ -66,6 +66,7 @@ func (r *request) connections(keep func(info.Connection) bool) (all []connection
 	err = partial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
 		if r.owns(c.User) && keep(c) {
 			all = append(all, describeConnection(c))
+			return r.keepRow()
 		}
 		return nil
 	}))
@@ -228,6 +229,7 @@ func (r *request) channels(keep func(info.Channel) bool) (all []channel, err err
 	err = partial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
 		if r.owns(c.Connection.User) && keep(c) {
 			all = append(all, describeChannel(c))
+			return r.keepRow()
 		}
 		return nil
 	}))
@@ -305,6 +307,7 @@ func (r *request) consumersOf(vhost string) (all []consumer, err error) {
 	err = partial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
 		if c.Consumers > 0 {
 			channels[c.PID] = c
+			return r.keepRow()
 		}
 		return nil
 	}))
@@ -320,7 +323,7 @@ func (r *request) consumersOf(vhost string) (all []consumer, err error) {
 				ch.Name(), ch.Number, ch.Connection.User, c.Channel.Node, ch.Connection.Name(), ch.Connection.PeerHost, ch.Connection.PeerPort,
 			},
 		})
-		return nil
+		return r.keepRow()
 	}))
 	slices.SortFunc(all, func(a, b consumer) int {
 		return cmp.Or(cmp.Compare(a.Queue.Name, b.Queue.Name), cmp.Compare(a.Tag, b.Tag))

@@ -3,6 +3,7 @@ package management
 import (
 	"net/http"
 
+	pools "warren/dataplane/memory"
 	"warren/metadata/bounds"
 )
 
@@ -73,4 +74,20 @@ func (r *request) holdMemory(bytes int64) {
 	pool := r.api.node.Answers()
 	pool.Add(bytes)
 	*r.held = append(*r.held, func() { pool.Give(bytes) })
+}
+
+// rowCost is about how many bytes a connection, channel or consumer takes until the answer is sent.
+const rowCost = 3 << 10
+
+// keepRow counts a client that the request has collected. Requests that collect many take turns.
+func (r *request) keepRow() error {
+	if r.listing == nil {
+		r.listing = &pools.Listing{Pool: r.api.node.Answers(), Who: "user '" + r.user.Name + "'"}
+		*r.held = append(*r.held, r.listing.Release)
+	}
+	if r.listing.Add(r.Context(), rowCost) != nil {
+		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
+			reason: "the node had no memory for the list in time; ask for fewer lists at once, or try again"}
+	}
+	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	pools "warren/dataplane/memory"
 )
 
 // request is one request of a user who is logged in.
@@ -22,6 +23,8 @@ type request struct {
 	raw  []byte            // body
 	held *holdings
 	user info.User
+	// listing counts the clients that the request has collected; see keepRow.
+	listing *pools.Listing
 	// principal decides what the user may do.
 	principal *rights.Principal
 	// visible are the virtual hosts whose contents lists show; see readPermissions.

@@ -21,7 +21,7 @@ func scrapeOf(self, path string, queues ...info.Queue) string {
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: self, Nodes: nodes}, nil
 		}),
-		admin.ClientsOfNode.By(func(context.Context, admin.None) (c admin.NodeClients, _ error) { return c, nil }),
+		admin.ClientsOfNode.From(func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
 		admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
 		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
 		admin.ListQueues.From(func(_ context.Context, query admin.QueueQuery) (found []info.Queue, _ error) {

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/memory"
 )
 
 // selection says which metrics are wanted, and of which virtual hosts if not of all.
@@ -33,6 +34,8 @@ type collector struct {
 	about About
 	found families
 	sizes *info.Sizes // nil: not asked for
+
+	listing memory.Listing // of the series of single clients
 }
 
 func (c *collector) collect() error {
@@ -54,7 +57,7 @@ func (c *collector) collect() error {
 	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 		return err
 	}
-	if f.clients, err = admin.ClientsOfNode.Ask(c.ctx, c.node, admin.None{}); err != nil {
+	if f.clients, err = c.countClients(); err != nil {
 		return err
 	}
 	if f.cluster, err = admin.ClusterStatus.Ask(c.ctx, c.node, admin.None{}); err != nil {
@@ -87,7 +90,8 @@ func (c *collector) collect() error {
 		c.global(f)
 		c.sizes = &f.Sizes
 	}
-	c.clients(f.clients)
+	f.clients.ofConnections.send(c)
+	f.clients.ofChannels.send(c)
 	c.traffic(f.Traffic)
 	c.exchanges(f.Traffic)
 	if err := errors.Join(c.logins(), c.certificates(), c.neighbours(&f), c.topology(&f)); err != nil {
@@ -153,11 +157,6 @@ func objects[T any](c *collector, prefix string, metrics []metric[T], all []T, o
 	for _, m := range metrics {
 		c.found.series(prefix+m.name, m.help, len(all), func(i int) (float64, labels) { return m.of(&all[i]), names[i] })
 	}
-}
-
-func (c *collector) clients(all admin.NodeClients) {
-	objects(c, c.prefix(), ofConnection, all.Connections, func(one *info.Connection) labels { return label("channel", one.PID.String()) })
-	objects(c, c.prefix(), ofChannel, all.Channels, func(one *info.Channel) labels { return label("channel", one.PID.String()) })
 }
 
 func (c *collector) logins() error {

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/memory"
 	"warren/dataplane/places"
 )
 
@@ -20,11 +21,13 @@ const (
 	requestsGuaranteed = 2 // for each client address, whatever the others do
 )
 
-// About is what the metrics say of the node itself.
+// About is what the metrics know of the node itself.
 type About struct {
 	Node           string
 	Version        string // of RabbitMQ, as clients are told
 	ProductVersion string
+	// Answers, which may be nil, is the node's pool for large answers.
+	Answers *memory.Pool
 }
 
 type handler struct {
@@ -70,6 +73,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 	}
 	defer release()
 	c := &collector{selection: s, ctx: ctx, node: h.node, about: h.about, found: families{}}
+	c.listing = memory.Listing{Pool: h.about.Answers, Who: "metrics"}
+	defer c.listing.Release()
 	if err := c.collect(); err != nil {
 		h.log.Warn("could not collect metrics", "error", err)
 		http.Error(w, "the metrics cannot be collected: "+err.Error(), http.StatusInternalServerError)

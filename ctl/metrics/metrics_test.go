@@ -52,7 +52,9 @@ func node() admin.Node {
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true}}}, nil
 		}),
-		admin.ClientsOfNode.By(func(context.Context, admin.None) (admin.NodeClients, error) { return clients, nil }),
+		admin.ClientsOfNode.By(func(_ context.Context, _ admin.None, row func(admin.NodeClients) error) error {
+			return row(clients)
+		}),
 		admin.ShovelsOfNode.From(func(context.Context, admin.None) ([]info.Shovel, error) {
 			return []info.Shovel{{Name: "s", VHost: "v", State: "blocked", Messages: 8}}, nil
 		}),
@@ -178,7 +180,7 @@ func TestNothingToCount(t *testing.T) {
 			admin.Activity.By(func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
 			admin.Status.By(func(context.Context, admin.None) (s admin.NodeStatus, _ error) { return s, nil }),
 			admin.ClusterStatus.By(func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
-			admin.ClientsOfNode.By(func(context.Context, admin.None) (c admin.NodeClients, _ error) { return c, nil }),
+			admin.ClientsOfNode.From(func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
 			admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
 			admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return nil, nil }),
 		})

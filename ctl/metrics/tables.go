@@ -19,7 +19,7 @@ type metric[T any] struct {
 type figures struct {
 	admin.NodeStatus
 	admin.NodeActivity
-	clients   admin.NodeClients
+	clients   clientCounts
 	cluster   admin.Cluster
 	refusals  []admin.Refusal
 	prospects []admin.Prospect
@@ -30,13 +30,6 @@ func is(b bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-func (f figures) consumers() (n float64) {
-	for _, c := range f.clients.Channels {
-		n += float64(c.Consumers)
-	}
-	return n
 }
 
 func (f figures) alarm(resource string) float64 {
@@ -58,8 +51,8 @@ var ofNode = []metric[figures]{
 	{"connection_churn_metrics", "queues_created_total", "Queues created", func(f *figures) float64 { return float64(f.Churn.Count(info.QueueCreated)) }},
 	{"connection_churn_metrics", "queues_deleted_total", "Queues deleted", func(f *figures) float64 { return float64(f.Churn.Count(info.QueueDeleted)) }},
 	{"", "connections", "Connections that are open", func(f *figures) float64 { return float64(f.Connections) }},
-	{"", "channels", "Channels that are open", func(f *figures) float64 { return float64(len(f.clients.Channels)) }},
-	{"", "consumers", "Consumers of this node's clients", func(f *figures) float64 { return f.consumers() }},
+	{"", "channels", "Channels that are open", func(f *figures) float64 { return f.clients.channels }},
+	{"", "consumers", "Consumers of this node's clients", func(f *figures) float64 { return f.clients.consumers }},
 	{"", "queues", "Queues whose master is on this node", func(f *figures) float64 { return float64(f.Masters) }},
 	{"node_coarse_metrics", "process_open_fds", "Open file descriptors", func(f *figures) float64 { return float64(f.FilesUsed) }},
 	{"node_coarse_metrics", "process_open_tcp_sockets", "Open TCP sockets", func(f *figures) float64 { return float64(f.SocketsUsed) }},

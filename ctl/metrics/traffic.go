@@ -81,16 +81,9 @@ func queueTypeLabel(queueType string) string { return "rabbit_" + queueType + "_
 
 // globalOf sends what the clients of one of info.GlobalLabels do.
 func (c *collector) globalOf(f *figures, name string) {
-	var publishers, consumers float64
-	for _, ch := range f.clients.Channels {
-		if info.GlobalLabel(info.ProtocolLabel(ch.Connection.Protocol)) == name {
-			publishers += is(ch.MessageStats.Count(info.Published) > 0)
-			consumers += float64(ch.Consumers)
-		}
-	}
 	protocol := label("protocol", name)
-	c.send("global_publishers", "Channels that publish", publishers, protocol)
-	c.send("global_consumers", "Consumers", consumers, protocol)
+	c.send("global_publishers", "Channels that publish", f.clients.publishing[name], protocol)
+	c.send("global_consumers", "Consumers", f.clients.consumersOf[name], protocol)
 	var all info.Messages
 	for _, p := range f.Protocols {
 		if info.GlobalLabel(p.Protocol) == name {
@@ -113,10 +106,7 @@ func (c *collector) globalOf(f *figures, name string) {
 
 // protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP as amqp091.
 func (c *collector) protocols(f figures) {
-	connections := map[string]float64{}
-	for _, conn := range f.clients.Connections {
-		connections[info.ProtocolLabel(conn.Protocol)]++
-	}
+	connections := f.clients.connections
 	for _, p := range f.Protocols {
 		protocol, count := label("protocol", p.Protocol), func(of ...info.Deed) float64 { return float64(p.Messages.Count(of...)) }
 		c.sendAs("warren_protocol_connections", "Connections of clients of the protocol", connections[p.Protocol], protocol)

@@ -28,19 +28,20 @@ func (a *adapter) listConnections(ctx context.Context, _ admin.None, row func(in
 	return silence(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
 }
 
-func (a *adapter) clientsOfNode(context.Context, admin.None) (out admin.NodeClients, _ error) {
+func (a *adapter) clientsOfNode(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
 	s := a.n.Clients.Server()
 	if s == nil {
-		return out, nil
+		return nil
 	}
-	for _, c := range s.Clients() {
-		out.Connections = append(out.Connections, c.Connection)
-		for _, ch := range c.Channels {
-			ch.Connection = c.Connection
-			out.Channels = append(out.Channels, ch)
+	s.Briefs(func(c clients.Client) {
+		for i := range c.Channels {
+			c.Channels[i].Connection = c.Connection
 		}
-	}
-	return out, nil
+		if err == nil {
+			err = row(admin.NodeClients{Connections: []info.Connection{c.Connection}, Channels: c.Channels})
+		}
+	})
+	return err
 }
 
 func (a *adapter) listChannels(ctx context.Context, _ admin.None, row func(info.Channel) error) error {

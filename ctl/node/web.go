@@ -322,6 +322,7 @@ func serveWeb(a *adapter) (stop func(), err error) {
 	}
 	about := metrics.About{Node: a.cfg.Node, Version: version, ProductVersion: a.cfg.Version}
 	names := [2]string{"http/prometheus", "https/prometheus"}
+	about.Answers = a.n.Alarms.Pools.HTTP
 	exporter := metrics.New(cfg.Prometheus, a.node(), about, a.cfg.Log)
 	if err := a.web.serve("prometheus", cfg.Prometheus.HTTP, exporter, "Prometheus exporter API over HTTP", names); err != nil {
 		stop()

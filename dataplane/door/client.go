@@ -263,6 +263,8 @@ func (c *Client) Note(text string, args ...any) {
 // LogEnd logs why an established connection has ended: for a failure, else for the reader's error; with neither, the
 // client has said goodbye.
 func (c *Client) LogEnd(failure *Error, err error) {
+	c.door.logTurn.Lock()
+	defer c.door.logTurn.Unlock()
 	switch {
 	case failure != nil && failure.Code == ConnectionForced:
 		c.Note("connection closed by the server", "reason", failure.Error())

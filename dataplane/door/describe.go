@@ -34,22 +34,27 @@ func (d *Door) describe(wanted func(*Client) bool) []Description {
 	all := make([]Description, 0, len(clients))
 	for _, c := range clients {
 		if c.open.Load() && wanted(c) {
-			all = append(all, c.describe())
+			all = append(all, c.Describe())
 		}
 	}
 	return all
 }
 
+// Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so whoever
+// may meet a crowd chooses first, and describes one at a time.
+func (d *Door) Clients() []*Client {
+	return slices.DeleteFunc(d.snapshot(), func(c *Client) bool { return !c.open.Load() || c.Local != nil })
+}
+
 // Briefs is Describe without the clients' properties and details, which make most of its cost, and one at a time.
 func (d *Door) Briefs(each func(Description)) {
-	for _, c := range d.snapshot() {
-		if c.open.Load() && c.Local == nil {
-			each(c.brief())
-		}
+	for _, c := range d.Clients() {
+		each(c.brief())
 	}
 }
 
-func (c *Client) describe() Description {
+// Describe describes a connection that has opened a vhost.
+func (c *Client) Describe() Description {
 	d := c.brief()
 	d.Info.Properties = c.Info.ClientProperties.Describe()
 	d.Info.Details = c.Info.Details.Describe()

@@ -51,6 +51,10 @@ type Door struct {
 	crowdedOut atomic.Int64 // connections, since it was logged
 	crowdedLog atomic.Int64 // when, ns since 1970
 
+	// logTurn is where connections wait to log their end. In the log's own line each would have doubled its stack,
+	// which a crowd that leaves at once cannot afford.
+	logTurn sync.Mutex
+
 	mu        sync.Mutex
 	closed    bool
 	watching  bool

@@ -8,27 +8,29 @@ import (
 	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/retry"
 )
 
 // list describes this node's connections that have opened a virtual host.
 func (s *Server) list(q listQuestion) (out []Client) {
-	number := func(d amqp.Description) uint64 { return d.Session.(*connection).Number() }
-	all := slices.DeleteFunc(s.describe(), func(d amqp.Description) bool {
-		return number(d) <= q.After || q.Detail == Consumers && d.VHost != q.Vhost
+	number := func(c *door.Client) uint64 { return c.Session.(*connection).Number() }
+	all := slices.DeleteFunc(s.atDoor(), func(c *door.Client) bool {
+		return number(c) <= q.After || q.Detail == Consumers && c.Info.VHost != q.Vhost
 	})
-	slices.SortFunc(all, func(a, b amqp.Description) int { return cmp.Compare(number(a), number(b)) })
-	for _, d := range all[:min(len(all), listPage)] {
-		out = append(out, s.client(d, q.Detail))
+	slices.SortFunc(all, func(a, b *door.Client) int { return cmp.Compare(number(a), number(b)) })
+	for _, c := range all[:min(len(all), listPage)] {
+		out = append(out, s.client(c.Describe(), q.Detail))
 	}
 	return out
 }
 
-// Clients describes all of this node's connections that have opened a virtual host, with their channels.
+// Clients describes all of this node's connections that have opened a virtual host, with their channels. That takes
+// kilobytes for each; see Briefs.
 func (s *Server) Clients() (out []Client) {
-	for _, d := range s.describe() {
-		out = append(out, s.client(d, Channels))
+	for _, c := range s.atDoor() {
+		out = append(out, s.client(c.Describe(), Channels))
 	}
 	return out
 }
@@ -56,9 +58,9 @@ func (s *Server) SystemChannels() map[[2]string][]info.Channel {
 	return all
 }
 
-func (s *Server) describe() []amqp.Description {
+func (s *Server) atDoor() []*door.Client {
 	if v := s.current(); v != nil {
-		return v.amqp.Describe()
+		return v.amqp.Clients()
 	}
 	return nil
 }
@@ -100,8 +102,9 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 			closed = v.amqp.ClosePassed(which.selectsUser, which.Reason)
 		}
 	}
-	for _, d := range s.describe() {
-		if !which.selects(s.pid(d.Session.(*connection)), d.User, d.VHost) || which.Limit > 0 && closed >= which.Limit {
+	for _, c := range s.atDoor() {
+		pid := s.pid(c.Session.(*connection))
+		if !which.selects(pid, c.Info.User, c.Info.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
 		}
 		if closed > 0 && which.Delay > 0 {
@@ -109,7 +112,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 				return closed, ctx.Err()
 			}
 		}
-		if v := s.current(); v != nil && v.amqp.CloseConnection(d.ID, which.Reason) {
+		if v := s.current(); v != nil && v.amqp.CloseConnection(c.Info.ID, which.Reason) {
 			closed++
 		}
 	}

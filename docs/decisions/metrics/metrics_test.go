@@ -25,7 +25,7 @@ func zero[A, R any](context.Context, A) (r R, _ error) { return r, nil }
 // node has the masters of 10,000 mirrored queues.
 func node() admin.Node {
 	return admin.NewHandlers(nil, []admin.Handler{
-		admin.Activity.By(zero), admin.Status.By(zero), admin.ClusterStatus.By(zero), admin.ClientsOfNode.By(zero), admin.Logins.From(zero),
+		admin.Activity.By(zero), admin.Status.By(zero), admin.ClusterStatus.By(zero), admin.ClientsOfNode.From(zero), admin.Logins.From(zero),
 		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
 		admin.ListQueues.By(func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) (err error) {
 			for i := 0; i < 10_000 && err == nil; i++ {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp"
+	"warren/dataplane/broker/rights"
 )
 
 // maxAnswers bounds the permissions that are remembered for one login.
@@ -54,9 +55,13 @@ func (a *answers) put(q amqp.Question, g grant) {
 }
 
 // evict drops one grant, if possible that of a routing key: the other keys need the grant of their exchange.
+// Grants to read go last, because their loss has to be noticed for the consumers' sake.
 func (a *answers) evict() {
 	var victim amqp.Question
-	for victim = range a.all {
+	for q := range a.all {
+		if victim.Kind == "" || q.Permission != rights.Read || q.Kind == amqp.KindTopic {
+			victim = q
+		}
 		if victim.Kind == amqp.KindTopic {
 			break
 		}
@@ -64,8 +69,10 @@ func (a *answers) evict() {
 	delete(a.all, victim)
 }
 
-func (a *answers) drop(q amqp.Question) {
+func (a *answers) drop(q amqp.Question) (had bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	_, had = a.all[q]
 	delete(a.all, q)
+	return had
 }

@@ -117,6 +117,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 
 // decider answers the questions about a user's permissions.
 func (d *directory) decider(user directoryUser) func(context.Context, amqp.Question) (bool, error) {
+	var stale staleBind
 	return func(ctx context.Context, q amqp.Question) (bool, error) {
 		vars := userVariables(user.name, user.dn)
 		vars["vhost"] = q.VHost
@@ -132,9 +133,14 @@ func (d *directory) decider(user directoryUser) func(context.Context, amqp.Quest
 			vars["routing_key"], vars["variable_map.username"], vars["variable_map.vhost"] = q.RoutingKey, user.name, q.VHost
 			query = d.cfg.TopicQuery
 		}
-		s := &ldapSession{directory: d, ctx: ctx}
+		s := &ldapSession{directory: d, ctx: ctx, refusal: stale.recent()}
 		defer s.close()
 		ok, err := evaluate(s, user, vars, query)
+		if s.bound != (config.LDAPBind{}) {
+			stale.accepted()
+		} else if d.cfg.OtherBind.AsUser() && refusesUser(err) {
+			return false, stale.refused(err)
+		}
 		if d.cfg.OtherBind.AsUser() && refusesUser(err) {
 			d.asked.log.Warn("permission refused by the authorisation service", "service", d.asked.name, "user", user.name, "error", err)
 			return false, nil

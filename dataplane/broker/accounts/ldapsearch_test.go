@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// searchServer is a directory that accepts every bind.
+// searchServer is a directory that gives every bind the same result, at first success.
 type searchServer struct {
 	// groupsOf returns the entries that have a member.
 	groupsOf func(member string) []string
@@ -25,6 +25,7 @@ type searchServer struct {
 
 	port        uint16
 	connections atomic.Int64
+	bindResult  atomic.Int64
 }
 
 func (s *searchServer) start(t *testing.T) *searchServer {
@@ -55,7 +56,7 @@ func (s *searchServer) serve(nc net.Conn) {
 		if err != nil {
 			return
 		}
-		answers := []*ber.Packet{ldapResult(ldap.ApplicationBindResponse, ldap.LDAPResultSuccess)}
+		answers := []*ber.Packet{ldapResult(ldap.ApplicationBindResponse, s.bindResult.Load())}
 		if op := request.Children[1]; op.Tag == ldap.ApplicationSearchRequest {
 			answers = s.search(op.Children[6].Children[1].Data.String(), op.Children[3].Value.(int64))
 		}

@@ -33,6 +33,7 @@ type ldapSession struct {
 	stop     func() bool     // of the wait for the end of ctx
 	bound    config.LDAPBind // as whom conn searches
 	userBind config.LDAPBind // that the directory has accepted of the user
+	refusal  error           // if it is set, every bind fails with it, and the directory is not asked
 }
 
 func (s *ldapSession) close() {
@@ -64,6 +65,9 @@ func refusesBind(err error) bool {
 
 // bind tries the servers until one answers. A refused password is not sent to the next one: directories lock accounts.
 func (s *ldapSession) bind(as config.LDAPBind) error {
+	if s.refusal != nil {
+		return s.refusal
+	}
 	if s.conn != nil {
 		return s.authenticateAs(as)
 	}

@@ -3,6 +3,7 @@ package accounts
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/amqp"
@@ -23,6 +24,21 @@ type serviceRights struct {
 	// decide returns an error if the service has given no answer, and none for a refusal.
 	decide  func(context.Context, amqp.Question) (bool, error)
 	answers answers
+	lost    atomic.Pointer[func(amqp.Question)]
+}
+
+// OnLoss has f called when a login loses a permission that a service had granted it. f must not wait.
+func OnLoss(user amqp.User, f func(amqp.Question)) {
+	if r, ok := user.Rights.(*serviceRights); ok {
+		r.lost.Store(&f)
+	}
+}
+
+// withdraw ends a grant, if there is one.
+func (r *serviceRights) withdraw(q amqp.Question) {
+	if lost := r.lost.Load(); r.answers.drop(q) && lost != nil {
+		(*lost)(q)
+	}
 }
 
 // forLogin returns rights without grants, so that a new login gets only what the node's cache holds.
@@ -44,7 +60,7 @@ func (r *serviceRights) Allows(q amqp.Question) bool {
 		return true
 	}
 	granted = granted && a.grace > 0 && !a.memory.refusedSince(key, g.given)
-	if granted && a.watch.hangs() && r.prolong(q, g, renewalPause) {
+	if granted && a.watch.hangs() && r.prolong(q, g, nil, renewalPause) {
 		return true
 	}
 	era, began := a.memory.presentEra(), time.Now()
@@ -55,20 +71,28 @@ func (r *serviceRights) Allows(q amqp.Question) bool {
 		return true
 	case err == nil:
 		a.memory.refuse(key)
-		r.answers.drop(q)
+		r.withdraw(q)
 		return false
-	case granted && r.prolong(q, g, max(renewalPause, 4*time.Since(began))): // the client must not spend its time waiting
+	case granted && r.prolong(q, g, err, max(renewalPause, 4*time.Since(began))): // the client must not keep waiting
 		return true
 	}
-	a.log.Warn("permission refused: the authorisation service is unavailable", "service", a.name, "user", r.name,
+	r.withdraw(q)
+	message := "permission refused: the authorisation service is unavailable"
+	if errors.As(err, new(*staleBindError)) {
+		message = "permission refused: the directory no longer accepts the password with which the client has logged in"
+	}
+	a.log.Warn(message, "service", a.name, "user", r.name,
 		"vhost", q.VHost, "permission", q.Permission, "kind", q.Kind, "name", q.Name, "error", err)
 	return false
 }
 
 // prolong keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
-func (r *serviceRights) prolong(q amqp.Question, g grant, pause time.Duration) bool {
+func (r *serviceRights) prolong(q amqp.Question, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
 	g.unanswered = r.asked.watch.awaySince(g.unanswered)
+	if stale := new(staleBindError); errors.As(failure, &stale) {
+		g.unanswered = stale.since
+	}
 	left := g.unanswered.Add(r.asked.grace).Sub(now)
 	g.until = now.Add(min(left, pause))
 	r.answers.put(q, g)
@@ -86,7 +110,9 @@ func (r *serviceRights) ask(q amqp.Question) (bool, error) {
 	defer done()
 	began := time.Now()
 	ok, err := r.decide(ctx, q)
-	r.asked.note(began, err)
+	if !errors.As(err, new(*staleBindError)) { // that is one login's trouble, and not the service's
+		r.asked.note(began, err)
+	}
 	return ok, err
 }
 

@@ -73,6 +73,7 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 		s.Close(ctx)
 		return nil, amqp.Errorf(amqp.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
 	}
+	accounts.OnLoss(info.User, c.permissionLost)
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
 	if pass := info.User.Pass; pass != nil {
 		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire uses the field
@@ -105,6 +106,26 @@ func (c *connection) Device(sink door.DeviceSink) door.Device {
 // CheckConsumers is that of the session, and includes a device's subscriptions that have no queue.
 func (c *connection) CheckConsumers() {
 	c.Session.CheckConsumers()
+	c.checkListening()
+}
+
+// permissionLost ends the consumers that needed what a service no longer grants. It does not wait, because the check
+// waits for operations such as the one that has just been refused.
+func (c *connection) permissionLost(q amqp.Question) {
+	if q.Permission != rights.Read {
+		return
+	}
+	c.server.cfg.Go(func() {
+		if q.Kind != amqp.KindQueue { // exchanges and topics guard some of the broker's own queues
+			c.CheckConsumers()
+			return
+		}
+		c.CheckConsumersOf(q.Name)
+		c.checkListening()
+	})
+}
+
+func (c *connection) checkListening() {
 	if d := c.device.Load(); d != nil {
 		d.CheckListening()
 	}

@@ -85,6 +85,28 @@ func newOpenProvider(t *testing.T, issuer *tokenIssuer) (address string) {
 	return server.URL
 }
 
+// outlastsExpiredTokens plays an expiry: the node refuses the token within a stream, and then once more at a request.
+func outlastsExpiredTokens(b *browser) {
+	b.wait("the refusals are prepared", `import('./lib/live.js').then((live) => {
+		const real = fetch, answer = { error: 'not_authorized', reason: 'Login failed' };
+		const event = (get) => 'id: x\ndata: ' + JSON.stringify({ get, status: 401, answer }) + '\n\n';
+		const refusals = [
+			(url) => new Response(url.searchParams.getAll('get').map((_, i) => event(i)).join('')),
+			() => new Response(JSON.stringify(answer), { status: 401 }),
+		];
+		window.fetch = async (url, options) => {
+			if (refusals.length > 0 && url.pathname.endsWith('/live')) return refusals.shift()(url);
+			const got = await real(url, options);
+			window.recovered ||= got.ok && refusals.length === 0;
+			return got;
+		};
+		live.renew();
+		return true;
+	})`)
+	b.wait("the console asks again", `window.recovered`)
+	b.sees("ada · Sign out")
+}
+
 func TestConsoleBehindOAuth2Proxy(t *testing.T) {
 	issuer := newTokenIssuer(t)
 	provider := newOpenProvider(t, issuer)
@@ -109,6 +131,9 @@ func TestConsoleBehindOAuth2Proxy(t *testing.T) {
 				b.sees("ada · Sign out")
 			}
 			worksBehindProxy(t, b, c, "by-"+proof)
+			if proof == "token" {
+				outlastsExpiredTokens(b)
+			}
 
 			b.call("Network.clearBrowserCookies", nil, nil)
 			b.wait("another screen is asked for", `(location.hash = "#/exchanges", true)`)

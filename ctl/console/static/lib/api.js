@@ -5,6 +5,7 @@ import { parse } from './json.js';
 const STORE = 'warren.login';
 const ENDS = 'warren.login.ends';
 const BY_PROXY = 'by proxy';
+const proxyPause = 1000; // ms before a second try; a proxy may see a token's end a little later than the node
 const base = new URL('api/', document.baseURI.split('#')[0]);
 const signedOut = new EventTarget();
 
@@ -83,7 +84,8 @@ async function ask(method, where, options) {
   return text === '' ? null : parse(text);
 }
 
-async function send(method, where, { body, signal, headers, anonymous } = {}) {
+async function send(method, where, options = {}, repeated = false) {
+  const { body, signal, headers, anonymous } = options;
   if (!anonymous) await prepare();
   const proof = anonymous || login === BY_PROXY ? {} : { Authorization: usesToken() ? login : `Basic ${login}` };
   let answer;
@@ -108,12 +110,21 @@ async function send(method, where, { body, signal, headers, anonymous } = {}) {
     if (login !== null) signOut(reason);
     throw new Refusal(401, reason);
   }
+  if (!repeated && proxyMayRenew(answer.status, said)) {
+    await new Promise((next) => setTimeout(next, proxyPause));
+    if (login === BY_PROXY) return send(method, where, options, true);
+  }
   throw refused(answer.status, said);
 }
 
+const refusesLogin = (status, said) => status === 401 && said?.error !== 'not_authorised';
+
+// proxyMayRenew says whether the node has refused a token that a proxy has added. The next request may get a fresh one.
+export const proxyMayRenew = (status, said) => login === BY_PROXY && refusesLogin(status, said);
+
 // refused is the error for an answer that is no success. Who cannot log in any more is signed out; who lacks a right is not.
 export function refused(status, said) {
-  if (status === 401 && said?.error !== 'not_authorised') signOut();
+  if (refusesLogin(status, said)) signOut();
   return new Refusal(status, said?.reason ?? said?.error ?? `The node answered with the status ${status}.`);
 }
 

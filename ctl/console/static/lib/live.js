@@ -102,6 +102,10 @@ function take(events, asks) {
     if (fields.event === 'complete') complete = true;
     else if (fields.data) {
       const { get, status, answer } = parse(fields.data);
+      if (api.proxyMayRenew(status, answer)) { // a stream keeps the token with which it began
+        renew();
+        continue;
+      }
       const [path] = asks[get];
       known.set(path, { tag: fields.id.split('.')[get], status, answer });
       fresh.add(path);

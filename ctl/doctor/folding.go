@@ -61,7 +61,9 @@ func (e *examination) start(nodes ...string) string {
 		case number != nil && local:
 			commands = append(commands, "warren cluster start-node --dir "+why.Quote(path.Dir(path.Dir(dataDir)))+" "+number[1])
 		default:
-			commands = append(commands, StartCommand(node))
+			if command := StartCommand(node); !slices.Contains(commands, command) { // nodes may share a host
+				commands = append(commands, command)
+			}
 		}
 	}
 	return strings.Join(commands, "; ")

@@ -66,6 +66,13 @@ func TestEffectsAreFoldedUnderTheirCause(t *testing.T) {
 	}
 }
 
+func TestNodesOfOneHostShareTheirStartCommand(t *testing.T) {
+	got := (&examination{Facts: healthy()}).start("a@localhost", "b@mq", "c@localhost")
+	if got != "systemctl start warren; ssh mq systemctl start warren" {
+		t.Error(got)
+	}
+}
+
 func TestStartCommand(t *testing.T) {
 	for node, want := range map[string]string{
 		"rabbit@mq1.example.com": "ssh mq1.example.com systemctl start warren", "rabbit@localhost": "systemctl start warren",

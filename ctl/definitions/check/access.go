@@ -110,7 +110,7 @@ func (c *checker) replace(cmd state.Command, subject string, exists bool, differ
 		return err
 	}
 	if exists {
-		c.change(subject, "it exists, and gets the file's "+strings.Join(differs, " and "), "")
+		c.change(subject, "it exists, and gets the imported "+strings.Join(differs, " and "), "")
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func TestLines(t *testing.T) {
 			"ignored: queue 'there' in vhost '/': it exists with other properties, and stays as it is: inequivalent arg 'x-max-length' for queue 'there' in vhost '/': " +
 				"received the value '5' of type 'long' but current is none (delete it first if it should be as in the file)"}},
 		{"a user that differs", `{"users":[{"name":"guest","password":"guest","tags":"administrator"},{"name":"guest","password":"other","tags":""}]}`, Options{}, []string{
-			"changed: user 'guest': it exists, and gets the file's password and tags"}},
+			"changed: user 'guest': it exists, and gets the imported password and tags"}},
 		{"a limit without a number", `{"users":[{"name":"u","limits":{"max-connections":null}},{"name":"v","limits":[]}]}`, Options{}, []string{
 			"refused: user 'u': max-connections should be a number, actually was null (correct it in the file)"}},
 		{"a file of one vhost", `{"queues":[{"name":"q"},{"name":"r"}]}`, Options{}, []string{

@@ -29,7 +29,7 @@ func playAdoption(t *testing.T, sc *Scenario) {
 	moves, rng := 0, fork(s.rng)
 	s.senders.Go(func() { moves = s.keepMoving(held, rng) })
 	s.weatherStorms(sc.Storms)
-	s.operators.Wait()
+	s.awaitOperators()
 	stop()
 	s.finish(&s.senders)
 	s.c.awaitHome()

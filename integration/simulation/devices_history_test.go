@@ -14,7 +14,7 @@ func playDevices(t *testing.T, sc *Scenario) {
 	devices.start(s.rng)
 	s.start(s.rng)
 	s.weatherStorms(sc.Storms)
-	s.operators.Wait()
+	s.awaitOperators()
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
 	s.finish(&s.senders)

@@ -105,7 +105,7 @@ func play(t *testing.T, sc *Scenario) {
 	}
 	s.weatherStorms(sc.Storms)
 	s.upgrade(len(s.older))
-	s.operators.Wait()
+	s.awaitOperators()
 	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()

@@ -122,8 +122,22 @@ func (s *stage) compareReports(storm Storm) {
 	}
 }
 
+// awaitOperators is called while nothing is broken. A request that is never answered must not keep the history going.
+func (s *stage) awaitOperators() {
+	done := make(chan struct{})
+	go func() { // it ends with the operators, for whom closeAll waits
+		s.operators.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(mending):
+		s.c.t.Fatalf("not within %s: the operators have their answers", mending)
+	}
+}
+
 func (s *stage) awaitWhole() {
-	s.operators.Wait()
+	s.awaitOperators()
 	s.awaited = s.operated
 	s.c.whole(s.t)
 }

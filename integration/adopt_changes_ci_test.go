@@ -83,7 +83,7 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 
 // holdSwitch begins a switch, which waits for the end of a memory alarm.
 func holdSwitch(t *testing.T, c *cluster.Cluster) {
-	c.Ctl(1, "set_vm_memory_high_watermark", "absolute", "1") // the switch stands still as soon as it copies
+	c.Ctl(1, "set_disk_free_limit", "1000000GB") // the switch stands still as soon as it copies
 	begun := c.Shell("exec bin/warren adopt switch -n " + c.Name(1))
 	if err := begun.Start(); err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func holdSwitch(t *testing.T, c *cluster.Cluster) {
 func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
 	holdSwitch(t, c)
 	c.Tool("rabbitmqctl", 1, "adopt", "back", "--timeout", "1")
-	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
+	c.Ctl(1, "set_disk_free_limit", "50MB")
 	mentions(t, c.Ctl(1, "adopt", "back"), "served by the old cluster")
 	checkNumbers(t, old, "long", 3000, 1000)
 }
@@ -197,7 +197,7 @@ func TestSwitchThatStandsStill(t *testing.T) {
 	mentions(t, c.Ctl(1, "list_queues", "name"), "long")
 	c.Ctl(1, "clear_policy", "brief")
 
-	c.Ctl(1, "set_vm_memory_high_watermark", "0.4")
+	c.Ctl(1, "set_disk_free_limit", "50MB")
 	mentions(t, c.Ctl(1, "adopt", "switch"), "permissions of user 'barred'")
 	mentions(t, c.Ctl(1, "list_permissions")+c.Ctl(1, "list_policies"), "!deleted", "!barred", "late", "^none$")
 	c.Ctl(1, "authenticate_user", "late", "other")

@@ -168,6 +168,10 @@ func (e *examples) settings() {
 		}
 		e.shell("warren check-config --config example.conf", "is valid")
 	}
+	if err := os.WriteFile(filepath.Join(e.dir, "example.conf"), []byte(e.take("configuration.md", 1)), 0o600); err != nil {
+		e.t.Fatal(err)
+	}
+	e.shell("warren check-config --config example.conf", "is valid")
 }
 
 // TestExamplesOfThePages runs each block of the manual that has no test of its own.

@@ -162,7 +162,7 @@ func (c *Cluster) equalCopies() {
 		for id, content := range s {
 			next := (i + 1) % len(stored)
 			if other, there := stored[next][id]; there && !slices.Equal(content, other) {
-				c.t.Errorf("queue %d: %s has %d messages %s, %s has %d %s", id, c.Nodes[i].Name(), len(content), ends(content), c.Nodes[next].Name(), len(other), ends(other))
+				c.t.Errorf("the copies of a queue differ\nqueue %d: %s has %d messages %s, %s has %d %s", id, c.Nodes[i].Name(), len(content), ends(content), c.Nodes[next].Name(), len(other), ends(other))
 			}
 		}
 	}

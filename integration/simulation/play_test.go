@@ -236,7 +236,7 @@ func (s *stage) serving(when string, publishers []string) {
 func (s *stage) judge(missing []string) {
 	events, log := s.h.Events(), s.c.log.text()
 	for i := range missing {
-		missing[i] = "never delivered: " + missing[i]
+		missing[i] = "no consumer has settled " + missing[i]
 	}
 	for _, wrong := range [][]string{missing, s.c.witness.amend(s.t).Judge(events), s.h.Complaints(), Unordered(s.h.Changes()), Confessions(log, s.rots)} {
 		for _, w := range wrong[:min(len(wrong), 5)] {

@@ -51,6 +51,7 @@ func TestReplay(t *testing.T) {
 			first, err = trace.Parse(string(text))
 			must(t, err)
 		}
+		exact := startReplay != nil && sc.Kind != restoreKind // a restore reads real files
 		runs, failed := max(1, number("RUNS", 2)), 0
 		for run := range runs {
 			p, err := playApart(sc)
@@ -64,12 +65,14 @@ func TestReplay(t *testing.T) {
 			}
 			if first == nil {
 				first = p.trace
-			} else if d := trace.Difference(first, p.trace); d != "" && startReplay != nil {
+			} else if d := trace.Difference(first, p.trace); d != "" && exact {
 				t.Fatalf("run %d has the hash %s instead of %s: %s", run+1, p.trace.Hash(), first.Hash(), d)
 			}
 		}
-		if startReplay != nil {
+		if exact {
 			t.Logf("%d runs have the hash %s", runs, first.Hash())
+		} else {
+			t.Log("the runs were not compared: this history is partly left to chance")
 		}
 		if failed > 0 {
 			t.Errorf("%d of %d runs fail", failed, runs)

@@ -92,7 +92,7 @@ func Difference(a, b Trace) string {
 	if same == len(a) && same == len(b) {
 		return ""
 	}
-	text := fmt.Sprintf("the runs differ in line %d:\n", same+1)
+	text := fmt.Sprintf("the first run (<) and the second (>) differ in line %d:\n", same+1)
 	for _, l := range a[max(0, same-context):same] {
 		text += fmt.Sprintf("  %s\n", l)
 	}

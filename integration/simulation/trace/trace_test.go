@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const lost = "never delivered: p0.1/7 in single, which was confirmed"
+const lost = "no consumer has settled p0.1/7 in single, which was confirmed"
 
 var sample = Trace{
 	{0, Master, "single", "rabbit@n1"},
@@ -50,7 +50,7 @@ func TestRunsThatDiffer(t *testing.T) {
 
 func TestComplaintsOfOneCheckHaveOneName(t *testing.T) {
 	pairs := [][2]string{
-		{lost, "never delivered: p12.3/990 in sole voted, which was confirmed"},
+		{lost, "no consumer has settled p12.3/990 in sole voted, which was confirmed"},
 		{
 			"p0.1/7 in a at 1m2.5s: delivered for the first time after number 9",
 			"p1.1/2 in b c at 950ms: delivered for the first time after number 14\n  details",

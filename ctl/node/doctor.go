@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/doctor"
+	"warren/dataplane/broker"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
@@ -62,10 +63,7 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
 	defer cancel()
-	_, err = a.n.Masters.Figures(measuring, f.Outlook.Queues, func(q *state.Queue, figures info.Figures) error {
-		f.Figures[q.ID] = figures
-		return nil
-	})
+	err = measureQueues(measuring, a.n, &f)
 	if err == nil {
 		err = a.measureLettersAgain(measuring, &f)
 	}
@@ -76,6 +74,35 @@ func (a *adapter) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		})
 	})
 	return doctor.Examine(f), err
+}
+
+// measureQueues asks the masters for their figures. A master that is moving has none for a moment, which is no
+// trouble, so such a queue is asked again for up to a second.
+func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
+	const attempts, pause = 10, 100 * time.Millisecond
+	asked := f.Outlook.Queues
+	for attempt := 1; ; attempt++ {
+		_, err := n.Masters.Figures(ctx, asked, func(q *state.Queue, figures info.Figures) error {
+			f.Figures[q.ID] = figures
+			return nil
+		})
+		silent := n.Silent()
+		moving := func(q *state.Queue) bool {
+			got := f.Figures[q.ID]
+			return !got.Known && !got.Late && q.Status == state.QueueRunning && !slices.Contains(silent, q.Master)
+		}
+		if err != nil || attempt == attempts || !slices.ContainsFunc(f.Outlook.Queues, moving) || !retry.Sleep(ctx, pause) {
+			return err
+		}
+		asked = nil
+		n.View(func(s *state.State) {
+			for i, was := range f.Outlook.Queues {
+				if now, exists := s.QueueByID(was.ID); exists && moving(was) {
+					f.Outlook.Queues[i], asked = now, append(asked, now)
+				}
+			}
+		})
+	}
 }
 
 // measureLettersAgain tells dead letters that are stuck from those that are on their way.

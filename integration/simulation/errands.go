@@ -125,12 +125,16 @@ func (e *errand) set(component, format string, args ...any) {
 	e.step("set "+component+" "+change.Value, e.meant)
 }
 
+// assertEvery leaves a bridge the time to start, since each setting restarts it. After a silent runner, a start waits
+// for that node's lease.
+const assertEvery = 20 * time.Second
+
 var errUnrouted = errors.New("the message has reached no queue")
 
 // send publishes a few messages, each until a queue has confirmed it. It returns how many.
 func (e *errand) send(c *Cluster, exchange, key string) (count int) {
 	count = 1 + e.rng.IntN(12)
-	left := count
+	left, asserted := count, time.Now()
 	e.on(c, fmt.Sprintf("publish %d messages", count), func(ctx context.Context, ch *rabbit.Channel) error {
 		for returned := ch.NotifyReturn(make(chan rabbit.Return, 1)); left > 0; left-- {
 			body := fmt.Sprint(e.name, "/", e.sent)
@@ -140,8 +144,8 @@ func (e *errand) send(c *Cluster, exchange, key string) (count int) {
 				return err
 			}
 			if ok, err := d.WaitContext(ctx); !ok || len(returned) > 0 {
-				if e.meant != nil {
-					err = errors.Join(err, e.meant())
+				if e.meant != nil && time.Since(asserted) > assertEvery {
+					err, asserted = errors.Join(err, e.meant()), time.Now()
 				}
 				return errors.Join(errUnrouted, err)
 			}

@@ -201,9 +201,12 @@ func TestNewLeaderProbesFirst(t *testing.T) {
 
 func TestElectNow(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
-	c.tune = func(cfg *Config) { cfg.HeartbeatTimeout, cfg.LeaderLease = 1200*time.Millisecond, 500*time.Millisecond }
+	c.tune = func(cfg *Config) { // on a busy machine, neither a timeout nor the second candidate may overtake the first
+		cfg.HeartbeatTimeout, cfg.LeaderLease, cfg.StandPause = 4*time.Second, 2*time.Second, 4*time.Second
+	}
 	c.start("a", "b", "c")
 	c.propose("a", vhost(0))
+	c.sameEverywhere()
 	leader := c.leader()
 	next := nextVoter([]Member{{Peer{Name: "a"}, true}, {Peer{Name: "b"}, true}, {Peer{Name: "c"}, true}}, leader)
 	c.nodes[leader].stream.cutOff(true) // and closed later: that takes long where the machine is busy
@@ -217,8 +220,8 @@ func TestElectNow(t *testing.T) {
 		}
 	}
 	c.propose(next, vhost(1))
-	if took := time.Since(began); took > time.Second {
-		t.Errorf("took %v, the timeout is 1.2 s or more", took)
+	if took := time.Since(began); took > 3500*time.Millisecond {
+		t.Errorf("took %v, the timeout is 4 s or more", took)
 	} else {
 		t.Logf("a new leader served after %v", took)
 	}

@@ -178,3 +178,18 @@ func TestStagedMasterLinksAgainWithoutItsQueues(t *testing.T) {
 		mirror.takes("0", true)
 	})
 }
+
+// A disk may lack the marks of the last deliveries after a power failure, but not after a stop in good order.
+func TestStagedOnlyACrashFlagsWhatNobodyHad(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.fill(n, "q", 2)
+		must(t, n.Stop())
+		n.Start()
+		n.takes("0", false)
+		n.PowerOff()
+		n.PowerOn()
+		n.takes("0", true)
+		n.takes("1", true)
+	})
+}

@@ -149,12 +149,12 @@ bench-parts: ## run the Go benchmarks of single packages
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
 # others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq
-bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks-clusters.md
+bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks/README.md
 	bin/warren-bench suite --peer "$(BENCH_PEER)"
 
-bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/growth.md
-	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
-	mv bin/growth.md docs/growth.md
+bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md
+	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks/pictures $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
+	mv bin/growth.md docs/benchmarks/growth.md
 
 bench-full: build ## the same with more measurements
 	bin/warren-bench suite --full --peer "$(BENCH_PEER)"

@@ -25,8 +25,8 @@ func TestAdoptionThatSticks(t *testing.T) {
 	if _, consuming := ch.Consume("held", "", false, false, false, false, nil); firstOf(err, consuming) != nil {
 		t.Fatal(err, consuming)
 	}
-	o.refuses("4. Switch", "--ignore-clients", "consumes from queue 'held'")
-	o.refuses("4. Switch", "--force", "queue 'held' (0 left): it still has consumers")
+	o.refuses("4. Cut over", "--ignore-clients", "consumes from queue 'held'")
+	o.refuses("4. Cut over", "--force", "queue 'held' (0 left): it still has consumers")
 	o.await("the queue is named", func(a info.Adoption) bool {
 		return a.Home == info.HomeWarren && strings.Contains(a.Problem, "queue 'held'")
 	})
@@ -39,7 +39,7 @@ func TestAdoptionThatSticks(t *testing.T) {
 	if _, err := amqp.Dial(o.warren[0]); err == nil {
 		t.Error("Warren serves a virtual host whose home is the old cluster")
 	}
-	if out, err := o.try("4. Switch", "--force"); err == nil || !strings.Contains(out, "as far as can be counted") ||
+	if out, err := o.try("4. Cut over", "--force"); err == nil || !strings.Contains(out, "as far as can be counted") ||
 		!strings.Contains(out, "they cannot be copied") {
 		t.Fatalf("a forced switch without the old cluster: %v", err)
 	}

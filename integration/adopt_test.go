@@ -53,9 +53,9 @@ func boundQueue(ch *amqp.Channel, name, key string) error {
 	return firstOf(err, ch.QueueBind(name, key, "shop", false, nil))
 }
 
-// try runs the command below a heading of docs/moving.md.
+// try runs the command below a heading of docs/migrating/adopt.md.
 func (o *takeOver) try(heading, more string) (string, error) {
-	commands, _ := session(o.t, "docs/moving.md", "## "+heading)
+	commands, _ := session(o.t, "docs/migrating/adopt.md", "## "+heading)
 	line := regexp.MustCompile(`amqp://.*`).ReplaceAllString(commands[0], strings.Join(o.old, " ")+" --management "+strings.Join(o.management, ","))
 	out, err := o.c.Shell("exec bin/" + line + " -n " + o.c.Name(1) + " " + more).CombinedOutput()
 	o.t.Logf("$ %s %s\n%s", line, more, out)
@@ -85,12 +85,12 @@ func (o *takeOver) await(what string, f func(info.Adoption) bool) {
 }
 
 func (o *takeOver) standBeside() {
-	o.does("1. Look", "old cluster: 2 queues")
+	o.does("1. Inspect the old cluster", "old cluster: 2 queues")
 	o.does("3. Point the clients to Warren", "Nothing is being adopted")
-	o.does("2. Stand beside", "created")
-	o.does("2. Stand beside", "there already")
+	o.does("2. Start passing clients through", "created")
+	o.does("2. Start passing clients through", "there already")
 	o.await("five clients are left", func(a info.Adoption) bool { return a.Old.Clients == 5 })
-	o.refuses("4. Switch", "", "clients left on the old cluster: 5")
+	o.refuses("4. Cut over", "", "clients left on the old cluster: 5")
 	o.point(o.warren)
 	o.await("all clients are passed through", func(a info.Adoption) bool { return a.Old.Clients == 0 && a.Old.Passed == 5 })
 	o.does("3. Point the clients to Warren", "0 clients left, 5 through Warren")
@@ -118,8 +118,8 @@ func (o *takeOver) move(what string, backlog int, f func()) time.Duration {
 	return longest
 }
 
-func (o *takeOver) forth() { o.does("4. Switch", "served by Warren") }
-func (o *takeOver) back()  { o.does("The way back", "served by the old cluster") }
+func (o *takeOver) forth() { o.does("4. Cut over", "served by Warren") }
+func (o *takeOver) back()  { o.does("Roll back", "served by the old cluster") }
 
 // changesFollow changes the topology at the home, and finds it so after a move.
 func (o *takeOver) changesFollow(was, now string, move func()) {
@@ -145,11 +145,11 @@ func (o *takeOver) finish() {
 	onChannel(o.t, o.old[0], func(ch *amqp.Channel) error { publishNumbers(o.t, ch, "first", 1); return nil })
 	checkNumbers(o.t, o.c, "first", 1, 0)
 	cluster.Eventually(o.t, hang, "nothing is left", func() bool { _, err := o.try("5. Finish", ""); return err == nil })
-	o.refuses("2. Stand beside", "", "it is in use in Warren")
+	o.refuses("2. Start passing clients through", "", "it is in use in Warren")
 	o.flows("the end", "short", "long")
 }
 
-// TestAdoption follows docs/moving.md under load, with another Warren as the old cluster.
+// TestAdoption follows docs/migrating/adopt.md under load, with another Warren as the old cluster.
 func TestAdoption(t *testing.T) {
 	t.Parallel()
 	old := cluster.Start(t, 1)
@@ -159,7 +159,7 @@ func TestAdoption(t *testing.T) {
 	o.changesFollow("first", "second", func() { o.move("to Warren", 2000, o.forth) })
 	o.changesFollow("second", "third", func() { o.move("back", 2000, o.back) })
 	o.changesFollow("third", "fourth", func() { o.move("to Warren", 0, o.forth) })
-	o.does("2. Stand beside", "Warren serves these virtual hosts already")
+	o.does("2. Start passing clients through", "Warren serves these virtual hosts already")
 	o.finish()
 	old.Kill(1)
 	o.flows("switching the old cluster off", "short", "long")

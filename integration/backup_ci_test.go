@@ -22,7 +22,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// backupPage runs the blocks of commands of docs/backup.md.
+// backupPage runs the blocks of commands of docs/operating/backup.md.
 type backupPage struct {
 	t      *testing.T
 	root   string
@@ -30,7 +30,7 @@ type backupPage struct {
 }
 
 func readBackupPage(t *testing.T) *backupPage {
-	text, err := os.ReadFile("../docs/backup.md")
+	text, err := os.ReadFile("../docs/operating/backup.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func (p *backupPage) shell(c *cluster.Cluster, line string, status int) string {
 func (p *backupPage) run(c *cluster.Cluster, heading string) (out string) {
 	p.t.Helper()
 	if len(p.blocks[heading]) == 0 {
-		p.t.Fatalf("docs/backup.md has no commands below %q", heading)
+		p.t.Fatalf("docs/operating/backup.md has no commands below %q", heading)
 	}
 	for _, line := range p.blocks[heading] {
 		out += p.shell(c, line, 0)
@@ -165,7 +165,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 	awaitCopiesAt(t, old, 1, "orders", "both mirrors are synchronised", inSync(2))
 	publishOrders(t, old, 1, 0, 20)
 	began := time.Now().Truncate(time.Second)
-	p.says(p.run(old, "A nightly backup"), "is complete: 20 messages in 1 queues")
+	p.says(p.run(old, "Back up every night"), "is complete: 20 messages in 1 queues")
 	p.says(p.run(old, "Prove that a backup works"), "works: a temporary node took its 20 messages", "No damage in 1 backups")
 	if at := lastBackupMetric(t, old, 2); at.Before(began) || at.After(time.Now()) {
 		t.Errorf("the metric says that the last backup was at %v", at)
@@ -182,7 +182,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 
 	p.says(p.shell(old, "warren backup restore -n rabbit@host1 /backup/warren", 69), `queue "orders" in vhost "/" has 30 messages`)
 	old.Ctl(1, "purge_queue", "orders")
-	p.says(p.run(old, "One purged queue brought back"), "Would restore 30 messages", "Restored 30 messages")
+	p.says(p.run(old, "Restore one queue"), "Would restore 30 messages", "Restored 30 messages")
 	hasOrders(t, old, 30)
 
 	copyNodeByNode(t, old, p.root)
@@ -190,7 +190,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 		old.Kill(node)
 	}
 	fresh := cluster.Start(t, 2)
-	p.run(fresh, "A lost cluster")
+	p.run(fresh, "Restore a lost cluster")
 	if columns := queueColumns(fresh, 1, "orders", "synchronised_slave_pids"); len(columns) == 0 || len(nodesOf(columns[len(columns)-1])) != 1 {
 		t.Errorf("the restore has returned with the synchronised mirrors %q, want one", columns)
 	}
@@ -202,7 +202,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 
 	fresh.Ctl(1, "delete_queue", "orders")
 	disks := fileSums(t, filepath.Join(p.root, "host3", "data"), false)
-	p.says(p.run(fresh, "From data directories"), "is complete: 120 messages")
+	p.says(p.run(fresh, "Save the messages of dead nodes"), "is complete: 120 messages")
 	hasOrders(t, fresh, 120)
 	if !maps.Equal(disks, fileSums(t, filepath.Join(p.root, "host3", "data"), false)) {
 		t.Error("--from-data has changed a data directory")
@@ -212,7 +212,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 		"no digest says how long", "is partial")
 	p.says(p.shell(fresh, "warren backup create /backup/live --from-data "+fresh.DataDir(1), 70), "its node is running")
 	if len(p.blocks) > 0 {
-		t.Errorf("these commands of docs/backup.md were not run: %v", p.blocks)
+		t.Errorf("these commands of docs/operating/backup.md were not run: %v", p.blocks)
 	}
 }
 

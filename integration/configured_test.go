@@ -17,7 +17,7 @@ import (
 // The lines of the manual come first.
 func TestDefaultsOfNewVirtualHosts(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/configuration.md")
+	page, err := os.ReadFile("../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func publishUntilClosed(conn *amqp.Connection, confirmed *atomic.Int64) {
 	}
 }
 
-// TestCookieIsReplacedUnderLoad follows docs/security.md on encrypted links: no link ends, and afterwards only the new cookie counts.
+// TestCookieIsReplacedUnderLoad follows docs/operating/security.md on encrypted links: no link ends, and afterwards only the new cookie counts.
 func TestCookieIsReplacedUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := cluster.StartConfigured(t, 3, "warren.internode.encryption = always")

@@ -22,7 +22,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// stalledCost is what docs/limits.md says that a connection costs whose client does not read, in bytes.
+// stalledCost is what docs/reference/limits.md says that a connection costs whose client does not read, in bytes.
 const stalledCost = 200_000
 
 // cappedNode is a node that dies if it takes more than memoryCap, and serves every protocol. A second node is

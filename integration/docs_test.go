@@ -2,9 +2,12 @@ package integration
 
 import (
 	"bytes"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -29,18 +32,76 @@ func TestFieldReportsNameTests(t *testing.T) {
 	}
 }
 
-func TestOperatorsPagesNameNoTests(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join("..", "docs", "*.md"))
+// usersPages are the texts of the manual by their paths below docs, without the pages for contributors.
+func usersPages(t *testing.T) map[string]string {
+	t.Helper()
+	docs, pages := os.DirFS("../docs"), map[string]string{}
+	err := fs.WalkDir(docs, ".", func(name string, _ fs.DirEntry, err error) error {
+		if name == "design" || name == "decisions" {
+			return fs.SkipDir
+		}
+		if err != nil || filepath.Ext(name) != ".md" || name == "testing.md" {
+			return err
+		}
+		text, err := fs.ReadFile(docs, name)
+		pages[name] = string(text)
+		return err
+	})
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}
-	for _, path := range pages {
-		page := filepath.Base(path)
-		if page == "testing.md" {
+	return pages
+}
+
+func TestOperatorsPagesNameNoTests(t *testing.T) {
+	for page := range usersPages(t) {
+		if named := namedTests(t, filepath.Join("..", "docs", page)); named > 0 {
+			t.Errorf("docs/%s names %d tests, which are of no use to an operator", page, named)
+		}
+	}
+}
+
+// TestManualStaysShort counts words as wc does.
+func TestManualStaysShort(t *testing.T) {
+	const mostInAll, mostInGuides, mostInSection = 55_000, 30_000, 700
+	all, guides := 0, 0
+	for page, text := range usersPages(t) {
+		words := len(strings.Fields(text))
+		all += words
+		if under(page, "reference") || page == "known-limits.md" {
 			continue
 		}
-		if named := namedTests(t, path); named > 0 {
-			t.Errorf("docs/%s names %d tests, which are of no use to an operator", page, named)
+		guides += words
+		for section := range strings.SplitSeq(text, "\n##") {
+			if words := len(strings.Fields(section)); words > mostInSection {
+				t.Errorf("docs/%s: the section %.30q has %d words, and may have %d", page, section, words, mostInSection)
+			}
+		}
+	}
+	t.Logf("%d words, of which %d are outside the reference and the known limits", all, guides)
+	if all > mostInAll || guides > mostInGuides {
+		t.Errorf("the limits are %d and %d: leave something out, but drop no words from sentences", mostInAll, mostInGuides)
+	}
+}
+
+func TestKnownLimitsAreNumberedThrough(t *testing.T) {
+	for i, number := range captured(t, "docs/known-limits.md", `(?m)^(\d+)\. `) {
+		if number != strconv.Itoa(i+1) {
+			t.Fatalf("known limit %d has the number %s", i+1, number)
+		}
+	}
+}
+
+// The messages and alerts of released versions name these pages and sections.
+func TestReleasedPagesStay(t *testing.T) {
+	pages := usersPages(t)
+	for _, named := range [][2]string{
+		{"backup.md", "# "}, {"moving.md", "# "}, {"restore.md", "# "}, {"troubleshooting.md", "# "},
+		{"monitoring.md", "## What to alert on\n"},
+		{"operations.md", "## Silent and slow nodes\n"}, {"operations.md", "## Zones and balance\n"},
+	} {
+		if !strings.Contains(pages[named[0]], named[1]) {
+			t.Errorf("docs/%s is gone, or lacks %q", named[0], named[1])
 		}
 	}
 }

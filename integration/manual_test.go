@@ -16,16 +16,23 @@ type procedure struct {
 	number        int
 }
 
-// procedures reads all blocks of docs/operations.md and docs/install.md.
+// procedurePages are the pages whose blocks TestProcedures and the tests of the packages run.
+var procedurePages = []string{
+	"install.md", "operating/cluster.md", "operating/monitoring.md", "operating/recovery.md", "operating/restart.md",
+	"operating/upgrading.md",
+}
+
+// procedures reads all blocks of procedurePages. The pages of a folder count as one, under the folder's name.
 func procedures(t *testing.T) map[procedure]string {
 	t.Helper()
 	all := map[procedure]string{}
-	for _, page := range []string{"operations.md", "install.md"} {
+	for _, page := range procedurePages {
 		text, err := os.ReadFile(filepath.Join("..", "docs", page))
 		if err != nil {
 			t.Fatal(err)
 		}
-		at, inBlock := procedure{page: page}, false
+		part, _, _ := strings.Cut(page, "/")
+		at, inBlock := procedure{page: part}, false
 		for line := range strings.Lines(string(text)) {
 			switch {
 			case strings.HasPrefix(strings.TrimSpace(line), "```"):
@@ -47,7 +54,7 @@ func procedures(t *testing.T) map[procedure]string {
 func TestEveryProcedureHasATest(t *testing.T) {
 	tested := map[procedure]bool{}
 	for _, tests := range []struct{ files, call, page string }{
-		{"procedures_ci_test.go", `operations\(`, "operations.md"},
+		{"procedures_ci_test.go", `operations\(`, "operating"},
 		{"procedures_ci_test.go", `install\(`, "install.md"},
 		{"../packaging/test/*_test.go", `block\([\w.]+, `, "install.md"},
 	} {

@@ -90,15 +90,15 @@ func TestMQTTAdoption(t *testing.T) {
 	live := cleanGadget(t, old, "live").on(packet.Filter{Text: "x"})
 	var look string
 	cluster.Eventually(t, hang, "step 1 names the client and the will", func() bool {
-		look, _ = o.try("1. Look", "")
+		look, _ = o.try("1. Inspect the old cluster", "")
 		return strings.Contains(look, "MQTT clients cannot be passed through") && strings.Contains(look, "mqtt-will-returns")
 	})
 	hasAll(t, look, "retained messages of MQTT do not move", "mqtt at port", "again: far of mqtt-subscription-fiveqos1\n")
-	o.does("2. Stand beside", "created")
+	o.does("2. Start passing clients through", "created")
 	if _, err := tryGadget(t, ours, packet.Login{Version: packet.V5, ClientID: "five"}); err == nil {
 		t.Error("Warren lets a device in before the switch")
 	}
-	o.refuses("4. Switch", "", "clients left on the old cluster")
+	o.refuses("4. Cut over", "", "clients left on the old cluster")
 	live.leave()
 	noClients := func() { o.await("no client is left", func(a info.Adoption) bool { return a.Old.Clients == 0 }) }
 	dieWithWill(t, old, "gone", 20)
@@ -117,8 +117,8 @@ func TestMQTTAdoption(t *testing.T) {
 	writer, expires := gadgetAt(t, ours, "writer", packet.V5, nil), packet.Properties{{ID: packet.MessageExpiry, Number: 3000}}
 	writer.did(writer.Publish(writer.patience(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
 	writer.leave()
-	o.refuses("The way back", "", "amq.mqtt.retained (--accept mqtt)")
-	if out, err := o.try("The way back", "--accept mqtt"); err != nil {
+	o.refuses("Roll back", "", "amq.mqtt.retained (--accept mqtt)")
+	if out, err := o.try("Roll back", "--accept mqtt"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	five := gadgetAt(t, old, "five", packet.V5, nil).resumed()

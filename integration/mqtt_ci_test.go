@@ -13,17 +13,17 @@ import (
 	"warren/integration/cluster"
 )
 
-// mqttExample is a block of docs/mqtt.md.
+// mqttExample is a block of docs/applications/mqtt.md.
 func mqttExample(t *testing.T, block int) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/mqtt.md")
+	page, err := os.ReadFile("../docs/applications/mqtt.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(page), -1)[block][1]
 }
 
-// TestMQTTPage runs the first example of docs/mqtt.md with Debian's Mosquitto clients.
+// TestMQTTPage runs the first example of docs/applications/mqtt.md with Debian's Mosquitto clients.
 func TestMQTTPage(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"rabbitmqctl", "bin/rabbitmqctl -n rabbit1@localhost"}

@@ -28,9 +28,10 @@ type examples struct {
 }
 
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
-var pagesWithOwnTests = []string{
-	"backup.md", "benchmarks.md", "benchmarks-clusters.md", "install.md", "operations.md", "proxies.md", "start.md", "stomp.md", "testing.md",
-}
+var pagesWithOwnTests = append([]string{
+	"applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
+	"operating/proxies.md", "start/first-steps.md",
+}, procedurePages...)
 
 func newExamples(t *testing.T) *examples {
 	e := &examples{t: t, dir: t.TempDir(), unused: map[string][]string{}}
@@ -38,7 +39,6 @@ func newExamples(t *testing.T) *examples {
 	_, port, _ := strings.Cut(e.here.Address(1), ":")
 	words := []string{
 		`ConnectionParameters("localhost"`, `ConnectionParameters("127.0.0.1", ` + port,
-		"ConnectionParameters(host", `ConnectionParameters("127.0.0.1", ` + port,
 		"http://localhost:15672", e.here.HTTPAddress(1), "/tmp/", e.dir + "/",
 		"rabbit@old", e.here.Name(1), "rabbit@new", e.here.Name(1),
 	}
@@ -46,14 +46,9 @@ func newExamples(t *testing.T) *examples {
 		words = append(words, "user:password@"+host, "guest:guest@"+e.there.Address(1))
 	}
 	e.words = strings.NewReplacer(words...)
-	pages, _ := filepath.Glob("../docs/*.md") // the pattern is valid
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-			e.unused[filepath.Base(page)] = append(e.unused[filepath.Base(page)], m[1])
+	for page, text := range usersPages(t) {
+		for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1) {
+			e.unused[page] = append(e.unused[page], m[1])
 		}
 	}
 	return e
@@ -115,21 +110,18 @@ func (e *examples) lists(c *cluster.Cluster, text string, command ...string) {
 }
 
 func (e *examples) applications() {
-	e.here.Ctl(1, "add_user", "app", "a long password")
-	e.here.Ctl(1, "set_permissions", "app", ".*", ".*", ".*")
-	worker := e.take("applications.md", 0)
+	setUp := e.words.Replace(`import pika
+channel = pika.BlockingConnection(pika.ConnectionParameters("localhost")).channel()
+channel.queue_declare("tasks", durable=True)
+`)
+	get := "_, properties, body = channel.basic_get('tasks')\nprint(properties.message_id, body)"
+	e.python(setUp + e.take("applications/clients.md", 0, 1) + get)("order-17 b'two pizzas'")
+	e.python(e.take("applications/streams.md", 0))("0 b'created'")
+	e.python(e.take("applications/delayed.md", 0))("call back")
+	e.shell(e.take("applications/delayed.md", 1), "amq.delayed.later\t")
 
-	setUp, _, _ := strings.Cut(worker, "while True:")
-	works := e.python(worker)
-	e.lists(e.here, "tasks\t1", "list_queues", "name", "consumers")
-	e.python(setUp + "channel = pika.BlockingConnection(nodes).channel()\n" + e.take("applications.md", 1, 2) + "print('done')")("done")
-	works("order-17 b'two pizzas'")
-	e.python(e.take("streams.md", 0))("0 b'created'")
-	e.python(e.take("delayed.md", 0))("call back")
-	e.shell(e.take("delayed.md", 1), "amq.delayed.later\t")
-
-	e.shell(e.take("tracing.md", 0))
-	traces := e.python(e.take("tracing.md", 1))
+	e.shell(e.take("operating/tracing.md", 0))
+	traces := e.python(e.take("operating/tracing.md", 1))
 	e.lists(e.here, "amq.rabbitmq.trace", "list_bindings")
 	e.publish(e.here, "amq.direct", "")
 	traces("publish.amq.direct b'x'")
@@ -137,13 +129,13 @@ func (e *examples) applications() {
 
 func (e *examples) sites() {
 	declareQueue(e.t, e.here, 1, "orders")
-	e.shell(e.take("shovels.md", 0, 1))
+	e.shell(e.take("migrating/shovels.md", 0, 1))
 	e.lists(e.here, "order.#", "list_bindings")
 	e.publish(e.here, "", "orders")
 	e.publish(e.here, "amq.topic", "order.new")
 	e.lists(e.there, "orders\t2", "list_queues", "name", "messages")
 	e.here.Ctl(1, "delete_shovel", "orders-to-b")
-	e.shell(e.take("moving.md", 9))
+	e.shell(e.take("migrating/by-hand.md", 3))
 	e.lists(e.here, "orders\t2", "list_queues", "name", "messages")
 
 	e.here.Ctl(1, "set_policy", "ha-all", "^", `{"ha-mode":"all"}`) // as after the installation
@@ -153,7 +145,7 @@ func (e *examples) sites() {
 			e.t.Fatal(err)
 		}
 	}
-	e.shell(e.take("federation.md", 0, 1) + e.take("moving.md", 8))
+	e.shell(e.take("migrating/federation.md", 0, 1) + e.take("migrating/by-hand.md", 2))
 	cluster.Eventually(e.t, hang, "the three links run", func() bool {
 		return strings.Count(e.here.Ctl(1, "federation_status"), "running") == 3
 	})
@@ -162,13 +154,15 @@ func (e *examples) sites() {
 func (e *examples) settings() {
 	files := newAuthority(e.t, "ca").issue("server")
 	paths := strings.NewReplacer("/etc/warren/ca.pem", files.CA, "/etc/warren/server.pem", files.Cert, "/etc/warren/server.key", files.Key)
-	for page, block := range map[string]int{"tls.md": 0, "security.md": 1, "console.md": 0, "configuration.md": 0} {
+	for page, block := range map[string]int{
+		"operating/tls.md": 0, "operating/security.md": 2, "operating/console.md": 0, "reference/configuration.md": 0,
+	} {
 		if err := os.WriteFile(filepath.Join(e.dir, "example.conf"), []byte(paths.Replace(e.take(page, block))), 0o600); err != nil {
 			e.t.Fatal(err)
 		}
 		e.shell("warren check-config --config example.conf", "is valid")
 	}
-	if err := os.WriteFile(filepath.Join(e.dir, "example.conf"), []byte(e.take("configuration.md", 1)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(e.dir, "example.conf"), []byte(e.take("reference/configuration.md", 1)), 0o600); err != nil {
 		e.t.Fatal(err)
 	}
 	e.shell("warren check-config --config example.conf", "is valid")
@@ -182,17 +176,18 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.applications()
 	e.sites()
 	e.settings()
-	e.shell(e.take("http-api.md", 0), `"name":"orders"`)
-	e.shell(e.take("limits.md", 0), "Memory")
-	e.shell(e.take("mirroring.md", 0)+"rabbitmqctl list_policies", "ha-min-in-sync")
-	e.shell(e.take("moving.md", 6), "definitions.json")
-	e.shell(e.take("mqtt.md", 3))
+	e.shell(e.take("reference/http-api.md", 0), `"name":"orders"`)
+	e.shell(e.take("reference/limits.md", 0), "Memory")
+	e.shell(e.take("applications/queues.md", 0)+"rabbitmqctl list_policies", "ha-min-in-sync")
+	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
+	e.shell(e.take("applications/mqtt.md", 3))
+	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")
 
-	e.take("moving.md", 0, 1, 2, 3, 4, 5) // TestAdoption
-	e.take("mqtt.md", 0, 1, 2)            // TestMQTTPage
-	e.take("security.md", 0)              // TestCookieIsReplacedUnderLoad
-	e.take("moving.md", 7)                // output
-	e.take("troubleshooting.md", 1)       // output
+	e.take("migrating/adopt.md", 0, 1, 2, 3, 4, 5) // TestAdoption
+	e.take("applications/mqtt.md", 0, 1, 2)        // TestMQTTPage
+	e.take("operating/security.md", 1)             // TestCookieIsReplacedUnderLoad
+	e.take("migrating/by-hand.md", 1)              // output
+	e.take("troubleshooting.md", 1)                // output
 	for page, blocks := range e.unused {
 		if left := strings.Join(blocks, ""); left != "" && !slices.Contains(pagesWithOwnTests, page) {
 			t.Errorf("no test runs this of docs/%s:\n%s", page, left)

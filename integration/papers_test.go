@@ -48,7 +48,7 @@ func TestPapersNameTheVersion(t *testing.T) {
 	if fixed := captured(t, "SECURITY.md", `\| (\d+\.\d+\.)x \| yes`)[0]; !strings.HasPrefix(version, fixed) {
 		t.Errorf("SECURITY.md promises fixes for %sx, and the version is %s", fixed, version)
 	}
-	promised := captured(t, "docs/operations.md", `can upgrade directly to this one is \S+, from commit (\w+)`)[0]
+	promised := captured(t, "docs/operating/upgrading.md", `can upgrade directly to this one is \S+, from commit (\w+)`)[0]
 	if tested := captured(t, "integration/testdata/releases.txt", `(\S+)`)[0]; promised != tested {
 		t.Errorf("the manual promises upgrades from %s, and the oldest that is tested is %s", promised, tested)
 	}

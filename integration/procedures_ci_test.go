@@ -74,7 +74,7 @@ func awaitBodies(t *testing.T, c *cluster.Cluster, queue string, want map[string
 }
 
 func (s *manualHosts) formByList() {
-	lines := keepMirrors + s.translate(1, s.operations("Forming a cluster", 0))
+	lines := keepMirrors + s.translate(1, s.operations("Form a cluster", 0))
 	for i := 1; i <= 3; i++ { // the names of these hosts say nothing of their ports
 		lines += fmt.Sprintf("warren.cluster_formation.address.%d = %s\n", i, s.InternodeAddress(i))
 	}
@@ -93,7 +93,7 @@ func (s *manualHosts) formByHand() {
 	s.add(3)
 }
 
-func (s *manualHosts) add(host int) { s.t.Helper(); s.run(host, s.operations("Adding a node", 0)) }
+func (s *manualHosts) add(host int) { s.t.Helper(); s.run(host, s.operations("Add a node", 0)) }
 
 // prints runs a block, which has to print a text so many times.
 func (s *manualHosts) prints(host int, block, text string, times int) {
@@ -104,16 +104,16 @@ func (s *manualHosts) prints(host int, block, text string, times int) {
 }
 
 func (s *manualHosts) look() {
-	s.prints(1, s.operations("Reaching a node", 0), "orders", 2)
-	s.prints(1, s.operations("Checking a configuration", 0), "is valid", 1)
-	s.prints(1, s.operations("Whether messages were lost", 0), "orders\t0\tfalse", 1)
-	s.prints(1, s.operations("Logs and events", 0), "request=add_user", 1)
-	s.run(1, s.operations("Definitions", 0))
+	s.prints(1, s.operations("Reach a node", 0), "orders", 2)
+	s.prints(1, s.operations("Check a configuration", 0), "is valid", 1)
+	s.prints(1, s.operations("Find out whether messages were lost", 0), "orders\t0\tfalse", 1)
+	s.prints(1, s.operations("Read the log", 0), "request=add_user", 1)
+	s.run(1, s.operations("Export the definitions", 0))
 }
 
 // restart has a queue with two copies, of which the restarted one needs seconds to catch up. It is never down.
 func (s *manualHosts) restart() {
-	s.run(3, s.operations("Stopping and starting", 0))
+	s.run(3, s.operations("Stop and start", 0))
 	s.Ctl(1, "set_policy", "pair", "^pair$", "--priority", "1",
 		fmt.Sprintf(`{"ha-mode":"nodes","ha-params":["%s","%s"],"ha-sync-mode":"automatic"}`, s.Name(1), s.Name(2)))
 	declareQueue(s.t, s.Cluster, 1, "pair")
@@ -128,7 +128,7 @@ func (s *manualHosts) restart() {
 			publishBodies(s.t, s.Cluster, other, "pair", 1, 30, 10_000)
 		}
 	}
-	for _, block := range []string{s.operations("Maintenance and upgrades", 0), s.install("Upgrading", 0)} {
+	for _, block := range []string{s.operations("Restart the cluster without an outage", 0), s.install("Upgrading", 0)} {
 		for host := 1; host <= 3; host++ {
 			s.run(host, block)
 			declareQueue(s.t, s.Cluster, host, "orders") // it serves clients
@@ -136,36 +136,36 @@ func (s *manualHosts) restart() {
 		s.Ctl(1, "purge_queue", "pair")
 	}
 	s.whileStopped = func(int) {}
-	s.run(1, s.operations("Maintenance and upgrades", 1))
+	s.run(1, s.operations("Upgrade node by node", 0))
 	s.Ctl(1, "delete_queue", "pair")
 	s.Ctl(1, "set_sync_throughput", "0")
 }
 
 func (s *manualHosts) replaceDisk() {
 	s.End(3, syscall.SIGKILL)
-	s.run(3, s.operations("A node that lost its disk, or moved", 0))
+	s.run(3, s.operations("Replace a dead host", 0))
 }
 
 func (s *manualHosts) growAndShrink() {
-	s.SetConfig(5, s.operations("A witness", 0))
+	s.SetConfig(5, s.operations("Add a witness", 0))
 	s.launchAlone(4, 5)
 	s.add(4)
 	s.add(5)
 	if witnesses := statusOf(s.Cluster, 5).Witnesses; len(witnesses) != 1 {
 		s.t.Errorf("the witnesses are %v", witnesses)
 	}
-	s.run(1, s.operations("Taking a node out", 0))
+	s.run(1, s.operations("Remove a node", 0))
 	allAgree(s.t, s.Cluster, 1, 2, 3)
 	s.End(5, syscall.SIGTERM)
 
 	s.add(4)
-	s.run(4, s.operations("Taking a node out", 1))
+	s.run(4, s.operations("Remove a node", 1))
 	allAgree(s.t, s.Cluster, 1, 2, 3)
 
 	s.add(4)
 	s.destroy(4)
 	allAgree(s.t, s.Cluster, 1, 2, 3)
-	s.run(1, s.operations("Taking a node out", 2))
+	s.run(1, s.operations("Remove a node", 2))
 	if nodes := statusOf(s.Cluster, 1).Disk; len(nodes) != 3 {
 		s.t.Errorf("the members are %v", nodes)
 	}
@@ -181,7 +181,7 @@ func (s *manualHosts) salvage() {
 	s.launchAlone(2)
 	for _, set := range asideSets(s.t, s.Cluster, 2) {
 		if set.Messages == 7 {
-			s.run(2, strings.ReplaceAll(s.operations("Salvaging messages", 0), "SET", set.Set))
+			s.run(2, strings.ReplaceAll(s.operations("Salvage quarantined messages", 0), "SET", set.Set))
 		}
 	}
 	if got := takeReady(s.t, s.Cluster, 1, "inspection", 0); len(got) != 7 {
@@ -197,8 +197,8 @@ func (s *manualHosts) recoverMajority() {
 		s.Launch(host)
 		logs(s.t, s.Cluster, host, `this node has no data[^\n]*rabbit3@localhost (called it|belongs to a cluster)`)
 	}
-	s.prints(3, s.operations("When the majority is lost", 0), "0 without a copy here, 0 with an incomplete copy, 2 with a synchronised copy", 1)
-	s.run(3, s.operations("When the majority is lost", 1))
+	s.prints(3, s.operations("Recover from a lost majority", 0), "0 without a copy here, 0 with an incomplete copy, 2 with a synchronised copy", 1)
+	s.run(3, s.operations("Recover from a lost majority", 1))
 }
 
 // An empty node that its cluster calls too late has formed a cluster of its own, on real files. It gives that up.

@@ -34,7 +34,7 @@ func newManualHosts(t *testing.T, hosts int) *manualHosts {
 }
 
 func (s *manualHosts) operations(heading string, number int) string {
-	return s.manual[procedure{"operations.md", heading, number}]
+	return s.manual[procedure{"operating", heading, number}]
 }
 
 func (s *manualHosts) install(heading string, number int) string {

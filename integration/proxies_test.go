@@ -15,10 +15,10 @@ import (
 	"warren/integration/cluster"
 )
 
-// proxyExample is a block of docs/proxies.md, with each of some words replaced by the one after it.
+// proxyExample is a block of docs/operating/proxies.md, with each of some words replaced by the one after it.
 func proxyExample(t *testing.T, block int, words ...string) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/proxies.md")
+	page, err := os.ReadFile("../docs/operating/proxies.md")
 	if err != nil {
 		t.Fatal(err)
 	}

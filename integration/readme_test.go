@@ -33,11 +33,11 @@ func session(t *testing.T, page, heading string) (commands, outputs []string) {
 	return commands, outputs
 }
 
-// TestFirstSessionOfTheReadme runs what README.md and docs/start.md tell a newcomer to type, on a cluster at other ports.
+// TestFirstSessionOfTheReadme runs what README.md and docs/start/first-steps.md tell a newcomer to type, on a cluster at other ports.
 func TestFirstSessionOfTheReadme(t *testing.T) {
 	c := cluster.Start(t, 3)
 	commands, outputs := session(t, "README.md", "## Try it")
-	more, shown := session(t, "docs/start.md", "## A first session")
+	more, shown := session(t, "docs/start/first-steps.md", "## A first session")
 	commands, outputs = append(commands, more...), append(outputs, shown...)
 	for i, command := range commands {
 		switch {

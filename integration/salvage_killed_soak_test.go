@@ -12,7 +12,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// salvageDoubles is how many messages of a set a crash may publish twice (docs/operations.md).
+// salvageDoubles is how many messages of a set a crash may publish twice (docs/operating/recovery.md).
 const salvageDoubles = 512
 
 // A node is killed while it publishes messages that it had set aside, and the command is repeated: every message arrives, at most the

@@ -14,7 +14,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestSTOMPFromABrowser runs the page of docs/stomp.md with stomp.js.
+// TestSTOMPFromABrowser runs the page of docs/applications/stomp.md with stomp.js.
 func TestSTOMPFromABrowser(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)
 	install := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", "@stomp/stompjs@7.2.1")

@@ -11,7 +11,7 @@ import (
 	"warren/integration/cluster"
 )
 
-// TestSTOMPPage runs the first example of docs/stomp.md with Debian's stomp.py.
+// TestSTOMPPage runs the first example of docs/applications/stomp.md with Debian's stomp.py.
 func TestSTOMPPage(t *testing.T) {
 	t.Parallel()
 	port := freePort(t)

@@ -42,10 +42,10 @@ func stompTo(t *testing.T, address string) *stomptest.Client {
 	return c
 }
 
-// stompExample returns a block of docs/stomp.md, counted from 0, with another port.
+// stompExample returns a block of docs/applications/stomp.md, counted from 0, with another port.
 func stompExample(t *testing.T, block, port int) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/stomp.md")
+	page, err := os.ReadFile("../docs/applications/stomp.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -114,21 +114,21 @@ func adoptStream(t *testing.T, old, management string, numbersItself bool) {
 	oldest := func(uri string) int { return readWholeStream(t, uri, published, offsets) }
 	publish(old, 3000)
 	cluster.Eventually(t, hang, "retention has removed messages", func() bool { return oldest(old) > 0 })
-	o.does("2. Stand beside", "get the time at which they are copied")
+	o.does("2. Start passing clients through", "get the time at which they are copied")
 	o.await("no client is left", func(a info.Adoption) bool { return a.Old.Clients == 0 })
-	o.refuses("4. Switch", "", "--accept streams")
-	if _, err := o.try("4. Switch", "--accept streams"); err != nil {
+	o.refuses("4. Cut over", "", "--accept streams")
+	if _, err := o.try("4. Cut over", "--accept streams"); err != nil {
 		t.Fatal(err)
 	}
 	publish(o.c.URI(1), 10)
 	oldest(o.c.URI(1))
-	o.refuses("The way back", "", "--accept streams")
-	if _, err := o.try("The way back", "--accept streams"); err != nil {
+	o.refuses("Roll back", "", "--accept streams")
+	if _, err := o.try("Roll back", "--accept streams"); err != nil {
 		t.Fatal(err)
 	}
 	maps.DeleteFunc(offsets, func(number int, _ int64) bool { return numbersItself && number >= published-10 }) // those went back
 	oldest(old)
-	if _, err := o.try("4. Switch", "--accept streams"); err != nil {
+	if _, err := o.try("4. Cut over", "--accept streams"); err != nil {
 		t.Fatal(err)
 	}
 	publish(old, 5)

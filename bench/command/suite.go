@@ -80,7 +80,7 @@ func runSuite(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 	fs.SetOutput(stderr)
 	fs.BoolVar(&s.full, "full", false, "the full set, which takes hours")
 	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq (3.13.7 and 4.2.5)")
-	fs.StringVar(&s.page, "page", "docs/benchmarks-clusters.md", "the `file` to write, with pictures in the directory benchmarks beside it")
+	fs.StringVar(&s.page, "page", "docs/benchmarks/README.md", "the `file` to write, with pictures in the directory pictures beside it")
 	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results; it is overwritten")
 	fs.StringVar(&s.only, "only", "", "only measurements whose command holds this `text`; the results are added to the file")
 	fs.Usage = func() {
@@ -206,7 +206,7 @@ func (s *suite) write(failures []string) error {
 	}
 	documented, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
 	var measured strings.Builder
-	err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "benchmarks"), results, failures)
+	err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
 	if err = errors.Join(err, page.Chmod(0o644), page.Close()); err == nil {
 		err = os.Rename(page.Name(), s.page)
 	}

@@ -23,7 +23,7 @@ Each table has a new cluster, with all nodes and the clients on that one machine
 nodes rest for five seconds, in which their memory and processor time are read. The processor time is that of all
 nodes, and includes their statistics and what they are still writing to disk. RabbitMQ's rows end where the next size would take minutes.
 
-The throughput is measured as in [Whole clusters](benchmarks-clusters.md), which has the rates themselves: the unmodified Go client publishes
+The throughput is measured as in [Benchmarks](README.md), which has the rates themselves: the unmodified Go client publishes
 persistent messages of 1 KiB with confirms to a mirrored queue, while a consumer on another node acknowledges each. The tables give it as a
 percentage of the same broker's throughput in its first row. These runs are short, so a difference of a quarter can be chance.
 `

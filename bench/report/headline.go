@@ -105,7 +105,7 @@ func syncRows(depth int) (rows []row) {
 	return rows
 }
 
-var headlineRows = slices.Concat([]row{
+var loadRows = []row{
 	{"1 KiB, prefetch 500: messages per second", 0, streaming, passed},
 	{"… processor time of all nodes per message, µs", 0, streaming, cpu},
 	{"… memory of all nodes, MB", 0, streaming, func(r *measure.Result) float64 { return r.MB }},
@@ -124,7 +124,22 @@ var headlineRows = slices.Concat([]row{
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
 	{"mirror suspended for 2 s: longest wait for a confirm, ms", 0, failing(measure.FailSilentMirror, measure.VictimFollower), longestConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailSilentMirror, measure.VictimLeader), longestConfirm},
-}, syncRows(10_000), syncRows(300_000))
+}
+
+var (
+	allSyncRows  = slices.Concat(syncRows(10_000), syncRows(300_000))
+	headlineRows = slices.Concat(allSyncRows, loadRows)
+)
+
+// mirroredColumns is how many of headlineColumns have mirrors to synchronise.
+const mirroredColumns = 2
+
+const aboutSync = `
+## Synchronising a mirror
+
+A new mirror must copy the queue's backlog. A *blocking* synchronisation, as in RabbitMQ, stops the queue's clients until that is done.
+An *online* one, Warren's default, serves them meanwhile. The pictures show how long the clients waited.
+`
 
 const notMeasured = "–"
 
@@ -143,33 +158,34 @@ func inHeadline(r *measure.Result) bool {
 	return columnOf(r) >= 0 && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
 }
 
-// Headline writes the table that compares the clusters: for each the median with the smallest and the largest run, and the number of the
-// row's command. Rows that were not measured are left out.
-func Headline(w io.Writer, results []*measure.Result) error {
-	if !slices.ContainsFunc(results, inHeadline) {
-		return nil
-	}
-	out := "\n| |"
-	for _, c := range headlineColumns {
-		out += " " + c.title + " |"
-	}
-	out += " command |\n|" + strings.Repeat(" --- |", len(headlineColumns)+2) + "\n"
-	for _, a := range headlineRows {
-		out += a.line(results)
-	}
-	out += `
-Each figure is the median of three runs, unless it says otherwise, with the smallest and the largest in brackets. A dash was not measured, or
-the broker has no such operation. Messages per second are the lower of confirms and deliveries. A window is how many publishes may be
-unconfirmed; where one is named, it is the best for that broker among those of the row's commands. The bare chain is three processes without
-protocol, queue or consumer: they pass bytes on, sync them in groups and acknowledge them.
-`
+// Headline writes the tables that compare the clusters: for each the median with the smallest and the largest run, and
+// the number of the row's command. Synchronisation comes first, with syncPictures, which is Markdown.
+func Headline(w io.Writer, results []*measure.Result, syncPictures string) error {
+	out := comparison(aboutSync+syncPictures, allSyncRows, mirroredColumns, results) +
+		comparison("\n## Throughput and failover\n", loadRows, len(headlineColumns), results)
 	if _, err := io.WriteString(w, out); err != nil {
 		return fmt.Errorf("write the headline: %w", err)
 	}
 	return nil
 }
 
-func (a *row) line(results []*measure.Result) string {
+// comparison is a table of the first columns below its introduction. What was not measured is left out.
+func comparison(introduction string, rows []row, columns int, results []*measure.Result) string {
+	lines := ""
+	for _, a := range rows {
+		lines += a.line(results, columns)
+	}
+	if lines == "" {
+		return ""
+	}
+	out := introduction + "\n| |"
+	for _, c := range headlineColumns[:columns] {
+		out += " " + c.title + " |"
+	}
+	return out + " command |\n|" + strings.Repeat(" --- |", columns+2) + "\n" + lines
+}
+
+func (a *row) line(results []*measure.Result, columns int) string {
 	runs := make([][]*measure.Result, len(headlineColumns))
 	var numbers []string
 	all := commands(results)
@@ -185,7 +201,7 @@ func (a *row) line(results []*measure.Result) string {
 		return ""
 	}
 	out := "| " + a.what
-	for _, of := range runs {
+	for _, of := range runs[:columns] {
 		best, window := atBestWindow(of)
 		out += " | " + a.cell(best) + window
 	}

@@ -13,7 +13,7 @@ import (
 func headlineText(t *testing.T, results ...*measure.Result) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := Headline(&out, results); err != nil {
+	if err := Headline(&out, results, ""); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
@@ -23,7 +23,7 @@ func headline(t *testing.T, results ...*measure.Result) map[string][]string {
 	t.Helper()
 	rows := map[string][]string{}
 	for _, line := range strings.Split(headlineText(t, results...), "\n") {
-		if cells := strings.Split(strings.Trim(line, "| "), " | "); len(cells) == 6 {
+		if cells := strings.Split(strings.Trim(line, "| "), " | "); len(cells) == 6 || len(cells) == 4 {
 			rows[cells[0]] = cells[1:]
 		}
 	}
@@ -70,6 +70,20 @@ func TestSummaryShowsEachMeasurementOnce(t *testing.T) {
 	for _, text := range []string{"41000 (30000–50000)", "345", "| sync 1000 × 100 B |", "warren-bench throughput"} {
 		if n := strings.Count(page.String(), text); n != 1 {
 			t.Errorf("%q is there %d times, want once:\n%s", text, n, &page)
+		}
+	}
+}
+
+func TestSummaryLeadsWithSynchronisation(t *testing.T) {
+	var page bytes.Buffer
+	all := []*measure.Result{rate("warren", measure.Mirrored, 5), syncOf("warren", "online", 10_000, 1)}
+	if err := Summary(&page, t.TempDir(), all, nil); err != nil {
+		t.Fatal(err)
+	}
+	rest, found := page.String(), false
+	for _, text := range []string{"## Synchronising", "-queue.svg)", "online, s |", "## Throughput", "## Method"} {
+		if _, rest, found = strings.Cut(rest, text); !found {
+			t.Fatalf("%q is missing or out of order:\n%s", text, &page)
 		}
 	}
 }

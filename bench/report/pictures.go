@@ -182,22 +182,31 @@ func heading(w io.Writer, results []*measure.Result) error {
 			machines = append(machines, r.Machine)
 		}
 	}
-	_, err := fmt.Fprintf(w, `# Whole clusters, compared with RabbitMQ
+	_, err := fmt.Fprintf(w, `# Benchmarks
 
 Written by `+"`make bench`"+` from %d runs of %s.
 Hardware: %s.
-
-The nodes of all clusters and the client share that machine and its disk, and the clusters take turns. Each has three nodes, with a copy of
-every queue on each; RabbitMQ's mirrored queues have `+"`x-queue-version`"+` 2. Messages are persistent, confirmed and acknowledged one by one, and
-have 1 KiB unless noted. The client is the unmodified amqp091-go. Under the loads, publishers use the master's node and consumers another one.
-Every run of the first table checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's
-messages are counted.
 `, len(results), strings.Join(versions, ", "), strings.Join(machines, "; "))
 	if err != nil {
 		return fmt.Errorf("write the heading: %w", err)
 	}
 	return nil
 }
+
+const method = `
+## Method
+
+The nodes and the client share one machine and its disk, and the clusters take turns. Each has three nodes, with a copy of
+every queue on each; RabbitMQ's mirrored queues have ` + "`x-queue-version`" + ` 2. Messages are persistent, confirmed and acknowledged one by one, and
+have 1 KiB unless noted. The client is the unmodified amqp091-go. Under the loads, publishers use the master's node and consumers another one.
+Every run for throughput and failover checks that all confirmed messages arrive. After the last synchronisation the master is killed, and a mirror's
+messages are counted.
+
+Each figure is the median of three runs, unless it says otherwise, with the smallest and the largest in brackets. A dash was not measured, or
+the broker has no such operation. Messages per second are the lower of confirms and deliveries. A window is how many publishes may be
+unconfirmed; where one is named, it is the best for that broker among those of the row's commands. The bare chain is three processes without
+protocol, queue or consumer: they pass bytes on, sync them in groups and acknowledge them.
+`
 
 // resultsFile is the flag that changes nothing about a measurement.
 var resultsFile = regexp.MustCompile(` --json \S+`)
@@ -223,7 +232,20 @@ func document(w io.Writer, dir string, pictures []picture, results, detailed []*
 	if err := heading(w, results); err != nil {
 		return err
 	}
-	if err := Headline(w, results); err != nil {
+	// The pictures of the headline's synchronisations lead the page, and all others end it.
+	var first, last string
+	leading := summaryPictures(Rows(slices.DeleteFunc(slices.Clone(results), func(r *measure.Result) bool {
+		return !inHeadline(r)
+	})))
+	for i, drawn := range pictures {
+		image := fmt.Sprintf("\n![%s](%s/%s)\n", drawn.name, filepath.Base(dir), names[i])
+		if slices.ContainsFunc(leading, func(p picture) bool { return p.name == drawn.name }) {
+			first += image
+		} else {
+			last += image
+		}
+	}
+	if err := Headline(w, results, first); err != nil {
 		return err
 	}
 	if err := Everyday(w, results); err != nil {
@@ -236,14 +258,11 @@ func document(w io.Writer, dir string, pictures []picture, results, detailed []*
 	if len(failures) > 0 {
 		out.WriteString("\nWhat failed, and is missing above or has fewer runs:\n\n```\n" + strings.Join(failures, "\n") + "\n```\n")
 	}
-	out.WriteString("\nCommands:\n\n```\n")
+	out.WriteString(method + "\nCommands:\n\n```\n")
 	for i, command := range commands(results) {
 		fmt.Fprintf(&out, "%2d  %s\n", i+1, resultsFile.ReplaceAllString(command, ""))
 	}
-	out.WriteString("```\n")
-	for _, n := range names {
-		fmt.Fprintf(&out, "\n![%s](%s)\n", strings.TrimSuffix(n, ".svg"), filepath.ToSlash(filepath.Join(filepath.Base(dir), n)))
-	}
+	out.WriteString("```\n" + last)
 	_, err = io.WriteString(w, out.String())
 	return errors.Join(err)
 }

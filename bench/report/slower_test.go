@@ -37,7 +37,7 @@ func TestSlowerComparesRatios(t *testing.T) {
 }
 
 func TestTheDocumentedPageCanBeCompared(t *testing.T) {
-	page, err := os.ReadFile("../../docs/benchmarks-clusters.md")
+	page, err := os.ReadFile("../../docs/benchmarks/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 package admin
 
-// MemoryPlan is how a node's pools of memory stand (docs/limits.md, Memory).
+// MemoryPlan is how a node's pools of memory stand (docs/reference/limits.md, Memory).
 type MemoryPlan struct {
 	Pools []MemoryPool `msgpack:"pools" json:"pools"`
 	// Spooled is how many bytes wait on disk for clients that do not read.

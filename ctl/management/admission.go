@@ -17,7 +17,7 @@ import (
 	"warren/metadata/bounds"
 )
 
-// Limits of requests; see docs/limits.md.
+// Limits of requests; see docs/reference/limits.md.
 const (
 	requestTimeout = time.Minute
 	// clientPatience is how long a client may send nothing of its body, or read nothing of its answer.

@@ -1,6 +1,6 @@
 package management
 
-// endpoints is the table of all paths below /api. docs/http-api.md lists them; a test compares the two.
+// endpoints is the table of all paths below /api. docs/reference/http-api.md lists them; a test compares the two.
 func (a *API) endpoints() []endpoint {
 	all := clusterEndpoints()
 	for _, some := range [][]endpoint{

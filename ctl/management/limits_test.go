@@ -21,7 +21,7 @@ import (
 	"warren/dataplane/places"
 )
 
-// The figures in these tests are those of docs/limits.md.
+// The figures in these tests are those of docs/reference/limits.md.
 
 func TestSharesOfUsers(t *testing.T) {
 	const body = 5 << 20

@@ -2,6 +2,7 @@ package management
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"warren/integration/recorded"
@@ -19,15 +20,20 @@ func TestReleasedRoutes(t *testing.T) {
 }
 
 func TestGeneratedEndpoints(t *testing.T) {
-	table := "| path below `/api/` | method | tag | |\n| --- | --- | --- | --- |\n"
+	table := recorded.Header("path below `/api/`", "methods")
 	for _, e := range newAPI(t, nil).endpoints() {
+		var methods []string
 		for _, m := range e.methods {
-			right := m.right.tag().String()
+			text := m.verb
 			if m.right.vhost() {
-				right += ", permissions in the virtual host"
+				text += "°"
 			}
-			table += recorded.Row("`"+e.path+"`", m.verb, right, m.about)
+			if tag := m.right.tag().String(); tag != "management" {
+				text += " (" + tag + ")"
+			}
+			methods = append(methods, strings.TrimSuffix(text+": "+m.about, ": "))
 		}
+		table += recorded.Row("`"+e.path+"`", strings.Join(methods, ". "))
 	}
-	recorded.Section(t, "../../docs/http-api.md", "endpoints", table)
+	recorded.Section(t, "../../docs/reference/http-api.md", "endpoints", table)
 }

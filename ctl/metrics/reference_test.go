@@ -83,23 +83,29 @@ var placeholders = strings.NewReplacer("{{ $labels.instance }}", "NODE", "{{ $la
 	"{{ $labels.vhost }}", "VHOST", "{{ $labels.file }}", "FILE")
 
 func TestGeneratedMetrics(t *testing.T) {
-	const page = "../../docs/monitoring.md"
+	const page = "../../docs/reference/metrics.md"
 	all := scrape(t, "/metrics/per-object")
-	for _, prefix := range []string{"warren", "rabbitmq"} {
-		table := recorded.Header("metric", "labels", "")
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			if m := all[name]; strings.HasPrefix(name, prefix) {
-				table += recorded.Row("`"+name+"`", strings.Join(slices.Sorted(maps.Keys(m.labels)), ", "), m.help)
-			}
+	own, byLabels := recorded.Header("metric and labels", "meaning"), map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		labels := strings.Join(slices.Sorted(maps.Keys(all[name].labels)), ",")
+		if strings.HasPrefix(name, "warren") {
+			own += recorded.Row("`"+strings.TrimSuffix(name+"{"+labels+"}", "{}")+"`", all[name].help)
+		} else if strings.HasPrefix(name, "rabbitmq") {
+			byLabels[labels] = append(byLabels[labels], "`"+name+"`")
 		}
-		recorded.Section(t, page, prefix+" metrics", table)
 	}
+	recorded.Section(t, page, "warren metrics", own)
+	theirs := recorded.Header("labels", "metrics")
+	for _, labels := range slices.Sorted(maps.Keys(byLabels)) {
+		theirs += recorded.Row(cmp.Or(strings.ReplaceAll(labels, ",", ", "), "none"), strings.Join(byLabels[labels], ", "))
+	}
+	recorded.Section(t, page, "rabbitmq metrics", theirs)
 
 	rules, err := os.ReadFile("../../packaging/prometheus/warren.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := recorded.Header("alert", "severity", "fires after", "what it says", "what to do")
+	table := recorded.Header("alert", "severity", "fires after", "what it says")
 	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
 		field := func(name string) string {
 			if m := regexp.MustCompile(`\b` + name + `: '?(.*?)['}]?\n`).FindStringSubmatch(rule); m != nil {
@@ -108,9 +114,8 @@ func TestGeneratedMetrics(t *testing.T) {
 			return ""
 		}
 		name, _, _ := strings.Cut(rule, "\n")
-		link := "[" + name + "](" + strings.TrimPrefix(field("runbook_url"), "docs/") + ")"
-		table += recorded.Row(link, field("severity"), cmp.Or(field("for"), "0s"), placeholders.Replace(strings.Trim(field("summary"), `"`)),
-			placeholders.Replace(strings.ReplaceAll(field("todo"), `"`, "`")))
+		link := "[" + name + "](../" + strings.TrimPrefix(field("runbook_url"), "docs/") + ")"
+		table += recorded.Row(link, field("severity"), cmp.Or(field("for"), "0s"), placeholders.Replace(strings.Trim(field("summary"), `"`)))
 	}
 	recorded.Section(t, page, "alerts", table)
 }

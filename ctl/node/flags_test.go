@@ -22,5 +22,5 @@ func TestGeneratedFlags(t *testing.T) {
 		}
 		table += recorded.Row("`"+name+"`", flag.since, flag.text)
 	}
-	recorded.Section(t, "../../docs/operations.md", "feature flags", table)
+	recorded.Section(t, "../../docs/reference/feature-flags.md", "feature flags", table)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The figures in these tests are those of docs/limits.md.
+// The figures in these tests are those of docs/reference/limits.md.
 
 func TestTransactionOf65536Publishes(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{})

@@ -13,7 +13,7 @@ import (
 )
 
 // A node that was stalled or cut off runs on for a moment with the users and rights that it knew. This file keeps it
-// from acting on them (docs/security.md, Taking rights away).
+// from acting on them (docs/operating/security.md, Take rights away).
 
 const (
 	// leaderPatience outlasts an election. pausedPatience is for a node that knows that it has no majority.

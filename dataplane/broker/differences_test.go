@@ -11,7 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-// These tests hold what docs/compatibility.md lists as different from RabbitMQ, which no comparison with RabbitMQ can do.
+// These tests hold what docs/reference/compatibility.md lists as different from RabbitMQ, which no comparison with RabbitMQ can do.
 
 func (c *client) refused(queue, body string) {
 	c.t.Helper()

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/places"
 )
 
-// A port holds as many silent connections as docs/limits.md says, and closes one for each further one.
+// A port holds as many silent connections as docs/reference/limits.md says, and closes one for each further one.
 func TestPortsHoldSoManySilentConnections(t *testing.T) {
 	inCluster(t, 1, "proxy_protocol = true", func(t *testing.T, n []*member) {
 		for address, limit := range map[string]int{"a:25672": places.Afford(256), "a:5672": places.Afford(1024)} {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The figures in these tests are those of docs/limits.md.
+// The figures in these tests are those of docs/reference/limits.md.
 
 func TestTransactionOf128MiB(t *testing.T) {
 	var size Uncommitted

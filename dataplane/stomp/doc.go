@@ -1,4 +1,4 @@
-// Package stomp speaks STOMP 1.0, 1.1 and 1.2 with clients as RabbitMQ's plugin does (docs/stomp.md). It is a
+// Package stomp speaks STOMP 1.0, 1.1 and 1.2 with clients as RabbitMQ's plugin does (docs/applications/stomp.md). It is a
 // [door.Protocol]: each connection is one channel, and the door has the broker's rules.
 //
 //	frame.go, parser.go      frames, and their limits

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/large"
 )
 
-// Limits of a frame beside Config.MaxFrame (docs/limits.md).
+// Limits of a frame beside Config.MaxFrame (docs/reference/limits.md).
 const (
 	// maxHead bounds the command and the headers, in bytes. As properties they fit into a frame of AMQP 0-9-1.
 	maxHead    = 64 << 10

@@ -41,7 +41,7 @@ type dialect struct {
 	generate func(chance) []string
 	client   func(at site, token string) talker
 	idle     string // a step that only shows that the connection goes on
-	// excuse returns the words with which docs/compatibility.md explains that Warren refuses a step or withholds its message.
+	// excuse returns the words with which docs/reference/compatibility.md explains that Warren refuses a step or withholds its message.
 	excuse func(s step, before []step) string
 }
 
@@ -279,7 +279,7 @@ func (m *match) compare(t *testing.T, seed int) {
 
 // compareConversations has the settings of TestGenerated, but for NODES=.
 func compareConversations(t *testing.T, d dialect) {
-	manual, err := os.ReadFile("../../docs/compatibility.md")
+	manual, err := os.ReadFile("../../docs/reference/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ const basicConsume = 60<<16 | 20
 func TestInventory(t *testing.T) {
 	t.Parallel()
 	b := startWarren(t, 1)
-	manual := readManual(t, "compatibility.md")
+	manual := readManual(t, "reference/compatibility.md")
 	answers := func(steps ...string) string {
 		all, err := b.Run(steps)
 		if err != nil {

@@ -23,7 +23,7 @@ import (
 )
 
 // TestBackupHistories makes backups while messages move and faults strike, restores one into a cluster of another size under further
-// faults, and checks the promise of docs/backup.md with a ledger. SEED= is the first history, SEEDS= how many.
+// faults, and checks the promise of docs/operating/backup.md with a ledger. SEED= is the first history, SEEDS= how many.
 func TestBackupHistories(t *testing.T) {
 	first := number("SEED", 1)
 	for seed := first; seed < first+number("SEEDS", 1); seed++ {

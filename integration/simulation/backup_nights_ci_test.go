@@ -23,7 +23,7 @@ import (
 )
 
 // TestThirtyNights plays the chart's job with outages, damage, deleted queues and a replaced cluster, and checks after
-// each night what docs/backup.md promises. SEED= is the first month, SEEDS= how many.
+// each night what docs/operating/backup.md promises. SEED= is the first month, SEEDS= how many.
 func TestThirtyNights(t *testing.T) {
 	t.Parallel()
 	first := number("SEED", 1)

@@ -25,18 +25,18 @@ func except(name, passes, page, limit string) *exception {
 var (
 	lostConsumer = except("lostConsumer",
 		"what a consumer held or had just settled comes again, or goes to its successor, once its connection is lost",
-		"applications.md", "An acknowledgement that is under way when the connection ends may be lost, too.")
+		"applications/clients.md", "An acknowledgement that is under way when the connection ends may be lost, too.")
 	lateDelivery = except("lateDelivery",
 		"a consumer that is about to lose its connection gets a message out of turn, or after its repetition",
-		"applications.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
+		"known-limits.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
 			"consumer has got the message again.")
 	uncountedDelivery = except("uncountedDelivery",
 		"deliveries that were never confirmed do not count against the prefetch",
-		"applications.md", "A delivery whose message was never confirmed can be lost with the old master. It then stops "+
+		"known-limits.md", "A delivery whose message was never confirmed can be lost with the old master. It then stops "+
 			"counting against the prefetch")
 	countsUnderWay = except("countsUnderWay",
 		"up to mostInDoubt delivery counts in a row are wrong",
-		"applications.md", "The count can be off only for messages that were on their way to or from a consumer when a "+
+		"known-limits.md", "The count can be off only for messages that were on their way to or from a consumer when a "+
 			"node or a link failed, or when the master moved.")
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
@@ -46,32 +46,32 @@ var (
 		"design/metadata.md", "A heartbeat sets a time back only if its own delay cannot explain the difference.")
 	delayedOrder = except("delayedOrder",
 		"delayed messages overtake each other",
-		"delayed.md", "Messages that have waited so can arrive in any order.")
+		"applications/delayed.md", "Messages that have waited so can arrive in any order.")
 	republished = except("republished",
 		"what a shovel, a link, an adoption or the replay of a history publishes comes twice, unflagged, or out of order",
-		"shovels.md", "After a crash, at most `src-prefetch-count` (1000) messages come twice.")
+		"migrating/shovels.md", "After a crash, at most `src-prefetch-count` (1000) messages come twice.")
 	suspectedBridge = except("suspectedBridge",
 		"the messages of a shovel or link come up to longestHold late",
-		"shovels.md", "It is then `terminated` for a minute, and four times as long after each further death.")
+		"known-limits.md", "It is then `terminated` for a minute, and four times as long after each further death.")
 	earlierSource = except("earlierSource",
 		"messages stay in the queue that a shovel or link had at its earlier source",
-		"shovels.md", "they stay in the old queue, and the log has named it")
+		"known-limits.md", "they stay in the old queue, and the log has named it")
 	reserveLetter = except("reserveLetter",
 		"a quorum queue gets a dead letter twice after it has continued from a copy that was being synchronised",
 		"design/mirroring.md", "Only if the target has continued from a copy whose synchronisation was cut short, and the "+
 			"letter is consumed, is the repeat nacked; an at-least-once source then sends it anew.")
 	rottenCopy = except("rottenCopy",
 		"a node whose disk rots reports lost messages, which the clients must get all the same",
-		"reliability.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
+		"design/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
-		"reliability.md", "a node does not start while its disk takes no write")
+		"known-limits.md", "a node does not start while its disk takes no write")
 	nextSession = except("nextSession",
 		"a message with QoS 2 reaches a device's next clean session, too",
-		"mqtt.md", "a session that has begun meanwhile may get it, too")
+		"known-limits.md", "a session that has begun meanwhile may get it, too")
 	lateRetained = except("lateRetained",
 		"a retained message that was never acknowledged replaces a newer one",
-		"mqtt.md", "it is retained again, even in place of a newer one")
+		"known-limits.md", "it is retained again, even in place of a newer one")
 )
 
 // strict names an exception that is not granted, to find the histories that need it.

@@ -54,7 +54,7 @@ func (c *counter) count(row string, prepare, operation func()) {
 // The clients use a follower of the metadata.
 func TestRoundTrips(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/distance.md")
+	manual, err := os.ReadFile("../../docs/reference/limits.md")
 	must(t, err)
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
 		leader, near, other := c.roles()

@@ -1,5 +1,5 @@
 // Package bounds holds the limits on what users define and send, so that AMQP, the HTTP API, the tools and imports all refuse the same
-// input. docs/limits.md lists them for operators.
+// input. docs/reference/limits.md lists them for operators.
 //
 // The limits apply to new input only. What is already stored is never checked against them.
 package bounds

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The figures are those of docs/limits.md.
+// The figures are those of docs/reference/limits.md.
 func TestPatternsAtTheirLimits(t *testing.T) {
 	for most, pattern := range map[int]func(n int) string{
 		250:   func(n int) string { return strings.Repeat("(", n) + strings.Repeat(")", n) },

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The table is that of docs/mirroring.md.
+// The table is that of docs/applications/queues.md.
 func TestKeysForWhichAPolicyIsPassedOver(t *testing.T) {
 	for keys, foreignTo := range map[string][]ApplyTo{
 		"ha-mode ha-params ha-sync-mode ha-promote-on-failure ha-promote-on-shutdown":          {ApplyToQuorum, ApplyToStreams},

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The figures are those of docs/limits.md.
+// The figures are those of docs/reference/limits.md.
 func TestSizesAtTheirLimits(t *testing.T) {
 	for name, tc := range map[string]struct {
 		most    int

@@ -96,6 +96,7 @@ func (r release) manual() ([]item, error) {
 		extensions []string
 	}{
 		{"docs", docDir + "docs", []string{".md", ".svg", ".webp"}},
+		{"docs/applications/examples", docDir + "docs/applications/examples", []string{".go", ".py"}},
 		{"packaging/prometheus", "share/warren/prometheus", []string{".yml", ".json"}},
 	} {
 		err := fs.WalkDir(os.DirFS(r.root), tree.from, func(name string, _ fs.DirEntry, err error) error {

@@ -60,7 +60,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.rabbitmq_cluster }} has no majority and serves no clients
-          todo: Bring nodes back until more than half of them run. If they are lost for good, see "warren recover" in docs/operations.md.
+          todo: Bring nodes back until more than half of them run. If they are lost for good, see "warren recover" in docs/operating/recovery.md.
           runbook_url: docs/troubleshooting.md#no_majority
       - alert: WarrenNodeMissing
         expr: >-
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: Prometheus gets the metrics of no node of Warren
           todo: Start the nodes, and have Prometheus scrape /metrics on their port 15692.
-          runbook_url: docs/monitoring.md#what-to-alert-on
+          runbook_url: docs/operating/monitoring.md#set-up-alerts
       - alert: WarrenNodePaused
         expr: warren_paused == 1 or warren_metadata_stale == 1
         for: 2m
@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: A mirror of a queue on {{ $labels.instance }} is so far behind that publishers have to wait for it
           todo: '"warren ctl ring QUEUE" shows the slow mirror; look at the disk and the network of its node.'
-          runbook_url: docs/operations.md#silent-and-slow-nodes
+          runbook_url: docs/operating/distance.md#keep-or-drop-a-slow-mirror
       - alert: WarrenMastersLopsided
         expr: >-
           max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_mirrored)
@@ -176,7 +176,7 @@ groups:
         annotations:
           summary: One node of {{ $labels.rabbitmq_cluster }} has far more masters than the others
           todo: Spread them with "rabbitmq-queues rebalance all".
-          runbook_url: docs/operations.md#zones-and-balance
+          runbook_url: docs/operating/distance.md#spread-queues-over-zones
       - alert: WarrenBridgeDown
         expr: warren_bridge_running == 0
         for: 5m
@@ -192,7 +192,7 @@ groups:
         annotations:
           summary: Messages of vhost {{ $labels.vhost }} cannot be moved between the old cluster and Warren
           todo: '"warren adopt status" says why.'
-          runbook_url: docs/moving.md
+          runbook_url: docs/migrating/adopt.md
       - alert: WarrenAdoptionRefusesClients
         expr: warren_adoption_refusing_clients == 1
         for: 1m

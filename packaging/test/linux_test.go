@@ -146,7 +146,7 @@ rpmbuild -bb --define "_rpmdir /tmp/base" base.spec && rpm --install noarch/*.rp
 		t.Errorf("after the upgrade the queue has %q", got)
 	}
 	h.wants("cat /usr/share/doc/warren/THIRD-PARTY-NOTICES.txt", "Mozilla Public License")
-	h.run("ls /usr/share/doc/warren/docs/operations.md /usr/share/warren/prometheus/warren.rules.yml")
+	h.run("ls /usr/share/doc/warren/docs/operating/cluster.md /usr/share/warren/prometheus/warren.rules.yml")
 	h.run("dnf remove -y warren")
 	h.run("test ! -e /usr/share/doc/warren && test ! -e /usr/share/warren")
 	h.wants("ls /var/lib/warren; systemctl is-active warren || :", "data\ninactive\n")

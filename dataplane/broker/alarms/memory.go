@@ -39,7 +39,7 @@ type planned struct {
 // waits there.
 const QueuesPool = "queues"
 
-// plan cuts the pools from the watermark. With bodiesShare they add up to it. docs/limits.md shows the same table.
+// plan cuts the pools from the watermark. With bodiesShare they add up to it. docs/reference/limits.md shows the same table.
 var plan = []planned{
 	{"incoming", 10, 0, func(p *memory.Pools) **memory.Pool { return &p.Incoming }},
 	{"fan_out", 5, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.FanOut }},

@@ -41,7 +41,7 @@ func TestConsumersKeepTheirPoolsWithoutAWatermark(t *testing.T) {
 }
 
 func TestManualShowsThePlan(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/limits.md")
+	page, err := os.ReadFile("../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestManualShowsThePlan(t *testing.T) {
 		}
 		row := fmt.Sprintf("| `%s` | %s | %d MiB |", p.name, share, (p.bytes(1<<30*4/10)+1<<19)>>20)
 		if !strings.Contains(string(page), row) {
-			t.Errorf("docs/limits.md lacks the row %s", row)
+			t.Errorf("docs/reference/limits.md lacks the row %s", row)
 		}
 	}
 }

@@ -289,20 +289,20 @@ func TestParseTakesRabbitMQsFile(t *testing.T) {
 	}
 }
 
-// TestDocumentationNamesEveryKey: docs/configuration.md lists the keys that are understood, and those that have no effect.
+// TestDocumentationNamesEveryKey: docs/reference/configuration.md lists the keys that are understood, and those that have no effect.
 func TestDocumentationNamesEveryKey(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "configuration.md"))
+	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "reference", "configuration.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, k := range keys() {
 		if !strings.Contains(string(doc), "`"+k.name+"`") {
-			t.Errorf("docs/configuration.md does not name `%s`", k.name)
+			t.Errorf("docs/reference/configuration.md does not name `%s`", k.name)
 		}
 	}
 	for _, f := range foreign() {
 		if !strings.Contains(string(doc), "`"+f.name+"`") {
-			t.Errorf("docs/configuration.md does not name `%s`, which has no effect", f.name)
+			t.Errorf("docs/reference/configuration.md does not name `%s`, which has no effect", f.name)
 		}
 	}
 }

@@ -215,7 +215,7 @@ func TestLimitsStayOn(t *testing.T) {
 
 // Where a row of the documentation ends with one valid value for each of its keys, these are the defaults.
 func TestDocumentedDefaults(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/configuration.md")
+	page, err := os.ReadFile("../../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,6 +77,8 @@ func TestEveryForeignKey(t *testing.T) {
 // The examples of the documentation start a node without a warning.
 func TestExamplesOfTheDocumentation(t *testing.T) {
 	pages, _ := filepath.Glob("../../../docs/*.md")
+	inFolders, _ := filepath.Glob("../../../docs/*/*.md")
+	pages = append(pages, inFolders...)
 	p, found := &parser{table: keys()}, 0
 	for _, page := range pages {
 		text, err := os.ReadFile(page)

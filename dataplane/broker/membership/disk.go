@@ -15,7 +15,7 @@ import (
 // into the metadata again once it has caught up; in both cases it ends rather than bring back what is no longer true.
 
 // RescueCommand saves the messages of data directories. Whatever advises a step that loses messages names it first.
-const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/backup.md)"
+const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/operating/backup.md)"
 
 // newestTimeout bounds how long a start waits for the other members' answers.
 const newestTimeout = time.Second
